@@ -22,6 +22,8 @@ from labkit.authoring import (
     Step,
     SystemModel,
     Violation,
+    cite,
+    describe_step,
     shows_attributes,
 )
 from labkit.protocols.raft.invariants import (
@@ -76,7 +78,7 @@ few_heartbeats = Rule(
     "Message rate",
     f"An idle leader sends a follower at most {MAX_HEARTBEATS} messages in {RATE_WINDOW:g} s.",
     "cost",
-    # The times of the latest messages from a leader to a follower, in one term and stable period.
+    # The latest messages from a leader to a follower, in one term and stable period.
     memory=lambda: defaultdict(lambda: deque(maxlen=MAX_HEARTBEATS + 1)),
 )
 
@@ -115,23 +117,27 @@ def _too_many_heartbeats(past: Past, message: Envelope) -> Violation | None:
         return None  # it reacts to a duplicate, of which the network may make any number
     leader = message.sender
     follower = message.receiver
-    send_times = past.memory[leader, follower, past.state[leader]["term"], past.period.since]
-    send_times.append(past.now)
-    if len(send_times) <= MAX_HEARTBEATS or past.now >= send_times[0] + RATE_WINDOW:
+    messages = past.memory[leader, follower, past.state[leader]["term"], past.period.since]
+    messages.append(message)
+    if len(messages) <= MAX_HEARTBEATS or past.now >= messages[0].time + RATE_WINDOW:
         return None
 
     text = (
-        f"{leader} sent {follower} {len(send_times)} messages within "
-        f"{past.now - send_times[0]:.2f} s"
+        f"{leader} sent {follower} {len(messages)} messages within "
+        f"{past.now - messages[0].time:.2f} s"
     )
+    evidence = [
+        cite(sent.step, f"{describe_step(sent.step)}, and it sends {follower} {sent.kind}")
+        for sent in (messages[-1], messages[-2], messages[-3])
+    ]
     if message.cause is not None:
         hint = (
             f"It sent the last one on receiving {message.cause.kind}. "
             "An idle leader waits for its timer"
         )
-        return Violation(text, [leader, follower], hint, "answers-replies")
-    hint = "One heartbeat every 50 ms is enough. Is a timer from an earlier term still running?"
-    return Violation(text, [leader, follower], hint, "too-frequent")
+        return Violation(text, [leader, follower], hint, "answers-replies", evidence=evidence)
+    hint = "One heartbeat every 50 ms is enough"
+    return Violation(text, [leader, follower], hint, "too-frequent", evidence=evidence)
 
 
 election_timeout = Rule(
@@ -157,7 +163,13 @@ def _expect_election(past: Past, step: Step) -> None:
             f"{node} stepped down at {step.time:.3f} s, has heard nothing since, "
             "and has not asked for votes"
         )
-        return Violation(text, [node], "Did it restart its election timer?")
+        fact = cite(step, f"{describe_step(step)}, and steps down", attribute="role")
+        settings = past.trace.select("set", node=node)
+        has_set_timer = any(step.time <= event.time <= past.now for event in settings)
+        hint = (
+            "" if has_set_timer else "It has set no timer since. A follower needs an election timer"
+        )
+        return Violation(text, [node], hint, evidence=[fact])
 
     if step.before["role"] == "leader" and step.cause != "boot":
         past.after(MAX_SILENCE, stayed_passive)
@@ -232,10 +244,8 @@ def minority(s: Scenario) -> None:
             lambda: s.state(old_leader)["role"] != "leader",
             STEP_DOWN_TIME,
             expecting="the old leader steps down",
-            hint=(
-                f"{old_leader} cannot reach the new leader, but it reaches the other servers. Do "
-                "their replies carry their own term, and what does it do with that term?"
-            ),
+            hint=f"{old_leader} cannot reach the new leader, but it reaches the other servers",
+            waiting=[old_leader],
         )
         s.isolate(old_leader)
         s.wait(MAX_SILENCE + 0.1)

@@ -165,10 +165,7 @@ class Workload:
             all_caught_up,
             ELECTION_TIME + CATCH_UP_TIME,
             expecting="all running servers catch up with a leader",
-            hint=(
-                "No further command arrives. What makes the leader resend something that a "
-                "follower has missed?"
-            ),
+            waiting=self.self_declared_leaders(),
         )
 
     def self_declared_leaders(self) -> list[str]:
@@ -464,9 +461,7 @@ COMMON_RULES = (
 )
 RULES = (*COMMON_RULES, rules.applied_within(APPLY_TIME))
 RECOVERY_RULES = (rules.applied_within(CATCH_UP_TIME), rules.applied_promptly(APPLY_TIME))
-LITTLE_TRAFFIC = traffic_limit(
-    TRAFFIC_LIMIT, hint="Does a message carry entries that the follower already has?"
-)
+LITTLE_TRAFFIC = traffic_limit(TRAFFIC_LIMIT)
 COST = Measure(
     "messages per command per follower",
     "messages",

@@ -1,13 +1,24 @@
 """Finds the causes of violations in the Raft log lab.
 
-Most functions return a diagnosis and a hint.
+Most functions return a `Cause`. It has a hint only if the run shows what the hint says.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from labkit.authoring import Envelope, Fields, Past, Step, show
+from labkit.authoring import (
+    Cause,
+    Envelope,
+    Fields,
+    Past,
+    Step,
+    cite,
+    cite_stall,
+    describe_step,
+    show,
+)
+from labkit.protocols.raft.invariants import cite_commit, cite_entry
 
 # The key in `past.shared` under which the lab raft-snapshots keeps the latest leader's whole log.
 LEADERS_LOG = "leader's log"
@@ -53,7 +64,7 @@ def _last_index(request: Envelope) -> int:
     return request["previous_index"] + len(request["entries"])
 
 
-def false_acknowledgement(past: Past, reply: Envelope) -> tuple[str, str]:
+def false_acknowledgement(past: Past, reply: Envelope) -> Cause:
     """Explain why a follower acknowledged entries that differ from the leader's."""
     assert reply.step is not None
     request = reply.cause
@@ -64,57 +75,73 @@ def false_acknowledgement(past: Past, reply: Envelope) -> tuple[str, str]:
         if is_missing or (
             previous_index and log[previous_index - 1]["term"] != request["previous_term"]
         ):
-            return "no-consistency-check", (
+            hint = (
                 "It lacks the entry that precedes the new ones. "
                 "Check that entry's index and term first"
             )
+            return Cause("no-consistency-check", hint)
         if reply["index"] > _last_index(request):
             hint = f"The message confirms the leader's log only up to index {_last_index(request)}"
-            return "beyond-the-message", hint
+            return Cause("beyond-the-message", hint)
     elif request is not None and request.kind == "InstallSnapshot":
         last_index = request["last_index"]
         if reply["index"] > last_index:
             hint = f"The snapshot confirms the leader's log only up to index {last_index}"
-            return "beyond-the-snapshot", hint
-    return "mismatch", "Where did the follower put the entries from that message?"
+            return Cause("beyond-the-snapshot", hint)
+    return Cause("mismatch")
 
 
-def false_commit(step: Step) -> tuple[str, str]:
+def false_commit(step: Step) -> Cause:
     """Explain why a server treats an entry as committed that is not."""
     index = step.after["commit_index"]
     request = step.message
     if request is not None and request.kind == "AppendEntries":
         if index > request["commit_index"]:
             hint = f"The leader's commit index in that message is {request['commit_index']}"
-            return "beyond-the-leader", hint
+            return Cause("beyond-the-leader", hint)
         if any(reply.kind == "Appended" and not reply["success"] for reply in step.sent):
-            return "refused-message", (
+            hint = (
                 "It rejected that message, so the leader's commit index says nothing about its log"
             )
+            return Cause("refused-message", hint)
         if index > _last_index(request):
-            return "beyond-the-message", (
+            hint = (
                 f"That message shows that the logs match only up to index {_last_index(request)}. "
                 "Later entries may come from an earlier leader"
             )
-    return "not-committed", "How does a server learn that an entry in its own log is committed?"
+            return Cause("beyond-the-message", hint)
+    return Cause("not-committed")
 
 
-def minority_commit(past: Past, step: Step, holders: list[str]) -> tuple[str, str]:
+def minority_commit(past: Past, step: Step, holders: list[str]) -> Cause:
     """Explain why a leader committed an entry that only the minority `holders` have."""
     reply = step.message
     if reply is not None and reply.kind == "Appended" and reply.sender not in holders:
         if reply["term"] < step.after["term"]:
-            return "stale-reply", (
+            hint = (
                 f"It acted on {reply.sender}'s reply from term {reply['term']}, "
                 "which describes a different log"
             )
+            return Cause("stale-reply", hint)
         if reply["success"] and reply["index"] < step.after["commit_index"]:
-            return "match-too-high", (
+            hint = (
                 f"It acted on a reply in which {reply.sender} confirmed only index {reply['index']}"
             )
-    majority = len(past.nodes) // 2 + 1
-    hint = f"It needs {majority}. Which servers does the leader count, and on what evidence?"
-    return "minority", hint
+            return Cause("match-too-high", hint)
+
+    # The leader may count a server without the entry because of that server's last success.
+    successes = {
+        arrival.message.sender: arrival
+        for arrival in past.steps(step.node)
+        if arrival.message and arrival.message.kind == "Appended" and arrival.message["success"]
+    }
+    arrivals = [arrival for sender, arrival in successes.items() if sender not in holders]
+    arrivals.sort(key=lambda arrival: arrival.seq, reverse=True)
+    facts = [
+        cite(arrival, f"{describe_step(arrival)}, its last success. That server lacks the entry")
+        for arrival in arrivals
+    ]
+    return Cause("minority", evidence=facts)
 
 
 def has_applied(past: Past, node: str, index: int) -> bool:
@@ -122,24 +149,35 @@ def has_applied(past: Past, node: str, index: int) -> bool:
     return any(applied_index >= index for applied_index, _ in past.state[node]["applied"])
 
 
-def not_applied(past: Past, node: str, index: int) -> tuple[str, str]:
+def not_applied(past: Past, node: str, index: int) -> Cause:
     """Explain why a server has not applied a committed entry."""
     command = log_of(past, node)[index - 1]["command"]
+    facts = [
+        past.cite(
+            node,
+            "commit_index",
+            f"{node}'s commit index becomes {past.state[node]['commit_index']}",
+        ),
+        *cite_commit(past, index, node),
+        *cite_entry(past, node, index),
+    ]
     if not command:
-        return "falsy-command", (
+        hint = (
             f"{show(command)} is falsy in Python, but it is a valid command. "
             "Do you test entries with `is None`?"
         )
+        return Cause("falsy-command", hint, facts)
     has_restarted = len(past.boots(node)) > 1
     if has_restarted and all(
         applied_index > index for applied_index, _ in past.state[node]["applied"]
     ):
         hint = f"{node} has restarted. A restarted server reapplies the log from its first entry"
-        return "after-restart", hint
-    return "not-applied", "When the commit index grows, is every entry up to it applied?"
+        restart = cite(past.boots(node)[-1], f"{node} restarts after a crash")
+        return Cause("after-restart", hint, [restart, *facts])
+    return Cause("not-applied", evidence=facts)
 
 
-def stalled(past: Past, leader: str, node: str, index: int) -> tuple[str, str]:
+def stalled(past: Past, leader: str, node: str, index: int) -> Cause:
     """Explain why a server has not applied an entry that the leader accepted long ago."""
     if past.state[node]["commit_index"] >= index:
         return not_applied(past, node, index)
@@ -152,39 +190,60 @@ def stalled(past: Past, leader: str, node: str, index: int) -> tuple[str, str]:
     if node != leader:
         if node in lagging_servers:
             return _not_replicated(past, leader, node)
-        return "commit-unknown", (
-            f"The entry is committed, and {node} holds it. From which message does it learn that?"
-        )
+        hint = f"The entry is committed, and {node} holds it, but its commit index is lower"
+        facts = [
+            *cite_stall(past, leader, kind="AppendEntries", to=node),
+            *cite_commit(past, index, leader),
+        ]
+        return Cause("commit-unknown", hint, facts)
     if 2 * (len(connected_servers) - len(lagging_servers)) > len(past.nodes):
-        return "not-committed", (
-            f"A majority holds the entry, and {leader} has not committed it. "
-            "What is it waiting for?"
-        )
+        hint = f"A majority holds the entry, and {leader} has not committed it"
+        confirmations = {
+            arrival.message.sender: arrival
+            for arrival in reversed(past.steps(leader))
+            if _confirms(arrival.message, past.state[leader]["term"], index)
+            and arrival.message is not None
+        }
+        facts = [
+            cite(arrival, f"{leader} learns that {follower} holds index {index}")
+            for follower, arrival in confirmations.items()
+        ]
+        return Cause("not-committed", hint, facts or cite_stall(past, leader))
     return _not_replicated(past, leader, lagging_servers[0])
 
 
-def _not_replicated(past: Past, leader: str, follower: str) -> tuple[str, str]:
+def _confirms(reply: Envelope | None, term: int, index: int) -> bool:
+    """Return whether a message tells the leader of a term that its sender holds an index."""
+    if reply is None or reply.kind != "Appended" or not reply["success"]:
+        return False
+    return reply["term"] == term and isinstance(reply["index"], int) and reply["index"] >= index
+
+
+def _not_replicated(past: Past, leader: str, follower: str) -> Cause:
     """Explain why a follower does not catch up with its leader."""
     discarded_count = past.state[leader]["discarded"] if past.shared else 0
     if log_of(past, follower)[:discarded_count] != log_of(past, leader)[:discarded_count]:
         if past.sent(leader, "InstallSnapshot", to=follower, since=past.now - SNAPSHOT_WINDOW):
-            return "snapshot-ignored", (
-                f"{leader} keeps sending {follower} its snapshot. "
-                "Why does the follower not catch up?"
-            )
-        return "no-snapshot", (
-            f"{follower} needs entries that {leader} has discarded. When does it send its snapshot?"
-        )
+            hint = f"{leader} keeps sending {follower} its snapshot"
+            facts = cite_stall(past, leader, kind="InstallSnapshot", to=follower)
+            return Cause("snapshot-ignored", hint, facts)
+        hint = f"{follower} needs entries that {leader} has discarded, and gets no snapshot"
+        facts = [
+            *cite_stall(past, leader, to=follower),
+            past.cite(leader, "discarded", f"{leader} discards up to index {discarded_count}"),
+        ]
+        return Cause("no-snapshot", hint, facts)
 
     recent_appends = past.sent(
         leader, "AppendEntries", to=follower, since=past.now - ENTRIES_WINDOW
     )
+    facts = cite_stall(past, leader, to=follower)
     if not any(message["entries"] for message in recent_appends):
-        return "not-sent", (
-            f"{follower} lacks the entry, and {leader} has stopped sending it entries. "
-            "When does it resend?"
-        )
-    return "not-accepted", (
-        f"{follower} lacks the entry, although {leader} keeps sending entries. "
-        "Where should they begin?"
-    )
+        hint = f"{follower} lacks the entry, and {leader} has stopped sending it entries"
+        appends = past.sent(leader, "AppendEntries", to=follower)
+        appends_with_entries = [message for message in appends if message["entries"]]
+        if appends_with_entries:
+            facts = cite_stall(past, appends_with_entries[-1]) + facts
+        return Cause("not-sent", hint, facts)
+    hint = f"{follower} lacks the entry, although {leader} keeps sending entries"
+    return Cause("not-accepted", hint, facts)

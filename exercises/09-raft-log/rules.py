@@ -11,7 +11,23 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.authoring import Envelope, Past, Rule, Step, Violation, brief, hash_key, show
+from labkit.authoring import (
+    Cause,
+    Envelope,
+    Evidence,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    brief,
+    cite,
+    cite_stall,
+    describe_step,
+    describe_value,
+    hash_key,
+    show,
+)
+from labkit.protocols.raft.invariants import cite_commit, cite_entry, cite_last_write
 
 from ..raft_election.checks import is_from_idle_leader
 from . import diagnose
@@ -35,6 +51,11 @@ def describe_entry(log: list[Any], index: int) -> str:
     if command is None:
         return f"index {index}"
     return f"{brief(show(command), MAX_QUOTED)} (index {index})"
+
+
+def cite_change(step: Step, attribute: str, outcome: str) -> Evidence:
+    """Cite a step with what began it, and with what came of it for an attribute."""
+    return cite(step, f"{describe_step(step)}, and {outcome}", attribute=attribute)
 
 
 def last_term(log: list[Any]) -> int:
@@ -69,10 +90,13 @@ def _is_applied_pair(value: Any) -> bool:
 def _malformed(past: Past, step: Step) -> Violation | None:
     if not all(map(_is_entry, step.changed.get("log", ()))):
         text = f"{step.node}'s log holds something that is not an Entry"
-        return Violation(text, [step.node], diagnosis="log")
+        return Violation(
+            text, [step.node], diagnosis="log", evidence=[cite(step, text, attribute="log")]
+        )
     if not all(map(_is_applied_pair, step.changed.get("applied", ()))):
         text = f"{step.node}'s applied holds something that is not a pair (index, command)"
-        return Violation(text, [step.node], diagnosis="applied")
+        fact = cite(step, text, attribute="applied")
+        return Violation(text, [step.node], diagnosis="applied", evidence=[fact])
     return None
 
 
@@ -95,7 +119,13 @@ def _obeys_stale_leader(past: Past, step: Step) -> Violation | None:
         f"{request.sender}'s AppendEntries from term {request['term']}"
     )
     hint = "A deposed leader's entries may conflict with committed ones"
-    return Violation(text, [step.node, request.sender], hint)
+    evidence = [
+        cite_change(step, "log", "accepts it"),
+        past.cite(
+            step.node, "term", f"{step.node} enters term {term}", at=past.steps(step.node)[-2]
+        ),
+    ]
+    return Violation(text, [step.node, request.sender], hint, evidence=evidence)
 
 
 election_restriction = Rule(
@@ -125,18 +155,18 @@ def _votes_for_outdated_log(past: Past, step: Step) -> Violation | None:
         f"in term {request['last_term']}. "
         f"Its own log ends at index {len(log)} in term {last_term(log)}"
     )
-    if step.before["discarded"]:
-        hint = (
-            "Does the comparison include the discarded entries, "
-            "both their count and their last term?"
-        )
+    evidence = [cite_change(step, "log", "votes for it"), *cite_entry(past, step.node, len(log))]
+    if discarded_count := step.before["discarded"]:
+        hint = ""
+        fact = f"{step.node} discards its log up to index {discarded_count}"
+        evidence.append(past.cite(step.node, "discarded", fact))
     else:
         hint = (
             "Compare the terms of the last entries first. "
             "If they are equal, the longer log is more up to date"
         )
     diagnosis = "older-term" if request["last_term"] < last_term(log) else "shorter"
-    return Violation(text, [step.node, request.sender], hint, diagnosis)
+    return Violation(text, [step.node, request.sender], hint, diagnosis, evidence=evidence)
 
 
 @dataclass
@@ -146,10 +176,12 @@ class Acknowledged:
     Attributes:
         leader_logs: For each term, the log of its leader.
         by_follower: For each follower, the term and the entries of its highest acknowledgement.
+        replies: For each follower, that acknowledgement.
     """
 
     leader_logs: dict[int, list[Any]] = field(default_factory=dict)
     by_follower: dict[str, tuple[int, list[Any]]] = field(default_factory=dict)
+    replies: dict[str, Envelope] = field(default_factory=dict)
 
 
 acknowledgements = Rule(
@@ -180,25 +212,37 @@ def _acknowledged_entry_lost(past: Past, step: Step) -> Violation | None:
         return None
 
     index = _first_difference(log, entries, limit=len(entries))
+    if step.cause != "boot" and step.after["term"] != term:
+        # A later leader has replaced the entries from this index on, which it may do.
+        memory.by_follower[node] = (term, entries[: index - 1])
+        return None
+
     fact = f"{node} acknowledged {describe_entry(entries, index)} in term {term}"
+    reply = memory.replies[node]
+    evidence = [
+        cite_change(step, "log", f"its entry {index} is gone"),
+        cite(reply, f"{node} acknowledges the log up to index {reply['index']}"),
+        *cite_entry(past, node, index, at=reply.step),
+    ]
     if step.cause == "boot":
-        hint = "Entries must be on disk before they are acknowledged"
-        if step.after["discarded"]:
-            hint = (
-                "Which snapshot and which log did it find on its disk, "
-                "and how much of them did it keep?"
-            )
-        return Violation(f"{fact}, but lost it in a restart", [node], hint, "not-durable")
-    if step.after["term"] == term:
+        evidence += cite_last_write(past, node, before=step)
+        text = f"{fact}, but lost it in a restart"
+        holding_steps = [
+            own for own in past.steps(node) if len(whole_log(past, own.after)) >= index
+        ]
+        hint = ""
+        if holding_steps and not any(own.written for own in holding_steps):
+            hint = "It wrote nothing to its disk while it held that entry"
+        return Violation(text, [node], hint, "not-durable", evidence=evidence)
+
+    hint = ""
+    if step.message is not None and step.message.kind == "AppendEntries":
         hint = (
             "A message may be stale or carry only some entries. Delete an entry only if the "
             "message has a conflicting one at its index"
         )
-        return Violation(f"{fact}, but deleted it in the same term", [node], hint, "truncates")
-
-    # A later leader has replaced the entries from this index on, which it may do.
-    memory.by_follower[node] = (term, entries[: index - 1])
-    return None
+    text = f"{fact}, but deleted it in the same term"
+    return Violation(text, [node], hint, "truncates", evidence=evidence)
 
 
 @acknowledgements.on_send("Appended")
@@ -225,12 +269,19 @@ def _false_acknowledgement(past: Past, reply: Envelope) -> Violation | None:
                 f"{follower} told {leader} that their logs match up to index {index}, "
                 "but they do not"
             )
-            diagnosis, hint = diagnose.false_acknowledgement(past, reply)
-            return Violation(text, [follower, leader], hint, diagnosis)
+            differing_index = _first_difference(entries, leader_entries, limit=index)
+            evidence = [
+                cite_change(step, "log", f"acknowledges index {index}"),
+                *cite_entry(past, follower, differing_index),
+                *cite_entry(past, leader, differing_index),
+            ]
+            cause = diagnose.false_acknowledgement(past, reply)
+            return cause.violation(text, [follower, leader], evidence)
 
     highest_term, highest_entries = memory.by_follower.get(follower, (0, []))
     if (term, index) > (highest_term, len(highest_entries)):
         memory.by_follower[follower] = (term, entries)
+        memory.replies[follower] = reply
     return None
 
 
@@ -250,7 +301,8 @@ def _wrong_commit_index(past: Past, step: Step) -> Violation | None:
     if step.cause != "boot" and index < old_index:
         text = f"{node}'s commit index decreased from {old_index} to {index}"
         hint = "Committed entries stay committed, regardless of late messages or new terms"
-        return Violation(text, [node], hint, "decreases")
+        evidence = [_cite_new_commit_index(step), *cite_commit(past, old_index, node)]
+        return Violation(text, [node], hint, "decreases", evidence=evidence)
 
     log = whole_log(past, step.after)
     committed_entries = past.memory
@@ -258,16 +310,25 @@ def _wrong_commit_index(past: Past, step: Step) -> Violation | None:
     contradicts = index > len(log) or log[:overlap] != committed_entries[:overlap]
     commits_more = index > len(committed_entries)
     if contradicts or (commits_more and not _may_be_first_to_commit(past, step, log[:index])):
-        entry = describe_entry(log, _first_difference(log, committed_entries, limit=index))
+        wrong_index = _first_difference(log, committed_entries, limit=index)
+        entry = describe_entry(log, wrong_index)
         text = f"{node} treats {entry} as committed, but no leader has committed that entry"
-        diagnosis, hint = diagnose.false_commit(step)
-        return Violation(text, [node], hint, diagnosis)
+        evidence = [_cite_new_commit_index(step), *cite_entry(past, node, wrong_index)]
+        if step.message is not None and step.message.sender in past.nodes:
+            evidence += cite_entry(past, step.message.sender, wrong_index)
+        return diagnose.false_commit(step).violation(text, [node], evidence)
 
     if commits_more:
         if finding := _premature_commit(past, step, log):
             return finding
         committed_entries[:] = log[:index]
     return None
+
+
+def _cite_new_commit_index(step: Step) -> Evidence:
+    return cite_change(
+        step, "commit_index", f"its commit index is then {step.after['commit_index']}"
+    )
 
 
 def _may_be_first_to_commit(past: Past, step: Step, entries: list[Any]) -> bool:
@@ -300,8 +361,8 @@ def _premature_commit(past: Past, step: Step, log: list[Any]) -> Violation | Non
             f"{node} committed {describe_entry(log, index)}, "
             f"which only {len(holders)} of {len(past.nodes)} servers hold"
         )
-        diagnosis, hint = diagnose.minority_commit(past, step, holders)
-        return Violation(text, [node], hint, diagnosis)
+        evidence = [_cite_new_commit_index(step), *cite_entry(past, node, index)]
+        return diagnose.minority_commit(past, step, holders).violation(text, [node], evidence)
 
     # An entry from an earlier term is safe only if all servers hold it.
     term = step.after["term"]
@@ -316,7 +377,12 @@ def _premature_commit(past: Past, step: Step, log: list[Any]) -> Violation | Non
             "A later leader may still overwrite it (Figure 8). "
             "Count replicas only for entries of the current term"
         )
-        return Violation(text, [node], hint, "old-term")
+        evidence = [
+            _cite_new_commit_index(step),
+            *cite_entry(past, node, index),
+            past.cite(node, "role", f"{node} becomes the leader of term {term}"),
+        ]
+        return Violation(text, [node], hint, "old-term", evidence=evidence)
     return None
 
 
@@ -331,7 +397,10 @@ def _misapplied(past: Past, step: Step) -> Violation | None:
     applied_before = [] if step.cause == "boot" else step.before["applied"]
     if applied[: len(applied_before)] != applied_before:
         text = f"{step.node} changed commands in applied"
-        return Violation(text, [step.node], "Only apply may append to it", "rewritten")
+        cause = Cause("rewritten", "Only apply may append to it")
+        return cause.violation(
+            text, [step.node], [cite_change(step, "applied", "rewrites applied")]
+        )
 
     previous_index = applied_before[-1][0] if applied_before else 0
     for index, command in applied[len(applied_before) :]:
@@ -346,32 +415,51 @@ def _wrong_application(
 ) -> Violation | None:
     """Check one command that a step has applied, after the one at the index `previous_index`."""
     node = step.node
+
+    def violation(text: str, cause: Cause) -> Violation:
+        application = cite_change(step, "applied", f"applies index {index}")
+        return cause.violation(text, [node], [application, *cite_entry(past, node, index)])
+
     if command is None:
         text = f"{node} applied index {index}, which holds no command"
-        return Violation(text, [node], "Skip no-op entries", "no-op")
+        return violation(text, Cause("no-op", "Skip no-op entries"))
 
     fact = f"{node} applied {show(command)} as index {index}"
     if index <= previous_index:
-        hint = "Keep track of the last applied index"
-        return Violation(f"{fact} after index {previous_index}", [node], hint, "twice")
+        cause = Cause("twice", evidence=cite_commit(past, index, node))
+        return violation(f"{fact} after index {previous_index}", cause)
 
     commit_index = step.after["commit_index"]
     if index > commit_index:
         text = f"{fact}, but its commit index is {commit_index}"
         hint = "An entry that is not committed may still be overwritten"
-        return Violation(text, [node], hint, "uncommitted")
+        commit = past.cite(node, "commit_index", f"{node}'s commit index becomes {commit_index}")
+        return violation(text, Cause("uncommitted", hint, [commit]))
 
     log = whole_log(past, step.after)
     if not _holds_command(log, index, command):
         text = f"{fact}, but its log has a different entry there"
-        return Violation(text, [node], "Is your first index 1?", "wrong-index")
+        return violation(text, _wrong_index(step, log, index, command))
 
     for skipped_index in range(previous_index + 1, index):
         if log[skipped_index - 1]["command"] is not None:
             text = f"{fact}, but not {describe_entry(log, skipped_index)}"
-            diagnosis, hint = diagnose.not_applied(past, node, skipped_index)
-            return Violation(text, [node], hint, diagnosis)
+            return violation(text, diagnose.not_applied(past, node, skipped_index))
     return None
+
+
+def _wrong_index(step: Step, log: list[Any], index: Any, command: Any) -> Cause:
+    """Explain why a step has given a command an index at which the log does not hold it."""
+    if type(index) is not int:
+        return Cause("wrong-index")
+    discarded_count = step.after["discarded"]
+    if discarded_count and _holds_command(log, index + discarded_count, command):
+        return Cause(
+            "wrong-index", f"That index leaves out the {discarded_count} discarded entries"
+        )
+    if _holds_command(log, index + 1, command):
+        return Cause("wrong-index", f"The command has index {index + 1}. The first index is 1")
+    return Cause("wrong-index")
 
 
 proposals = Rule(
@@ -390,19 +478,22 @@ def _wrong_index_in_reply(past: Past, call: Any) -> Violation | None:
         return None
 
     fact = f"{step.node} replied that {brief(show(command), MAX_QUOTED)} has index {index}"
-    if step.after["role"] != "leader":
+    role = step.after["role"]
+    if role != "leader":
         hint = "Only a leader accepts commands. Other servers return None"
-        return Violation(
-            f"{fact}, but it is a {step.after['role']}", [step.node], hint, "not-leader"
-        )
-    if type(index) is int and _holds_command(whole_log(past, step.after), index, command):
+        evidence = [
+            cite_change(step, "log", f"replies with the index {index}"),
+            past.cite(step.node, "role", f"{step.node} becomes a {role}", at=step),
+        ]
+        text = f"{fact}, but it is a {role}"
+        return Violation(text, [step.node], hint, "not-leader", evidence=evidence)
+    log = whole_log(past, step.after)
+    if type(index) is int and _holds_command(log, index, command):
         return None
 
     text = f"{fact}, but its log has a different entry there"
-    hint = "Is your first index 1?"
-    if step.after["discarded"]:
-        hint = "Do the discarded entries count?"
-    return Violation(text, [step.node], hint, "wrong-index")
+    evidence = [cite_change(step, "log", f"replies with the index {index}")]
+    return _wrong_index(step, log, index, command).violation(text, [step.node], evidence)
 
 
 @proposals.on_receive("Propose")
@@ -425,17 +516,18 @@ def _not_accepted(past: Past, step: Step) -> Violation | None:
         return None
 
     command = request["command"]
+    evidence = [cite(step, f"{describe_step(step)}, as the leader", attribute="role")]
     new_entries = log_of(past, node)[len(whole_log(past, step.before)) :]
     if any(hash_key(entry["command"]) == hash_key(command) for entry in new_entries):
         text = f"{node} appended {show(command)}, but has not replied with its index"
         hint = "Reply immediately. The index is provisional: the command may never be committed"
-        return Violation(text, [node], hint, "late")
+        return Violation(text, [node], hint, "late", evidence=evidence)
 
     text = f"{node} is the leader, but did not accept {show(command)}"
     hint = ""
     if not command:
         hint = "A leader appends every command. Only None means that there is no command"
-    return Violation(text, [node], hint, "refused")
+    return Violation(text, [node], hint, "refused", evidence=evidence)
 
 
 def applied_within(seconds: float) -> Rule:
@@ -497,8 +589,9 @@ def _not_applied_by_majority(past: Past, reply: Envelope, term: int) -> Violatio
         if not diagnose.has_applied(past, node, index):
             entry = describe_entry(log_of(past, leader), index)
             text = f"{leader} accepted {entry} at {reply.time:.2f} s, but {node} has not applied it"
-            diagnosis, hint = diagnose.stalled(past, leader, node, index)
-            return Violation(text, [node, leader], hint, diagnosis)
+            cause = diagnose.stalled(past, leader, node, index)
+            evidence = [*cause.evidence, *cite_entry(past, leader, index)]
+            return cause.violation(text, [node, leader], evidence)
     return None
 
 
@@ -530,11 +623,26 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
         f"{follower} has rejected {leader}'s entries {rejection_count} times, and its log is "
         "unchanged"
     )
-    hint = (
-        "Can a rejection tell the leader where to resume: "
-        "at the end of a short log, or before all entries of a conflicting term?"
-    )
-    return Violation(text, [leader, follower], hint)
+    rejections = [sent for sent in past.sent(follower, "Appended", leader) if not sent["success"]]
+    requests = [rejection.cause for rejection in rejections[-MAX_REJECTIONS:] if rejection.cause]
+    evidence = [
+        cite(
+            rejection.step,
+            f"{describe_step(rejection.step)}, and replies {describe_value(rejection.message)}",
+        )
+        for rejection in reversed(rejections[-2:])
+    ]
+    # What the leader made of a rejection decides what it tries next.
+    arrivals = [step for step in past.steps(leader) if step.message in rejections]
+    evidence += [cite(arrival, describe_step(arrival)) for arrival in arrivals[-1:]]
+    positions = {hash_key(request.fields.get("previous_index")) for request in requests}
+    hint = ""
+    if 2 * len(positions) > len(requests):
+        hint = (
+            f"{leader} has tried {len(positions)} positions. Can a rejection tell it where to "
+            "resume: at the end of a short log, or before all entries of a conflicting term?"
+        )
+    return Violation(text, [leader, follower], hint, evidence=evidence)
 
 
 no_resending = Rule(
@@ -563,5 +671,8 @@ def _keeps_resending(past: Past, message: Envelope) -> Violation | None:
         f"{follower} has {leader}'s whole log, but {leader} has sent it {message.kind} with "
         f"{message.size:,} bytes {past.memory[transfer]} times"
     )
-    hint = "How does a leader learn what a follower has, and which messages can make it forget?"
-    return Violation(text, [leader, follower], hint)
+    evidence = [
+        cite(message, f"{leader} sends {follower} {message.kind} once more"),
+        *cite_stall(past, leader, kind=message.kind, to=follower),
+    ]
+    return Violation(text, [leader, follower], evidence=evidence)

@@ -527,7 +527,6 @@ COST_AFTER_FAULTS = steady_state_cost(
     unit="messages per request",
     clients=METERED_USERS,
     requests=METERED_REQUESTS,
-    hint="Which messages are still being sent because of the earlier faults, and what stops them?",
 )
 
 exercise = Exercise(

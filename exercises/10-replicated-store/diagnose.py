@@ -1,6 +1,6 @@
 """Finds the causes of wrong and missing answers in the replicated store.
 
-An explanation is a diagnosis and a hint, or None if the trace does not show the cause.
+The functions return a `Cause`, or None if the trace does not show one.
 """
 
 from __future__ import annotations
@@ -8,7 +8,18 @@ from __future__ import annotations
 import math
 from typing import Any
 
-from labkit.authoring import Call, Envelope, Explanation, Fields, Past, nested_values
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    cite,
+    cite_stall,
+    describe_value,
+    nested_values,
+)
 from labkit.authoring.key_value import Anomaly
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
@@ -54,8 +65,31 @@ def _server_reply(call: Call) -> Envelope | None:
     return message if message and message.sender in SERVERS and message.step else None
 
 
-def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
-    """Explain why a reply is not linearizable."""
+def _cite_commits(past: Past, server: str, request: Envelope) -> list[Evidence]:
+    """Cite the steps in which a server first committed a request, and then a second copy of it."""
+    facts: list[Evidence] = []
+    for step in past.steps(server):
+        if "raft.commit_index" in step.changed and _times_committed(step.after, request) > len(
+            facts
+        ):
+            text = f"{server} commits request {request['number']} of {request['client']}"
+            if facts:
+                return [*facts, cite(step, f"{text} again")]
+            facts.append(cite(step, text, attribute="raft.commit_index"))
+    return facts
+
+
+def why_wrong(past: Past, anomaly: Anomaly) -> Cause:
+    """Explain why a reply is not linearizable, beginning with where the clerk got it from."""
+    cause = _wrong_reply_cause(past, anomaly) or Cause(anomaly.kind)
+    reply = _server_reply(anomaly.call)
+    if reply is None or reply.step is None:
+        return cause
+    origin = cite(reply.step, f"{reply.sender} replies with {describe_value(reply.message)}")
+    return cause._replace(evidence=[origin, *cause.evidence])
+
+
+def _wrong_reply_cause(past: Past, anomaly: Anomaly) -> Cause | None:
     call = anomaly.call
     reply = _server_reply(call)
     attempts = _attempts(past, call)
@@ -66,32 +100,31 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Explanation:
     state = reply.step.after
 
     if reply.kind != "Reply":
-        return "not-a-reply", (
+        hint = (
             f"{server} replied with {reply.kind}, and the clerk passed that on. A server that "
             "cannot serve a request returns nothing; `self.send(sender, ...)` notifies a clerk "
             "without replying to it"
         )
+        return Cause("not-a-reply", hint)
     if reply["number"] != request["number"]:
-        return "another-request", (
+        hint = (
             f"{server} answered request {request['number']} with the reply to a request numbered "
             f"{reply['number']}. A request is identified by its client and number together, not "
             "by its log index"
         )
+        return Cause("another-request", hint)
 
     writes = _attempts(past, anomaly.write) if anomaly.write else []
     if anomaly.kind == "applied-twice" and writes and _times_committed(state, writes[0]) > 1:
-        return "twice-in-the-log", (
-            "The clerk retried, so that request is in the log twice. "
-            "How does each Store recognize the second copy?"
-        )
+        hint = "That request is in the log twice, and the Store has executed both copies"
+        return Cause("twice-in-the-log", hint, _cite_commits(past, server, writes[0]))
     if anomaly.kind in ("stale", "lost") and writes:
         return _uncommitted_write(past, call) or _missed_write(past, call, reply, writes[0])
     if anomaly.kind == "reordered":
         return _uncommitted_write(past, call)
     if anomaly.kind == "wrong-reply" and _times_committed(state, request) > 1:
-        return "retry", (
-            "This request is in the log twice. Does a retry get the result of the first execution?"
-        )
+        hint = "This request is in the log twice. A retry must get the first execution's result"
+        return Cause("retry", hint, _cite_commits(past, server, request))
     return None
 
 
@@ -115,7 +148,7 @@ def _first_commits(past: Past) -> dict[str, int]:
     return first_commits
 
 
-def _uncommitted_write(past: Past, wrong_call: Call) -> Explanation:
+def _uncommitted_write(past: Past, wrong_call: Call) -> Cause | None:
     """Detect that this reply, or an earlier one for its key, showed a write before its commit."""
     first_commits = _first_commits(past)
     if not first_commits:
@@ -130,15 +163,17 @@ def _uncommitted_write(past: Past, wrong_call: Call) -> Explanation:
             continue
         for word in str(reply["answer"] or "").split():
             if reply.step.seq < first_commits.get(word, math.inf):
-                return "not-committed", (
+                hint = (
                     f"{reply.sender}'s reply at {reply.time:.3f} s contained {word!r}, which was "
                     "not committed. An entry may be lost until Raft calls `apply`: execute it "
                     "there, and nowhere else"
                 )
+                fact = cite(reply.step, f"{reply.sender} replies with {word!r} before its commit")
+                return Cause("not-committed", hint, [fact])
     return None
 
 
-def _missed_write(past: Past, call: Call, reply: Envelope, write: Envelope) -> Explanation:
+def _missed_write(past: Past, call: Call, reply: Envelope, write: Envelope) -> Cause | None:
     """Explain why a server's reply to a call lacks the effect of the earlier Request `write`."""
     assert reply.step is not None
     server = reply.sender
@@ -148,16 +183,16 @@ def _missed_write(past: Past, call: Call, reply: Envelope, write: Envelope) -> E
     if not _times_committed(state, write):
         return None
 
-    fact = f"{server} has committed both requests, in that order"
+    hint = f"{server} has committed both requests"
+    commits = _cite_commits(past, server, write)
     boots = [step for step in past.boots(server) if step.seq < reply.seq]
     if len(boots) > 1:
-        hint = f"{fact}, and has restarted. Is the whole log replayed into its Store?"
-        return "after-restart", hint
-    question = "Does its Store execute each committed request, whether or not it is the leader?"
-    return "not-applied", f"{fact}. {question}"
+        restart = cite(boots[-1], f"{server} restarts after a crash")
+        return Cause("after-restart", f"{hint}, and has restarted", [restart, *commits])
+    return Cause("not-applied", hint, commits)
 
 
-def _read_outside_log(past: Past, call: Call, reply: Envelope, write: Envelope) -> Explanation:
+def _read_outside_log(past: Past, call: Call, reply: Envelope, write: Envelope) -> Cause | None:
     """Explain why a Get that did not go through the log missed the Request `write`."""
     assert reply.step is not None
     server = reply.sender
@@ -172,24 +207,30 @@ def _read_outside_log(past: Past, call: Call, reply: Envelope, write: Envelope) 
 
     replied_at_once = reply.step in arrivals
     if replied_at_once and not _times_committed(reply.step.after, write):
-        return "local-read", (
+        hint = (
             f"{server} served the read from its own store without contacting any other "
             "server. On its own, it cannot know whether it is stale or has been deposed. The "
             "simplest remedy is to put Gets in the log too"
         )
+        return Cause("local-read", hint)
 
     state = arrivals[-1].after
     committed_terms = [entry.get("term") for entry in _committed_entries(state)]
     is_new_leader = state["raft.role"] == "leader" and state["raft.term"] not in committed_terms
     if is_new_leader and not _times_committed(state, write):
-        return "read-before-commit", (
+        hint = (
             f"When the Get arrived, {server} had not yet committed an entry of its own term. "
             "Until then, a new leader does not know which entries are committed"
         )
+        facts = [
+            cite(arrivals[-1], f"{server} receives the Get"),
+            past.cite(server, "raft.role", f"{server} becomes the leader", at=arrivals[-1]),
+        ]
+        return Cause("read-before-commit", hint, facts)
     return None
 
 
-def why_unanswered(past: Past, call: Call) -> Explanation:
+def why_unanswered(past: Past, call: Call) -> Cause | None:
     """Explain where a request is stuck."""
     clerk = call.node
     attempts = _attempts(past, call)
@@ -202,31 +243,36 @@ def why_unanswered(past: Past, call: Call) -> Explanation:
     asked_servers = sorted({request.receiver for request in attempts if request.time > since})
 
     if len(attempts) == 1 and first_attempt.receiver not in contacted_nodes:
-        return "no-retry", (
+        hint = (
             f"{clerk} sent this request once, to {first_attempt.receiver}. "
             "A clerk must retry until it gets a reply"
         )
+        return Cause("no-retry", hint)
     if asked_servers and not any(
         past.connected(clerk, id) for id in contacted_nodes if id in SERVERS
     ):
-        return "asks-the-dead", (
+        hint = (
             f"{clerk} keeps trying {' and '.join(asked_servers)}, which it cannot reach. "
             "After a timeout, try another server"
         )
+        return Cause("asks-the-dead", hint)
 
     leaders = [id for id in past.majority(SERVERS) if past.state[id]["raft.role"] == "leader"]
     if not leaders:
-        hint = "No server in the majority is the leader. Does every Server start its Raft part?"
-        return "no-leader", hint
+        hint = "No server in the majority is the leader"
+        if all(past.state[id]["raft.role"] is None for id in SERVERS):
+            hint += ", and none has started its Raft part"
+        return Cause("no-leader", hint)
     leader = leaders[0]
     if _times_committed(past.state[leader], first_attempt):
-        return "committed", (
-            f"The request is committed, and {leader} is the leader. "
-            "Who replies when it is applied, even if it is a duplicate?"
-        )
+        hint = f"The request is committed, and {leader} is the leader"
+        facts = [
+            *_cite_commits(past, leader, first_attempt),
+            *cite_stall(past, clerk, kind="Request", to=leader),
+        ]
+        return Cause("committed", hint, facts)
     if asked_servers and leader not in asked_servers:
-        return "leader-not-asked", (
-            f"{leader} is the leader, but {clerk} sends its request to "
-            f"{' and '.join(asked_servers)}. How does the request reach the leader?"
-        )
+        hint = f"{leader} is the leader, but {clerk} sends its request to {' and '.join(asked_servers)}"
+        fact = past.cite(leader, "raft.role", f"{leader} becomes the leader")
+        return Cause("leader-not-asked", hint, [fact])
     return None

@@ -401,7 +401,6 @@ COMMON_RULES = (
     disk_limit(
         disk_size_limit,
         statement=f"A server's disk has room for {DISK_CAPACITY} commands.",
-        hint="Which old commands are still on disk, and who needs them?",
     ),
 )
 RULES = (*COMMON_RULES, log_rules.applied_within(log.APPLY_TIME))

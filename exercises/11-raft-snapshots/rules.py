@@ -10,10 +10,23 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from labkit.authoring import Envelope, Fields, Past, Rule, Step, Violation, hash_key
+from labkit.authoring import (
+    Cause,
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    cite,
+    describe_value,
+    hash_key,
+)
+from labkit.protocols.raft.invariants import cite_entry, cite_last_write
 
 from ..raft_log.diagnose import LEADERS_LOG, whole_log
-from ..raft_log.rules import describe_entry, entry_at, last_term
+from ..raft_log.rules import cite_change, describe_entry, entry_at, last_term
 
 CHAT_LENGTH = 10  # the number of messages that the chat keeps in `applied`
 LOG_LIMIT = 40  # the number of applied entries that may still be in the log
@@ -46,13 +59,47 @@ def _may_load_snapshot(step: Step) -> bool:
     return step.cause == "boot" or _received_snapshot(step) is not None
 
 
+def _cite_snapshot_origin(past: Past, step: Step) -> list[Evidence]:
+    """Cite where the snapshot that a server has after a step comes from."""
+    node = step.node
+    if snapshot := _received_snapshot(step):
+        sent = cite(
+            snapshot, f"{snapshot.sender} sends its snapshot up to index {snapshot['last_index']}"
+        )
+        return [sent, *_cite_compaction(past, snapshot.sender, snapshot.seq)]
+    if step.cause == "boot":
+        return [*cite_last_write(past, node, before=step), *_cite_compaction(past, node, step.seq)]
+    return _cite_compaction(past, node, step.first)
+
+
+def _cite_compaction(past: Past, node: str, before_seq: int) -> list[Evidence]:
+    """Cite the last step before an event in which a running server discarded entries."""
+    compactions = [
+        step
+        for step in past.steps(node)
+        if step.first < before_seq and step.cause != "boot" and step.changed.get("discarded")
+    ]
+    return [
+        cite(step, f"{node} discards up to index {step.after['discarded']}", attribute="discarded")
+        for step in compactions[-1:]
+    ]
+
+
+def _wrong_log(past: Past, step: Step, text: str, cause: Cause) -> Violation:
+    """Return the violation for a step that has left a server with the wrong log."""
+    first_index = step.after["discarded"] + 1
+    outcome = f"its log then has {len(step.after['log'])} entries, from index {first_index}"
+    evidence = [cite_change(step, "log", outcome), *_cite_snapshot_origin(past, step)]
+    return cause.violation(text, [step.node], evidence)
+
+
 @compaction.on_change("log", "discarded", "role", "commit_index")
 def _wrong_compaction(past: Past, step: Step) -> Violation | None:
     high_water_marks: HighWaterMarks = past.memory
     high_water_marks.commit_index = max(high_water_marks.commit_index, step.after["commit_index"])
     leaders_log = past.shared.get(LEADERS_LOG, [])
 
-    finding = _wrong_prefix(step, leaders_log, high_water_marks.commit_index)
+    finding = _wrong_prefix(past, step, leaders_log, high_water_marks.commit_index)
     has_compacted = step.after["discarded"] != (step.before["discarded"] or 0)
     if finding is None and (has_compacted or _may_load_snapshot(step)):
         finding = _moved_entry(past, step, leaders_log) or _wrong_suffix(past, step, leaders_log)
@@ -66,7 +113,7 @@ def _wrong_compaction(past: Past, step: Step) -> Violation | None:
 
 
 def _wrong_prefix(
-    step: Step, leaders_log: list[Any], highest_commit_index: int
+    past: Past, step: Step, leaders_log: list[Any], highest_commit_index: int
 ) -> Violation | None:
     """Check how many entries a server has discarded, given the highest commit index so far."""
     node = step.node
@@ -80,8 +127,8 @@ def _wrong_prefix(
     )
     if not 0 <= discarded_count <= limit:
         text = f"{node} has discarded its log up to index {discarded_count}, which is not committed"
-        hint = "A snapshot covers only applied entries. Which index do you assign to it?"
-        return Violation(text, [node], hint, "uncommitted")
+        hint = "A snapshot covers only applied entries"
+        return _wrong_log(past, step, text, Cause("uncommitted", hint))
 
     discarded_before = step.before["discarded"] or 0
     snapshot = _received_snapshot(step)
@@ -94,7 +141,8 @@ def _wrong_prefix(
             f"{node} had discarded its log up to index {discarded_before}, but went back to index "
             f"{discarded_count}"
         )
-        return Violation(text, [node], LATE_SNAPSHOT_HINT, "old-snapshot")
+        own_snapshot = _cite_compaction(past, node, step.first)
+        return _wrong_log(past, step, text, Cause("old-snapshot", LATE_SNAPSHOT_HINT, own_snapshot))
     return None
 
 
@@ -113,15 +161,8 @@ def _moved_entry(past: Past, step: Step, leaders_log: list[Any]) -> Violation | 
             f"{node} has discarded {discarded_count} entries, so it now has "
             f"{describe_entry(new_log, index)}. That entry had index {old_log.index(entry) + 1}"
         )
-        hint = (
-            f"The first entry of `log` has index {discarded_count + 1}. Does the list begin there?"
-        )
-        if step.cause == "boot":
-            hint = (
-                "After a restart, how does the server know "
-                "at which index the log on its disk begins?"
-            )
-        return Violation(text, [node], hint, "moved")
+        hint = f"The first entry of `log` must be the one with index {discarded_count + 1}"
+        return _wrong_log(past, step, text, Cause("moved", hint))
     return None
 
 
@@ -137,11 +178,7 @@ def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Violation |
         if new_log[:index] == leaders_log[:index]:
             return None
         text = f"{node} restarted with commit index {index}, but its log does not reach that index"
-        hint = (
-            "The crash may have come between two writes. "
-            "Does the log on its disk match the snapshot on its disk?"
-        )
-        return Violation(text, [node], hint, "log-behind-snapshot")
+        return _wrong_log(past, step, text, Cause("log-behind-snapshot", _crash_hint(past, step)))
 
     # The index of the first entry that the server may have dropped.
     first_dropped_index = len(new_log) + 1
@@ -154,7 +191,8 @@ def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Violation |
             f"although its snapshot ends at index {discarded_count}"
         )
         hint = "Keep the entries after a snapshot: a leader may rely on them"
-        return Violation(text, [node], hint, "drops-suffix")
+        origin = cite_entry(past, node, first_dropped_index)
+        return _wrong_log(past, step, text, Cause("drops-suffix", hint, origin))
 
     has_conflict = entry_at(old_log, discarded_count) != entry_at(leaders_log, discarded_count)
     suffix = new_log[discarded_count:]
@@ -169,8 +207,18 @@ def _wrong_suffix(past: Past, step: Step, leaders_log: list[Any]) -> Violation |
             "Keep the rest of the log only if it contains the snapshot's last entry, "
             "with the same term"
         )
-        return Violation(text, [node], hint, "keeps-conflict")
+        origin = cite_entry(past, node, discarded_count)
+        return _wrong_log(past, step, text, Cause("keeps-conflict", hint, origin))
     return None
+
+
+def _crash_hint(past: Past, boot: Step) -> str:
+    """Point out a crash in the middle of a step that wrote to the disk, if there was one."""
+    earlier_steps = [step for step in past.steps(boot.node) if step.seq < boot.first]
+    if not (earlier_steps and earlier_steps[-1].interrupted and earlier_steps[-1].written):
+        return ""
+    keys = ", ".join(map(repr, earlier_steps[-1].written))
+    return f"It crashed in the middle of a step, in which it had written only {keys} to its disk"
 
 
 true_positions = Rule(
@@ -199,7 +247,9 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
 
     if message.kind == "RequestVote" and index != len(log):
         text = f"says that its log ends at index {index}, but it ends at index {len(log)}"
-        hint = "Do the discarded entries count?" if discarded_count else "Is your first index 1?"
+        hint = ""
+        if discarded_count and index == len(log) - discarded_count:
+            hint = f"That index leaves out the {discarded_count} discarded entries"
         return Misstatement(text, "wrong-index", hint)
     if type(index) is not int or not 0 <= index <= len(log):
         return None
@@ -217,19 +267,15 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
         return Misstatement(text, "discarded-entries", hint)
     if entries_differ:
         text = f"holds entries that differ from those after index {index}"
-        hint = (
-            f"{discarded_count} entries have been discarded. "
-            f"Where in the list is the entry with index {index + 1}?"
-        )
+        hint = ""
+        if discarded_count and entries == state["log"][index : index + len(entries)]:
+            hint = f"They are at that position in the list, but {discarded_count} are discarded"
         return Misstatement(text, "wrong-entries", hint)
     if term != true_term:
         text = f"says that the entry at index {index} has term {term}, but it has term {true_term}"
-        hint = "Which entry's term does it look up?"
+        hint = ""
         if message.kind == "InstallSnapshot" or 0 < index <= discarded_count:
-            hint = (
-                "A snapshot keeps the term of the last entry that it replaces. "
-                "Where does this term come from?"
-            )
+            hint = "A snapshot keeps the term of the last entry that it replaces"
         return Misstatement(text, "wrong-term", hint)
     return None
 
@@ -246,9 +292,17 @@ def _misstates_log(past: Past, message: Envelope) -> Violation | None:
     if step.cause != "boot" and step.changed and not _misstatement(past, message, step.before):
         return None
     text = f"{message.sender}'s {message.kind} to {message.receiver} {misstatement.text}"
-    return Violation(
-        text, [message.sender, message.receiver], misstatement.hint, misstatement.diagnosis
-    )
+    evidence = [
+        cite(step, f"{step.node} sends {describe_value(message.message)}", attribute="log"),
+        *_cite_compaction(past, step.node, step.seq),
+    ]
+    if step.after["discarded"]:
+        fact = f"{step.node} has discarded {step.after['discarded']} entries from here on"
+        latest = past.cite(step.node, "discarded", fact)
+        if latest.seq != evidence[-1].seq:  # It has restarted since its last compaction.
+            evidence.append(latest)
+    cause = Cause(misstatement.diagnosis, misstatement.hint)
+    return cause.violation(text, [message.sender, message.receiver], evidence)
 
 
 applies_once = Rule(
@@ -271,13 +325,20 @@ def _wrong_last_applied(past: Past, step: Step) -> Violation | None:
     if not _may_load_snapshot(step) and index > max(commit_index, old_index):
         text = f"{node} applied index {index}, but its commit index is {commit_index}"
         hint = "An entry that is not committed may still be overwritten"
-        return Violation(text, [node], hint, "uncommitted")
+        return _wrong_state(past, step, text, Cause("uncommitted", hint))
     if step.cause != "boot" and index < old_index:
         text = f"{node} had applied index {old_index}, but went back to index {index}"
         if _received_snapshot(step):
-            return Violation(text, [node], LATE_SNAPSHOT_HINT, "old-snapshot")
-        return Violation(text, [node], "Which command follows a snapshot?", "went-back")
+            return _wrong_state(past, step, text, Cause("old-snapshot", LATE_SNAPSHOT_HINT))
+        return _wrong_state(past, step, text, Cause("went-back"))
     return _wrong_chat(past, step)
+
+
+def _wrong_state(past: Past, step: Step, text: str, cause: Cause) -> Violation:
+    """Return the violation for a step that has left a server with the wrong chat."""
+    outcome = f"then counts {step.after['count']} messages up to index {_last_applied(step.after)}"
+    evidence = [cite_change(step, "count", outcome), *_cite_snapshot_origin(past, step)]
+    return cause.violation(text, [step.node], evidence)
 
 
 def _wrong_chat(past: Past, step: Step) -> Violation | None:
@@ -311,22 +372,15 @@ def _wrong_chat(past: Past, step: Step) -> Violation | None:
             f"{node}'s chat does not show the last {CHAT_LENGTH} commands up to index "
             f"{last_applied}"
         )
-    diagnosis, hint = _why_wrong_chat(step, log)
-    return Violation(text, [node], hint, diagnosis)
+    return _wrong_state(past, step, text, _why_wrong_chat(past, step, log))
 
 
-def _why_wrong_chat(step: Step, log: list[Any]) -> tuple[str, str]:
-    """Return a diagnosis and a hint for a step that has left a server with the wrong chat."""
+def _why_wrong_chat(past: Past, step: Step, log: list[Any]) -> Cause:
+    """Explain why a step has left a server with the wrong chat."""
     if step.cause == "boot":
-        return "after-restart", (
-            "It has just restarted, perhaps between two writes. "
-            "Is the snapshot on disk before the log is truncated, and does `restore` get it?"
-        )
+        return Cause("after-restart", _crash_hint(past, step) or "It has just restarted")
     if _received_snapshot(step):
-        return "after-install", (
-            "It has just received a snapshot. "
-            "What does it contain, and does `restore` get all of it?"
-        )
+        return Cause("after-install", "It has just received a snapshot")
 
     added_pairs = [pair for pair in step.after["applied"] if pair not in step.before["applied"]]
     wrong_indexes = [
@@ -335,22 +389,20 @@ def _why_wrong_chat(step: Step, log: list[Any]) -> tuple[str, str]:
         if not 0 < index <= len(log) or log[index - 1]["command"] != command
     ]
     if any(0 < index <= step.after["discarded"] for index in wrong_indexes):
-        hint = "It applied an index that was discarded. Which index does the state cover?"
-        return "discarded-too-early", hint
+        hint = "It applied an index that was discarded"
+        return Cause("discarded-too-early", hint)
     if wrong_indexes:
-        hint = "Its log has a different command at that index. Where in the list does it look?"
-        return "wrong-place", hint
+        hint = "Its log has a different command at that index"
+        return Cause("wrong-place", hint)
 
     # If the whole chat is new, more commands may have been applied than it shows.
     count_increase = step.after["count"] - step.before["count"]
     if len(added_pairs) < CHAT_LENGTH and count_increase > len(added_pairs):
-        return "twice", (
+        hint = (
             "It reapplied commands. After a snapshot, continue with the first entry that follows it"
         )
-    return "wrong-state", (
-        "Is each command applied once, and before it is discarded? "
-        "Only None means that there is no command"
-    )
+        return Cause("twice", hint)
+    return Cause("wrong-state")
 
 
 short_log = Rule(
@@ -368,4 +420,8 @@ def _log_too_long(past: Past, step: Step) -> Violation | None:
         f"{step.node} has applied its log up to index {last_applied}, "
         f"but still holds the last {applied_in_log} of those entries"
     )
-    return Violation(text, [step.node], "When does it call `compact`?", "too-long")
+    evidence = [
+        cite_change(step, "log", f"applies index {last_applied}"),
+        *_cite_compaction(past, step.node, step.seq),
+    ]
+    return Violation(text, [step.node], diagnosis="too-long", evidence=evidence)

@@ -618,7 +618,6 @@ COST_AFTER_FAULTS = steady_state_cost(
     unit="log entries per transaction",
     clients=METERED_USERS,
     requests=METERED_TRANSACTIONS,
-    hint="Which commands are still being retried because of the earlier faults, and why?",
 )
 # A few runs are enough: each is long, and nearly every run exposes an incorrect program.
 part = partial(Part, roles=layout("abc"), latency=LATENCY, runs=3)

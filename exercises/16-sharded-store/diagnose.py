@@ -4,46 +4,16 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from labkit.authoring import Call, Past
+from labkit.authoring import Call, Cause, Evidence, Past, Step, cite, describe_call
 from labkit.check import first_violation
 from labkit.protocols.sharded_store.invariants import one_owner, owned
 
 from ..shards.rules import PROBE, SHARDS, is_server, orders, owner, shard_of, shards_of
 
-LOCKS_QUESTION = (
-    "Do its keys stay locked, even against reads, until the group learns the global decision?"
-)
-QUESTIONS = {
-    "needless-abort": (
-        "Is it aborted because a key is locked or a shard is moving? Does a retry get the first "
-        "outcome?"
-    ),
-    "claim-ignored": "What does the coordinator decide if one shard votes no?",
-    "applied-twice": (
-        "A command may be in the log twice. How does apply recognize one that it has already "
-        "executed?"
-    ),
-    "aborted-write": (
-        "Does a shard apply its part before all shards have voted yes? Do all coordinators reach "
-        "the same decision?"
-    ),
-    "lost": "Does every read and write go through the log?",
-    "fractured": LOCKS_QUESTION,
-}
-AFTER_A_MOVE = {
-    "applied-twice": "Does the record of what was executed move with the data?",
-    "lost": (
-        "When does the old owner stop serving, when does the new one start, and how does it "
-        "recognize a stale copy?"
-    ),
-    "fractured": "Do prepared transactions and their locks move with the data?",
-}
+# The anomalies that a faulty move of a shard can cause.
+ANOMALIES_OF_MOVES = ("applied-twice", "lost", "fractured")
 # A move that began up to this many seconds before a transaction may have overlapped with it.
 MOVE_DURATION = 1.0
-RIVAL_QUESTIONS = {
-    "abandoned": "Its client has given up. If its coordinator has crashed, who finishes it?",
-    "contended": "Can two transactions wait for each other's locks?",
-}
 
 
 def group_of(server: str) -> str:
@@ -51,42 +21,53 @@ def group_of(server: str) -> str:
     return server[:-1]
 
 
-def _last_move_time(past: Past, shard: int) -> float | None:
-    """Return when a shard was last given a new owner."""
-    history = [(call.time, call.reply["owners"][shard]) for call in orders(past) if call.reply]
-    move_times = [time for (_, old), (time, new) in pairwise(history) if old != new]
-    return move_times[-1] if move_times else None
+def _last_move(past: Past, shard: int) -> Call | None:
+    """Return the administrator's request that last gave a shard a new owner."""
+    history = [(call, call.reply["owners"][shard]) for call in orders(past) if call.reply]
+    moves = [call for (_, old), (call, new) in pairwise(history) if old != new]
+    return moves[-1] if moves else None
 
 
-def anomaly(past: Past, kind: str, write: Call, key: str) -> tuple[str, str]:
-    """Return the diagnosis and hint for an anomaly of the transaction `write` at this key."""
-    lost_prepared_write = kind == "lost" and len(shards_of(write)) > 1
-    hint = QUESTIONS[kind]
-    if lost_prepared_write:
-        hint += f" {LOCKS_QUESTION}"
-    if kind not in AFTER_A_MOVE:
-        return kind, hint
+def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
+    """Cite, for each group, the first of its servers to begin or stop serving a shard last time."""
+    changes: dict[str, Step] = {}  # by group
+    for step in past.steps():
+        if step.cause == "boot" or not isinstance(step.changed.get("owns"), list):
+            continue
+        is_served = shard in step.after["owns"]
+        group = group_of(step.node)
+        was_served = group in changes and shard in changes[group].after["owns"]
+        if is_served != was_served and is_served != (shard in (step.before["owns"] or ())):
+            changes[group] = step
+
+    facts = []
+    for step in sorted(changes.values(), key=lambda step: step.seq, reverse=True):
+        verb = "begins to serve" if shard in step.after["owns"] else "stops serving"
+        facts.append(cite(step, f"{step.node} {verb} shard {shard}", attribute="owns", key=shard))
+    return facts
+
+
+def anomaly(past: Past, kind: str, write: Call, key: str) -> Cause:
+    """Explain an anomaly of the transaction `write` at this key."""
+    if kind not in ANOMALIES_OF_MOVES:
+        return Cause(kind)
 
     if violation := first_violation(past.trace, [one_owner], before=past.seq):
-        return "two-owners", (
-            f"According to the `owns` attribute, {violation.message} at {violation.time:.3f} s. "
-            f"{violation.hint}"
-        )
+        hint = f"According to the `owns` attribute, {violation.message} at {violation.time:.3f} s"
+        return Cause("two-owners", hint, violation.evidence)
     shard = shard_of(key)
-    moved_at = _last_move_time(past, shard)
-    if moved_at is None or moved_at <= write.time - MOVE_DURATION:
-        return kind, hint
-    if lost_prepared_write:
-        hint = AFTER_A_MOVE["fractured"]
-    fact = f"Shard {shard} changed owners at {moved_at:.3f} s"
-    return f"{kind}-in-move", f"{fact}. {AFTER_A_MOVE[kind]} {hint}"
+    move = _last_move(past, shard)
+    if move is None or move.time <= write.time - MOVE_DURATION:
+        return Cause(kind)
+    hint = f"Shard {shard}, which holds {key}, changed owners at {move.time:.3f} s"
+    return Cause(f"{kind}-in-move", hint, _cite_last_changes(past, shard))
 
 
-def no_reply(past: Past, call: Call) -> tuple[str, str]:
+def no_reply(past: Past, call: Call) -> Cause:
     """Explain what a transaction may be waiting for: a shard, a group or another transaction."""
     if call.client == PROBE:
-        hint = "Does its group wait for the other shards before it serves this one?"
-        return "blocked-by-move", hint
+        hint = "Its shard must be served even while other shards cannot move"
+        return Cause("blocked-by-move", hint)
 
     shards_by_group = owned(past)  # group -> the shards that it claims to serve
     served_anywhere = {shard for shards in shards_by_group.values() for shard in shards}
@@ -96,42 +77,39 @@ def no_reply(past: Past, call: Call) -> tuple[str, str]:
     if misplaced_shards and served_anywhere:
         unserved_shards = [shard for shard in misplaced_shards if shard not in served_anywhere]
         shard = (unserved_shards or misplaced_shards)[0]
-        return "shard-missing", (
+        hint = (
             f"Shard {shard} belongs to group {owner(past, shard)}, whose `owns` attribute does not "
-            "list it. Who resends a transfer if the leader changes, and when is a copy deleted?"
+            "list it"
         )
+        return Cause("shard-missing", hint, _cite_last_changes(past, shard))
 
     groups = {group_of(node) for node in past.nodes if is_server(node)}
     running_groups = {group_of(node) for node in past.up if is_server(node)}
     if len(groups) > 1 and len(running_groups) == 1:
-        return "needs-others", (
-            f"Only the group that owns shard {shards_of(call)[0]} is running. Which other nodes "
-            "does it need?"
-        )
-
-    question = f"Which group is {call.node} waiting for, and what does apply return there?"
-    return _blame_rivals(past, call) or ("no-reply", question)
+        hint = f"Only the group that owns shard {shards_of(call)[0]} is running"
+        return Cause("needs-others", hint)
+    return _blame_rivals(past, call) or Cause("no-reply")
 
 
 def _keys(call: Call) -> set[str]:
     return {command["key"] for command in call.request["commands"]}
 
 
-def _blame_rivals(past: Past, call: Call) -> tuple[str, str] | None:
+def _blame_rivals(past: Past, call: Call) -> Cause | None:
     """Blame unanswered transactions on several shards that share a key with this one."""
     last_call_by_client = {other.client: other for other in past.calls if other.kind == "Transact"}
-    rivals = {}  # a key of RIVAL_QUESTIONS -> a client
+    rivals = {}  # by whether its client has given up
     for client, other in last_call_by_client.items():
         if client == call.client or other.reply:
             continue
         if len(shards_of(other)) > 1 and _keys(call) & _keys(other):
-            rivals["abandoned" if other.ended else "contended"] = client
+            rivals["abandoned" if other.ended else "contended"] = other
     if not rivals:
         return None
     kinds = sorted(rivals)
     hints = [
-        f"{rivals[kind]}'s transaction shares a key with it, and has no reply either. "
-        f"{RIVAL_QUESTIONS[kind]}"
+        f"{rivals[kind].client}'s transaction shares a key with it, and has no reply either"
         for kind in kinds
     ]
-    return "-".join(kinds), " ".join(hints)
+    facts = [cite(rivals[kind], describe_call(rivals[kind])) for kind in kinds]
+    return Cause("-".join(kinds), ". ".join(hints), facts)

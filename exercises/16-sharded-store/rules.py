@@ -11,7 +11,19 @@ from statistics import fmean
 from typing import Any, NamedTuple
 
 from labkit import Trace
-from labkit.authoring import Call, Envelope, Fields, Past, Rule, Violation, plain
+from labkit.authoring import (
+    Call,
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    Rule,
+    Violation,
+    cite,
+    describe_call,
+    describe_value,
+    plain,
+)
 from labkit.protocols.sharded_store.invariants import strict_serializability
 
 from ..shards.rules import CONTROLLER, ORDERS
@@ -30,7 +42,9 @@ def _check_order(past: Past, message: Envelope) -> Violation | None:
     if message.receiver != CONTROLLER:
         return None
     text = f"{message.sender} sends the controller a {message.kind}"
-    return Violation(text, [message.sender], "Send it only GetConfig")
+    return Violation(
+        text, [message.sender], "Send it only GetConfig", evidence=[cite(message, text)]
+    )
 
 
 outcomes = Rule(
@@ -44,7 +58,7 @@ def _check_outcome(past: Past, call: Call) -> Violation | None:
     reply = call.reply or Fields()
     if reply.get("$") != "Outcome" or not isinstance(reply.get("committed"), bool):
         text = f"the reply to {call.client}'s transaction is not an Outcome"
-        return Violation(text, [call.node], diagnosis="no-outcome")
+        return Violation(text, [call.node], diagnosis="no-outcome", evidence=_cite_reply(call))
     if not reply["committed"]:
         return None
 
@@ -55,8 +69,16 @@ def _check_outcome(past: Past, call: Call) -> Violation | None:
     text = (
         f"{call.client}'s transaction has {command_count} commands, but its answers are {answers!r}"
     )
-    hint = "Is there one answer for each command, in the same order?"
-    return Violation(text, [call.node], hint, "wrong-answers")
+    return Violation(text, [call.node], diagnosis="wrong-answers", evidence=_cite_reply(call))
+
+
+def _cite_reply(call: Call) -> list[Evidence]:
+    """Cite a call, and the step of the server that answered it."""
+    facts = [cite(call, describe_call(call))]
+    if call.answer is not None and call.answer.step is not None:
+        text = f"{call.answer.sender} replies with {describe_value(call.answer.message)}"
+        facts.append(cite(call.answer.step, text))
+    return facts
 
 
 @dataclass(eq=False)
@@ -92,7 +114,7 @@ class Transaction:
 
 
 class Anomaly(NamedTuple):
-    """A reply that no serial order explains. `kind` is a key of `diagnose.QUESTIONS`."""
+    """A reply that no serial order explains. `kind` is its diagnosis, unless a move caused it."""
 
     kind: str
     text: str
@@ -154,8 +176,12 @@ def _check_transaction(past: Past, call: Call) -> Violation | None:
         anomaly = _find_needless_abort(transactions)
     if anomaly is None:
         return None
-    diagnosis, hint = diagnose.anomaly(past, anomaly.kind, anomaly.transaction.first, anomaly.key)
-    return Violation(anomaly.text, [call.client, call.node], hint, diagnosis)
+    writer = anomaly.transaction
+    evidence = _cite_reply(call)
+    if writer.replied is not call:
+        evidence += _cite_reply(writer.replied or writer.first)
+    cause = diagnose.anomaly(past, anomaly.kind, writer.first, anomaly.key)
+    return cause.violation(anomaly.text, [call.client, call.node], evidence)
 
 
 def _find_needless_abort(transactions: list[Transaction]) -> Anomaly | None:

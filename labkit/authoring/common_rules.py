@@ -174,12 +174,12 @@ def cite_traffic(messages: Iterable[Envelope], *, by_size: bool = False) -> list
         group = messages_by_kind[kind]
         if by_size:
             example = max(group, key=lambda message: message.size)
-            share = f"of {example.size:,} bytes. All {len(group):,} of them total {cost:,} bytes"
+            share = f"has {example.size:,} bytes. All {len(group):,} like it total {cost:,}"
         else:
             example = group[-1]
-            share = f"that is the last of {cost:,} in all"
+            share = f"is the last of {cost:,} like it"
         evidence.append(
-            cite(example, f"{example.sender} sends {example.receiver} a message {kind} {share}")
+            cite(example, f"{kind} from {example.sender} to {example.receiver} {share}")
         )
     return evidence
 

@@ -18,6 +18,8 @@ from labkit.engine.violation import Evidence
 
 # A client waits for its node, which waits for a server, which waits for its peers.
 _MAX_HOPS = 3
+# A node's last request is among this many of its messages, unless it has only answered for long.
+_MAX_RECENT_MESSAGES = 200
 
 
 class _Fate(NamedTuple):
@@ -92,14 +94,24 @@ def cite_stall(
 def _last_ended(calls: Sequence[Call]) -> Call:
     """Return a client's last call, or the one before if it has only just tried again."""
     last_call = calls[-1]
-    is_on_its_way = last_call.question is None or not _has_settled(last_call.question)
+    question = last_call.question
+    is_on_its_way = question is None or _is_in_flight(question)
     if is_on_its_way and len(calls) > 1:
         return calls[-2]
     return last_call
 
 
-def _has_settled(envelope: Envelope) -> bool:
-    return envelope.delivered is not None or bool(envelope.dropped)
+def _is_in_flight(envelope: Envelope) -> bool:
+    return envelope.delivered is None and not envelope.dropped
+
+
+def _has_settled(past: Past, request: Envelope) -> bool:
+    """Return whether a request is lost, or has arrived and any immediate answer has settled too."""
+    arrival = _arrival_of(past, request)
+    if arrival is None:
+        return bool(request.dropped)
+    answers = [sent for sent in arrival.sent if sent.receiver == request.sender]
+    return all(answer.dropped or _arrival_of(past, answer) for answer in answers)
 
 
 def _is_reply(envelope: Envelope) -> bool:
@@ -118,15 +130,20 @@ def _last_requests(past: Past, sent: Sequence[Envelope]) -> list[Envelope]:
         for envelope in sent
         if envelope.receiver in past.nodes and envelope.receiver != envelope.sender
     ]
+    recent = to_peers[-_MAX_RECENT_MESSAGES:]
+    requests = [envelope for envelope in recent if not _is_reply(envelope)] or recent
+    # A message to a node that cannot be reached is bound to fail.
+    requests = [sent for sent in requests if past.connected(sent.sender, sent.receiver)] or requests
     # A node that retries nearly always has a message on its way, which says nothing yet.
-    candidates = [envelope for envelope in to_peers if _has_settled(envelope)] or to_peers
-    last_request = next((each for each in reversed(candidates) if not _is_reply(each)), None)
+    settled_requests = (sent for sent in reversed(requests) if _has_settled(past, sent))
+    last_request = next(settled_requests, None)
     if last_request is None:
-        return candidates[-1:]
+        return requests[-1:]
     return [
-        envelope
-        for envelope in candidates
-        if envelope.step is last_request.step and envelope.kind == last_request.kind
+        sent
+        for sent in requests
+        if (sent.step, sent.kind) == (last_request.step, last_request.kind)
+        and _has_settled(past, sent)
     ]
 
 
@@ -152,11 +169,8 @@ def _follow(past: Past, requests: Sequence[Envelope]) -> list[Evidence]:
     senders: set[str] = set()
     while requests and len(senders) < _MAX_HOPS and requests[0].sender not in senders:
         senders.add(requests[0].sender)
-        # Of a broadcast, a request to a running node that got no answer tells most.
-        fates = [
-            _fate_of(past, request)
-            for request in sorted(requests, key=lambda request: request.receiver not in past.up)
-        ]
+        # Of a broadcast, a request that got no answer tells most.
+        fates = [_fate_of(past, request) for request in requests]
         fate = min(fates, key=lambda fate: fate.is_answered)
         facts += fate.facts
         answered_fates = [other for other in fates if other.is_answered and other is not fate]

@@ -179,7 +179,7 @@ def test_evidence_must_be_a_list_of_citations(evidence):
 def stall(request: Message, cut: tuple[str, str] | None = None) -> list[str]:
     cluster = Cluster(Proxy, size=2)
     if cut:
-        cluster.link(*cut, cut=True)
+        cluster.link(*cut, cut=True, one_way=True)
     cluster.client("c1").invoke("n1", request, timeout=None)
     cluster.run(1.0)
     return texts(cite_stall(Past.of(cluster.trace), "c1"))

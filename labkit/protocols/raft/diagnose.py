@@ -1,6 +1,6 @@
 """Finds the causes of violations of Raft's invariants.
 
-Each public function returns a diagnosis, which is a short key, and a hint for the learner.
+Each public function returns a `Cause`. It has a hint only if the run shows what the hint says.
 """
 
 from __future__ import annotations
@@ -8,7 +8,16 @@ from __future__ import annotations
 import re
 from collections import Counter
 
-from labkit.check import Envelope, Past, Step
+from labkit.check import (
+    Cause,
+    Envelope,
+    Past,
+    Step,
+    cite,
+    cite_stall,
+    describe_step,
+    describe_value,
+)
 
 # The longest election timeout, with a margin, in seconds. A server without a leader asks for votes
 # at least this often.
@@ -24,7 +33,7 @@ def _cause_of(step: Step) -> str:
     return f"its timer {step.timer}".strip()
 
 
-def double_vote(past: Past, first_vote: Step, candidate: str) -> tuple[str, str]:
+def double_vote(past: Past, first_vote: Step, candidate: str) -> Cause:
     """Explain why a server voted again after voting for `candidate` in the step `first_vote`."""
     node = first_vote.node
     term = first_vote.after["term"]
@@ -40,31 +49,41 @@ def double_vote(past: Past, first_vote: Step, candidate: str) -> tuple[str, str]
                 f"{node} reset {cleared[0]} on {_cause_of(step)}, in the same term. Reset it only "
                 "when the term changes"
             )
-            return "vote-cleared", hint
+            fact = cite(step, f"{node} resets {cleared[0]} in term {term}", attribute=cleared[0])
+            return Cause("vote-cleared", hint, [fact])
 
-    if not any(step.cause == "boot" for step in later_steps):
-        return "votes-again", "A server has one vote per term, and a candidate votes for itself"
+    restart = past.cite_restart(node, after=first_vote)
+    if not restart:
+        hint = "A candidate votes for itself, and has no other vote" if candidate == node else ""
+        return Cause("votes-again", hint)
 
     steps_to_vote = [
         step for step in steps if step.seq <= first_vote.seq and step.after["term"] == term
+    ]
+    writes = [
+        cite(step, f"{node} writes {describe_value(step.written)} to its disk")
+        for step in steps
+        if step.written and step.seq < restart[0].seq
     ]
     if not any(re.search(rf"\b{candidate}\b", str(step.written)) for step in steps_to_vote):
         hint = (
             f"{node} restarted in between, and had not written {candidate!r} to its disk before "
             "it voted"
         )
-        return "vote-not-durable", hint
-    return "votes-again-after-restart", f"{node} restarted in between. Did it remember its vote?"
+        return Cause("vote-not-durable", hint, restart + writes[-1:])
+    hint = f"{node} had written {candidate!r} to its disk, and restarted in between"
+    return Cause("votes-again-after-restart", hint, restart + writes[-1:])
 
 
-def miscounted(past: Past, step: Step, vote_count: int, server_count: int) -> tuple[str, str]:
+def miscounted(past: Past, step: Step, vote_count: int, server_count: int) -> Cause:
     """Explain why a server won in `step` with only `vote_count` of `server_count` votes."""
     if step.before["role"] == "leader" and step.cause != "boot":
         hint = (
             f"It was elected in term {step.before['term']}. A leader must step down when it sees "
             "a higher term"
         )
-        return "no-step-down", hint
+        fact = cite(step, f"{describe_step(step)}, and stays the leader in its new term")
+        return Cause("no-step-down", hint, [fact])
 
     term = step.after["term"]
     times_in_term = [
@@ -80,26 +99,34 @@ def miscounted(past: Past, step: Step, vote_count: int, server_count: int) -> tu
         occasion = "It became the leader on receiving"
         if not message["granted"]:
             hint = f"{occasion} {message.sender}'s refusal. Count only the votes that are granted"
-            return "counts-refusals", hint
+            return Cause("counts-refusals", hint, [cite(message, f"{message.sender} refuses")])
         if message["term"] != term:
             hint = f"{occasion} {message.sender}'s vote from the earlier term {message['term']}"
-            return "stale-vote", hint
+            fact = cite(message, f"{message.sender} votes in term {message['term']}")
+            return Cause("stale-vote", hint, [fact])
         if grants_by_voter[message.sender] > 1:
             hint = f"{occasion} a duplicate of {message.sender}'s vote. Remember who has voted"
-            return "duplicate-vote", hint
+            return Cause("duplicate-vote", hint)
 
     all_replies_were_valid_votes = len(replies) == len(grants_by_voter)
     if all_replies_were_valid_votes and 2 * vote_count == server_count:
-        return "half", "Exactly half is not a majority: the other half can elect a leader too"
-    return "miscounted", "Which votes does it count, and how many does it need?"
+        return Cause(
+            "half", "Exactly half is not a majority: the other half can elect a leader too"
+        )
+    uncountable_votes = [vote for vote in replies if not vote["granted"] or vote["term"] != term]
+    facts = [
+        cite(vote, f"{vote.sender}'s reply is no vote for term {term}")
+        for vote in uncountable_votes[-2:]
+    ]
+    return Cause("miscounted", evidence=facts)
 
 
-def unseated(past: Past, step: Step, leader: str) -> tuple[str, str]:
+def unseated(past: Past, step: Step, leader: str) -> Cause:
     """Explain why `step` ended the term of a working leader."""
     node = step.node
     if node == leader and step.cause == "timer":
-        hint = f"The leader did this on {_cause_of(step)}. Is its election timer still running?"
-        return "leader-times-out", hint
+        hint = f"The leader did this on {_cause_of(step)}. A leader has no election timeout"
+        return Cause("leader-times-out", hint)
 
     if node != leader and step.message is None:
         recent_appends = past.sent(leader, "AppendEntries", node, step.time - HEARTBEAT_WINDOW)
@@ -108,27 +135,33 @@ def unseated(past: Past, step: Step, leader: str) -> tuple[str, str]:
             hint = (
                 f"{leader} had not sent {node} a heartbeat recently. A leader sends one every 50 ms"
             )
-            return "no-heartbeats", hint
+            appends = past.sent(leader, "AppendEntries", node)
+            earlier_appends = [append for append in appends if append.seq < step.seq]
+            facts = [
+                cite(append, f"{leader} sends {node} a heartbeat for the last time")
+                for append in earlier_appends[-1:]
+            ]
+            return Cause("no-heartbeats", hint, facts)
         arrivals = [
-            heartbeat.delivered
-            for heartbeat in heartbeats
-            if heartbeat.delivered is not None and heartbeat.delivered < step.time
+            arrival
+            for arrival in past.steps(node, since=step.time - HEARTBEAT_WINDOW)
+            if arrival.message in heartbeats and arrival.time < step.time
         ]
         if arrivals:
-            milliseconds = 1000 * (step.time - arrivals[-1])
+            milliseconds = 1000 * (step.time - arrivals[-1].time)
             hint = (
                 f"{node} received a heartbeat {milliseconds:.0f} ms earlier. A heartbeat must "
                 "reset the election timer"
             )
-            return "ignores-heartbeat", hint
+            fact = cite(arrivals[-1], f"{node} receives a heartbeat from {leader}")
+            return Cause("ignores-heartbeat", hint, [fact])
 
-    return (
-        "deposed",
-        "While the leader's heartbeats arrive, why would any server start an election?",
-    )
+    if step.message is None:
+        return Cause("deposed")
+    return Cause("deposed", evidence=[cite(step.message, describe_step(step))])
 
 
-def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
+def no_leader(past: Past, majority: list[str], since: float) -> Cause:
     """Explain why a majority has no leader, from what its servers did after the time `since`."""
     steps = [step for step in past.steps(since=since) if step.node in majority]
     victories = [step for step in steps if step.changed.get("role") == "leader"]
@@ -141,11 +174,16 @@ def no_leader(past: Past, majority: list[str], since: float) -> tuple[str, str]:
             "No server has asked for votes in that time. What happens when an election timer "
             "expires?"
         )
-        return "no-election", hint
+        facts = [
+            fact
+            for node in majority
+            for fact in cite_stall(past, node, kind="RequestVote", since=since)
+        ]
+        return Cause("no-election", hint, facts)
     return _explain_failed_elections(past, majority, requests, since)
 
 
-def _explain_lost_leader(past: Past, victory: Step, steps: list[Step]) -> tuple[str, str]:
+def _explain_lost_leader(past: Past, victory: Step, steps: list[Step]) -> Cause:
     """Explain the step that ended the term which began with `victory`."""
     leader = victory.node
 
@@ -154,28 +192,38 @@ def _explain_lost_leader(past: Past, victory: Step, steps: list[Step]) -> tuple[
         return has_higher_term or (step.node == leader and step.after["role"] != "leader")
 
     ending_step = next(step for step in steps if step.seq > victory.seq and ends_term(step))
-    diagnosis, hint = unseated(past, ending_step, leader)
+    cause = unseated(past, ending_step, leader)
     ending = (
         "it stepped down"
         if ending_step.node == leader
         else f"{ending_step.node} forced it to step down"
     )
-    return diagnosis, f"{leader} was the leader until {ending} at {ending_step.time:.3f} s. {hint}"
+    hint = f"{leader} was the leader until {ending} at {ending_step.time:.3f} s"
+    if cause.hint:
+        hint += f". {cause.hint}"
+    facts = [
+        cite(ending_step, f"{describe_step(ending_step)}, which ends {leader}'s term"),
+        *cause.evidence,
+        cite(victory, f"{leader} becomes the leader", attribute="role"),
+    ]
+    return Cause(cause.diagnosis, hint, facts)
 
 
 def _explain_failed_elections(
     past: Past, majority: list[str], requests: list[Envelope], since: float
-) -> tuple[str, str]:
+) -> Cause:
     """Explain why none of the elections in which these `requests` were sent had a winner."""
     start_times: dict[tuple[str, int], float] = {}  # by candidate and term
     for request in requests:
         start_times.setdefault((request.sender, request["term"]), request.time)
     election_count = len(start_times)
 
-    voters: dict[tuple[str, int], set[str]] = {}  # by candidate and term
-    for vote in past.received(None, "Vote", since=since):
-        if vote["granted"]:
-            voters.setdefault((vote.receiver, vote["term"]), set()).add(vote.sender)
+    # By candidate and term: for each voter, the step in which its vote arrived.
+    voters: dict[tuple[str, int], dict[str, Step]] = {}
+    for step in past.steps(since=since):
+        vote = step.message
+        if vote is not None and vote.kind == "Vote" and vote["granted"]:
+            voters.setdefault((vote.receiver, vote["term"]), {}).setdefault(vote.sender, step)
 
     # A few failed elections can be bad luck, so the next two hints each require several.
     for candidate, term in sorted(voters):
@@ -184,37 +232,44 @@ def _explain_failed_elections(
         if had_majority and past.state[candidate]["term"] >= term and election_count > 2:
             hint = (
                 f"{candidate} got the votes of a majority in term {term}, but did not become the "
-                "leader. How many does it wait for?"
+                "leader"
             )
-            return "majority-ignored", hint
+            facts = [
+                cite(arrival, f"{candidate} gets {voter}'s vote for term {term}")
+                for voter, arrival in reversed(voters[candidate, term].items())
+            ]
+            return Cause("majority-ignored", hint, facts)
 
     distinct_time_count = len(set(start_times.values()))
     if election_count > 4 and election_count >= 2 * distinct_time_count:
         hint = "The servers start their elections at the same time. Randomize each election timeout"
-        return "same-timeouts", hint
+        last_steps = list(dict.fromkeys(request.step for request in requests if request.step))[-3:]
+        facts = [
+            cite(step, f"{step.node} starts an election at {step.time:.3f} s", attribute="term")
+            for step in last_steps
+        ]
+        return Cause("same-timeouts", hint, facts)
 
     cutoff = past.now - 3 * LONGEST_TIMEOUT
     recent_candidates = {request.sender for request in requests if request.time > cutoff}
     for node in majority:
         if node not in recent_candidates:
-            hint = f"{node} has not asked for votes for a second. Is its election timer running?"
-            return "stopped-trying", hint
-    return "no-winner", "Elections are held, but no candidate wins. Why are the votes refused?"
+            hint = f"{node} has not asked for votes for a second"
+            role = past.state[node]["role"]
+            facts = [
+                past.cite(node, "role", f"{node} is a {role} from here on"),
+                *cite_stall(past, node, kind="RequestVote"),
+            ]
+            return Cause("stopped-trying", hint, facts)
+    return Cause("no-winner", evidence=cite_stall(past, requests[-1].sender, kind="RequestVote"))
 
 
-def mismatch(step: Step) -> tuple[str, str]:
+def mismatch(step: Step) -> Cause:
     """Explain why `step` gave a server a log that violates Log Matching."""
-    generic_diagnosis = (
-        "mismatch",
-        (
-            "At which index does each entry of a message belong, and what happens to those already "
-            "there?"
-        ),
-    )
     message = step.message
     is_compacted = step.before["discarded"] or step.after["discarded"]
     if message is None or message["previous_index"] is None or is_compacted:
-        return generic_diagnosis
+        return Cause("mismatch")
 
     old_log = step.before["log"]
     new_log = step.after["log"]
@@ -229,7 +284,7 @@ def mismatch(step: Step) -> tuple[str, str]:
             f"{step.node} stored entries although the preceding entry is missing. Check its "
             "index and term"
         )
-        return "no-consistency-check", hint
+        return Cause("no-consistency-check", hint)
 
     overwrote = (
         new_log[previous_index:end_index] == entries
@@ -241,9 +296,9 @@ def mismatch(step: Step) -> tuple[str, str]:
             "It replaced a conflicting entry but kept the entries after it, which must be "
             "deleted too"
         )
-        return "keeps-suffix", hint
+        return Cause("keeps-suffix", hint)
 
     if new_log == old_log + entries and previous_index < len(old_log):
         hint = "It appended the entries at the end, although they belong right after previous_index"
-        return "appends-again", hint
-    return generic_diagnosis
+        return Cause("appends-again", hint)
+    return Cause("mismatch")

@@ -16,7 +16,18 @@ from collections.abc import Hashable, Sequence
 from typing import Any, NamedTuple
 
 from labkit import Cluster
-from labkit.check import Envelope, Past, Rule, Step, Violation, show
+from labkit.check import (
+    Envelope,
+    Evidence,
+    Fields,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    cite,
+    describe_step,
+    show,
+)
 from labkit.check.plain_data import hash_key
 from labkit.engine.descriptions import brief
 from labkit.protocols.raft.diagnose import double_vote, miscounted, mismatch, no_leader, unseated
@@ -27,6 +38,24 @@ SETTLING_TIME = 0.5
 
 # --- Elections
 
+
+def _vote_arrivals(past: Past, candidate: str, term: Any) -> list[Step]:
+    """Return the steps in which a candidate received a vote for a term."""
+    return [
+        step
+        for step in past.steps(candidate)
+        if (vote := step.message)
+        and vote.kind == "Vote"
+        and vote["granted"]
+        and vote["term"] == term
+    ]
+
+
+def _cite_victory(step: Step) -> Evidence:
+    text = f"{step.node} is the leader of term {step.after['term']} from here on"
+    return cite(step, text, attribute="role")
+
+
 election_safety = Rule("Election Safety", "At most one leader is elected in a term.")
 
 
@@ -35,15 +64,17 @@ def _two_leaders(past: Past, step: Step) -> Violation | None:
     if step.after["role"] != "leader":
         return None
     term = step.after["term"]
-    first_leader = past.memory.setdefault(term, step.node)
-    if first_leader == step.node:
+    first_victory = past.memory.setdefault(term, step)
+    if first_victory.node == step.node:
         return None
-    hint = "A leader needs the votes of a majority in its term. Whose votes did each of them count?"
-    return Violation(
-        f"two leaders in term {term}: {first_leader} and {step.node}",
-        [first_leader, step.node],
-        hint,
-    )
+    leaders = [first_victory.node, step.node]
+    evidence = [_cite_victory(step), _cite_victory(first_victory)]
+    for leader in leaders:
+        for arrival in _vote_arrivals(past, leader, term):
+            assert arrival.message is not None
+            evidence.append(cite(arrival.message, f"{arrival.message.sender} votes for {leader}"))
+    text = f"two leaders in term {term}: {' and '.join(leaders)}"
+    return Violation(text, leaders, evidence=evidence, attributes=["term"])
 
 
 one_vote_per_term = Rule(
@@ -56,8 +87,22 @@ def _record_vote(past: Past, step: Step, term: Any, candidate: str) -> Violation
     if first_candidate == candidate:
         return None
     text = f"{step.node} voted for both {first_candidate} and {candidate} in term {term}"
-    diagnosis, hint = double_vote(past, first_step, first_candidate)
-    return Violation(text, [step.node, first_candidate, candidate], hint, diagnosis)
+    cause = double_vote(past, first_step, first_candidate)
+    evidence = [
+        _cite_vote(past, step, term, candidate),
+        _cite_vote(past, first_step, term, first_candidate),
+    ]
+    return cause.violation(text, [step.node, first_candidate, candidate], evidence)
+
+
+def _cite_vote(past: Past, step: Step, term: Any, candidate: str) -> Evidence:
+    """Cite a vote that `step` has shown. A leader has voted for itself when it asked for votes."""
+    if candidate != step.node:
+        return cite(step, f"{step.node} votes for {candidate} in term {term}", attribute="term")
+    requests = [sent for sent in past.sent(step.node, "RequestVote") if sent["term"] == term]
+    candidacy = requests[0].step if requests else None
+    text = f"{step.node} stands for election in term {term}, which is a vote for itself"
+    return cite(candidacy or step, text, attribute="term")
 
 
 @one_vote_per_term.on_send("Vote")
@@ -118,12 +163,13 @@ def _lacks_majority(past: Past, step: Step, group: Sequence[str]) -> Violation |
     voters = [member for member in group if member == node or member in past.memory[node, term]]
     if step.after["role"] != "leader" or 2 * len(voters) > len(group):
         return None
-    diagnosis, hint = miscounted(past, step, len(voters), len(group))
+    cause = miscounted(past, step, len(voters), len(group))
     text = (
         f"{node} is the leader of term {term} with only {len(voters)} of {len(group)} votes "
         f"({', '.join(voters)})"
     )
-    return Violation(text, [node], hint, diagnosis)
+    votes = [cite(arrival, describe_step(arrival)) for arrival in _vote_arrivals(past, node, term)]
+    return cause.violation(text, [node], [_cite_victory(step), *cause.evidence, *votes])
 
 
 terms_only_grow = Rule("Monotonic terms", "A server's term never decreases, even across a crash.")
@@ -142,10 +188,16 @@ def _term_decreases(past: Past, step: Step) -> Violation | None:
         return None
 
     text = f"{node} went back from term {previous_term} to term {term}"
-    if step.cause == "boot":
-        hint = "The term must be on disk before it is used"
-        return Violation(f"{text} after a restart", [node], hint, "not-durable")
-    return Violation(text, [node], "Which message may change a server's term?", "decreased")
+    steps_in_term = [own for own in past.steps(node) if own.after["term"] == previous_term]
+    evidence = [cite(step, f"{describe_step(step)}, and is then in term {term}", attribute="term")]
+    evidence += [cite(own, f"{node} enters term {previous_term}") for own in steps_in_term[:1]]
+    if step.cause != "boot":
+        return Violation(text, [node], diagnosis="decreased", evidence=evidence)
+
+    evidence += cite_last_write(past, node, before=step)
+    has_written = any(own.written for own in steps_in_term)
+    hint = "" if has_written else f"It wrote nothing to its disk in term {previous_term}"
+    return Violation(f"{text} after a restart", [node], hint, "not-durable", evidence=evidence)
 
 
 def leader_within(seconds: float) -> Rule:
@@ -167,12 +219,17 @@ def leader_within(seconds: float) -> Rule:
         when = f"{seconds:g} s after the last fault"
         if len(leaders) > 1:
             text = f"{' and '.join(leaders)} are both leaders {when}"
-            hint = "What does a leader do when a message has a higher term than its own?"
-            return Violation(text, leaders, hint, "two-leaders")
+            old_leader = min(leaders, key=lambda node: past.state[node]["term"] or 0)
+            evidence = [
+                *_cite_higher_term(past, old_leader),
+                *(past.cite(node, "role", f"{node} becomes a leader") for node in leaders),
+            ]
+            return Violation(
+                text, leaders, "", "two-leaders", evidence=evidence, attributes=["term"]
+            )
         if majority and not leaders:
             text = f"there is no leader {when}, although {', '.join(majority)} are connected"
-            diagnosis, hint = no_leader(past, majority, past.now - seconds)
-            return Violation(text, majority, hint, diagnosis)
+            return no_leader(past, majority, past.now - seconds).violation(text, majority)
         return None
 
     @rule.on_change("role", "term")
@@ -186,6 +243,16 @@ def leader_within(seconds: float) -> Rule:
         return None
 
     return rule
+
+
+def _cite_higher_term(past: Past, leader: str) -> list[Evidence]:
+    """Cite the first message with a higher term that a leader has received, if there is one."""
+    term = past.state[leader]["term"] or 0
+    for step in past.steps(leader):
+        message_term = step.message.fields.get("term") if step.message else None
+        if isinstance(message_term, int) and message_term > term:
+            return [cite(step, f"{describe_step(step)}, but stays in term {term}")]
+    return []
 
 
 def _needless_deposal(past: Past, step: Step, seconds: float) -> Violation | None:
@@ -210,8 +277,12 @@ def _needless_deposal(past: Past, step: Step, seconds: float) -> Violation | Non
                 f"{node} {action}, although {leader} is the leader of term {leader_term} and no "
                 f"fault has occurred for {past.stable_for:.1f} s"
             )
-            diagnosis, hint = unseated(past, step, leader)
-            return Violation(text, [node, leader], hint, diagnosis)
+            cause = unseated(past, step, leader)
+            evidence = [cite(step, f"{describe_step(step)}, and {node} {action}", attribute="term")]
+            evidence += cause.evidence
+            if node != leader:
+                evidence.append(past.cite(leader, "role", f"{leader} becomes the leader"))
+            return cause.violation(text, [node, leader], evidence)
     return None
 
 
@@ -242,6 +313,49 @@ def entry_in_words(entry: Any) -> str:
     else:
         description = brief(show(command), 24)
     return f"{description} of term {entry.get('term')}"
+
+
+def _stored_entry(state: Fields, index: int) -> Any:
+    """Return a server's entry at an index, or None if it has none there or has discarded it."""
+    position = index - 1 - (state.get("discarded") or 0)
+    log = state.get("log") or []
+    return log[position] if 0 <= position < len(log) else None
+
+
+def cite_entry(past: Past, node: str, index: int, at: Step | None = None) -> list[Evidence]:
+    """Return evidence of where a log entry came from, or [] if the server never had one there.
+
+    Args:
+        past: The run.
+        node: The server.
+        index: The entry's index, from 1.
+        at: A step of any server. Then later steps do not count.
+    """
+    last_seq = past.seq if at is None else at.seq
+    for step in reversed(past.steps(node)):
+        entry = _stored_entry(step.after, index)
+        if step.seq <= last_seq and entry not in (None, _stored_entry(step.before, index)):
+            text = f"{node} stores {entry_in_words(entry)} at index {index}"
+            position = index - 1 - (step.after.get("discarded") or 0)
+            return [cite(step, text, attribute="log", key=position)]
+    return []
+
+
+def cite_last_write(past: Past, node: str, before: Step) -> list[Evidence]:
+    """Return evidence of a server's last write to its disk before a step, or else []."""
+    writes = [step for step in past.steps(node) if step.written and step.seq < before.first]
+    return [
+        cite(write, f"{node} last writes to its disk: {', '.join(map(str, write.written))}")
+        for write in writes[-1:]
+    ]
+
+
+def cite_commit(past: Past, index: int, node: str | None = None) -> list[Evidence]:
+    """Return evidence of the first commit of an index, by one server or by any, or else []."""
+    for step in past.steps(node):
+        if (step.after.get("commit_index") or 0) >= index:
+            return [cite(step, f"{step.node} commits index {index}", attribute="commit_index")]
+    return []
 
 
 def common_prefix_length(first: list[Any], second: list[Any]) -> int:
@@ -330,18 +444,27 @@ def _logs_differ(past: Past, step: Step) -> Violation | None:
     for position in range(unchanged_length, len(log)):
         term = (log[position] or {}).get("term")
         prefix = memory.prefixes[node][position]
-        first_prefix, other = memory.rule_state.setdefault((position, term), (prefix, node))
+        first_prefix, first_step, first_log = memory.rule_state.setdefault(
+            (position, term), (prefix, step, log)
+        )
         if first_prefix != prefix:
+            other = first_step.node
             if other == node:
                 subject = f"{node} has twice had"
             else:
                 subject = f"{other} and {node} have each had"
-            diagnosis, hint = mismatch(step)
             text = (
                 f"{subject} an entry of term {term} at index {position + 1}, in logs that differ "
                 "up to that index"
             )
-            return Violation(text, [other, node], hint, diagnosis)
+            differing_index = common_prefix_length(first_log, log) + 1
+            evidence = [
+                fact
+                for index in (position + 1, differing_index)
+                for shown_by in (step, first_step)
+                for fact in cite_entry(past, shown_by.node, index, at=shown_by)
+            ]
+            return mismatch(step).violation(text, [other, node], evidence)
     return None
 
 
@@ -366,13 +489,19 @@ def _leader_rewrites(past: Past, step: Step) -> Violation | None:
         f"entry at index {unchanged_length + 1}"
     )
     hint = "A leader only appends. Only the followers' logs are overwritten"
-    return Violation(text, [step.node], hint)
+    index = unchanged_length + 1
+    evidence = [
+        cite(step, f"{describe_step(step)}, and its entry {index} is gone", attribute="log"),
+        *cite_entry(past, step.node, index, at=past.steps(step.node)[-2]),
+        past.cite(step.node, "role", f"{step.node} becomes the leader"),
+    ]
+    return Violation(text, [step.node], hint, evidence=evidence)
 
 
 class _LogOfNode(NamedTuple):
-    """The first `length` entries of a server's log at some moment."""
+    """The first `length` entries of a server's log after one of its steps."""
 
-    node: str
+    step: Step
     length: int
     # These two lists are shared with `_Logs`, not copied, so they may be longer than `length`.
     entries: list[Any]
@@ -403,11 +532,11 @@ def _leader_lacks_entry(past: Past, step: Step) -> Violation | None:
     # A commit in an old term can come after the election in a later one, so both are checked.
     terms_to_compare: list[tuple[int, int]] = []
     if step.after["role"] == "leader" and term not in leaders:
-        leaders[term] = _LogOfNode(node, len(log), log, memory.prefixes[node])
+        leaders[term] = _LogOfNode(step, len(log), log, memory.prefixes[node])
         terms_to_compare += [(commit_term, term) for commit_term in commits if commit_term < term]
     committed_in_term = commits[term].length if term in commits else 0
     if commit_index > committed_in_term:
-        commits[term] = _LogOfNode(node, commit_index, log, memory.prefixes[node])
+        commits[term] = _LogOfNode(step, commit_index, log, memory.prefixes[node])
         terms_to_compare += [(term, later_term) for later_term in leaders if later_term > term]
 
     for commit_term, later_term in terms_to_compare:
@@ -415,17 +544,30 @@ def _leader_lacks_entry(past: Past, step: Step) -> Violation | None:
         leader = leaders[later_term]
         position = common_prefix_length(commit.prefixes, leader.prefixes)
         if position < commit.length:
-            text = (
-                f"{commit.node} committed index {position + 1} in term {commit_term} "
-                f"({entry_in_words(commit.entries[position])}), but {leader.node} was elected "
-                f"leader of term {later_term} although its log is missing that entry"
-            )
-            hint = (
-                "Was that entry stored on a majority? If so, why did one of those servers vote "
-                f"for {leader.node}?"
-            )
-            return Violation(text, [commit.node, leader.node], hint)
+            return _incomplete_leader(past, commit, position + 1, leader.step)
     return None
+
+
+def _incomplete_leader(past: Past, commit: _LogOfNode, index: int, victory: Step) -> Violation:
+    """Describe the election of a leader that lacks the committed entry at an index."""
+    committer = commit.step.node
+    leader = victory.node
+    entry = commit.entries[index - 1]
+    text = (
+        f"{committer} committed index {index} in term {commit.step.after['term'] or 0} "
+        f"({entry_in_words(entry)}), but {leader} was elected leader of term "
+        f"{victory.after['term'] or 0} although its log is missing that entry"
+    )
+    evidence = [
+        _cite_victory(victory),
+        cite(commit.step, f"{committer} commits index {index}", attribute="commit_index"),
+        *cite_entry(past, committer, index, at=commit.step),
+    ]
+    for arrival in _vote_arrivals(past, leader, victory.after["term"]):
+        vote = arrival.message.step if arrival.message else None
+        if vote is not None and _stored_entry(vote.before, index) == entry:
+            evidence.insert(0, cite(vote, f"{vote.node} has that entry, and votes for {leader}"))
+    return Violation(text, [committer, leader], evidence=evidence)
 
 
 state_machine_safety = Rule(
@@ -445,13 +587,20 @@ def _applied_differently(past: Past, step: Step) -> Violation | None:
     applied_after = step.after["last_applied"] or 0
     newly_applied = memory.logs[node][applied_before:applied_after]
     for index, entry in enumerate(newly_applied, start=applied_before + 1):
-        first_node, first_entry = memory.rule_state.setdefault(index, (node, entry))
+        first_step, first_entry = memory.rule_state.setdefault(index, (step, entry))
         if first_entry != entry:
+            first_node = first_step.node
             text = (
                 f"at index {index}, {first_node} applied {entry_in_words(first_entry)}, but {node} "
                 f"applied {entry_in_words(entry)}"
             )
-            return Violation(text, [first_node, node])
+            evidence = [
+                cite(step, f"{node} applies index {index}", attribute="last_applied"),
+                cite(first_step, f"{first_node} applies index {index}"),
+                *cite_entry(past, node, index),
+                *cite_entry(past, first_node, index, at=first_step),
+            ]
+            return Violation(text, [first_node, node], evidence=evidence)
     return None
 
 
@@ -478,10 +627,13 @@ def _committed_entry_lost(past: Past, step: Step) -> Violation | None:
         f"{node} knew that index {unchanged_length + 1} was committed, and then changed or lost "
         "that entry"
     )
+    index = unchanged_length + 1
+    evidence = [
+        cite(step, f"{describe_step(step)}, and its entry {index} is gone", attribute="log"),
+        *cite_commit(past, index, node),
+        *cite_entry(past, node, index, at=past.steps(node)[-2]),
+    ]
     if step.cause != "boot":
-        return Violation(text, [node], "When may a follower delete an entry?", "deleted")
-    if step.after["discarded"]:
-        hint = "Which snapshot and log entries did it find on its disk, and which did it keep?"
-    else:
-        hint = "Entries must be on disk before they count towards a majority"
-    return Violation(f"{text} after a restart", [node], hint, "not-durable")
+        return Violation(text, [node], diagnosis="deleted", evidence=evidence)
+    evidence += cite_last_write(past, node, before=step)
+    return Violation(f"{text} after a restart", [node], diagnosis="not-durable", evidence=evidence)

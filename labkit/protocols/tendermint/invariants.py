@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from labkit.check import Envelope, Past, Rule, Step, Violation
+from labkit.check import Cause, Envelope, Evidence, Past, Rule, Step, Violation, cite, describe_step
 from labkit.engine.values import messages_in
 
 KINDS = ("Proposal", "Prevote", "Precommit")
@@ -22,6 +22,8 @@ MAX_ROUNDS_BEHIND = 2
 # How many of a node's latest statements count as recent. It signs at most three in a round, so
 # these cover three rounds or more.
 RECENT_STATEMENT_COUNT = 9
+# Evidence shows this many of the votes that a node has received: a quorum of four nodes.
+MAX_CITED_ARRIVALS = 3
 
 
 class Statement(NamedTuple):
@@ -83,12 +85,12 @@ class _MessageLogs:
         # What a node sends to itself is no evidence. Otherwise a program could smuggle votes past
         # the scenarios in an encoding of its own, and then unpack them in a message to itself.
         if step.message is not None and step.message.sender != node:
-            for statement, signer, is_genuine in self._parse_signatures(past, step.message):
+            for statement, signer, is_genuine in self.signatures_in(past, step.message):
                 signers_by_node = self.genuine if is_genuine else self.forged
                 signers_by_node[node][statement].add(signer)
 
         for envelope in step.sent:
-            for statement, signer, is_genuine in self._parse_signatures(past, envelope):
+            for statement, signer, is_genuine in self.signatures_in(past, envelope):
                 if not is_genuine and signer not in self.forged[node][statement]:
                     self.unsigned_statement = statement  # it is not just relaying another's forgery
                 elif is_genuine and signer == node and statement not in self.signed[node]:
@@ -100,7 +102,8 @@ class _MessageLogs:
             self.new_statements = []
             self.unsigned_statement = None
 
-    def _parse_signatures(self, past: Past, envelope: Envelope) -> list[_Signature]:
+    def signatures_in(self, past: Past, envelope: Envelope) -> list[_Signature]:
+        """Return the signed statements in a message."""
         try:
             if envelope.message not in self._signature_cache:
                 self._signature_cache[envelope.message] = list(_signatures(past, envelope))
@@ -147,6 +150,43 @@ def _non_nil_votes(statements: list[Statement], kind: str) -> list[Statement]:
     return [vote for vote in statements if vote.kind == kind and vote.value is not None]
 
 
+def _cite_signing(past: Past, node: str, *statements: Statement) -> list[Evidence]:
+    """Cite the step in which a node first sent each of these statements in its own name."""
+    logs = _logs(past)
+    first_sends: dict[Statement, Step] = {}
+    for step in past.steps(node):
+        for envelope in step.sent:
+            for statement, signer, _ in logs.signatures_in(past, envelope):
+                if signer == node:
+                    first_sends.setdefault(statement, step)
+    return [
+        cite(first_sends[statement], f"{node} signs {statement}")
+        for statement in statements
+        if statement in first_sends
+    ]
+
+
+def _cite_arrivals(past: Past, node: str, **fields: Any) -> list[Evidence]:
+    """Cite the first arrival of each signature on a statement with these fields, newest first."""
+    logs = _logs(past)
+    first_arrivals: dict[_Signature, Step] = {}
+    for step in past.steps(node):
+        for signature in logs.signatures_in(past, step.message) if step.message else ():
+            first_arrivals.setdefault(signature, step)
+
+    facts = []
+    for (statement, signer, is_genuine), step in reversed(first_arrivals.items()):
+        matches = all(getattr(statement, name) == value for name, value in fields.items())
+        if matches and signer != node:
+            origin = f"signed by {signer}" if is_genuine else f"forged in {signer}'s name"
+            facts.append(cite(step, f"{node} receives {statement}, {origin}"))
+    return facts[:MAX_CITED_ARRIVALS]
+
+
+def _cite_decision(past: Past, node: str) -> Evidence:
+    return past.cite(node, "decision", f"{node} decides {past.state[node]['decision']!r}")
+
+
 def is_correct(past: Past, node: str) -> bool:
     """Whether a node is a validator that must follow the protocol."""
     if node in past.byzantine:
@@ -168,11 +208,21 @@ def _decisions_differ(past: Past, step: Step) -> Violation | None:
         return None
     if old_decision is not None:
         text = f"{node} had decided {old_decision!r}, and changed that to {value!r}"
-        return Violation(text, [node], diagnosis="changed")
+        previous_step = past.steps(node)[-2]
+        first_decision = f"{node} decides {old_decision!r}"
+        evidence = [
+            _cite_decision(past, node),
+            past.cite(node, "decision", first_decision, at=previous_step),
+        ]
+        return Violation(text, [node], diagnosis="changed", evidence=evidence)
     other, first_value = past.memory.setdefault("first", (node, value))
     if first_value != value and other not in past.byzantine:
         text = f"{other} decided {first_value!r}, and {node} decided {value!r}"
-        return Violation(text, [other, node])
+        evidence = [_cite_decision(past, node), _cite_decision(past, other)]
+        for decider in (node, other):
+            precommits = _non_nil_votes(_logs(past).signed[decider], "Precommit")
+            evidence += _cite_signing(past, decider, *precommits[-2:])
+        return Violation(text, [other, node], evidence=evidence)
     return None
 
 
@@ -189,14 +239,13 @@ def _equivocates(past: Past, step: Step) -> Violation | None:
     if logs.unsigned_statement:
         text = f"{node} sent {logs.unsigned_statement} without a valid signature"
         hint = "self.sign(msg) returns a signed copy. Send that copy unchanged"
-        return Violation(text, [node], hint, "unsigned")
+        return Violation(text, [node], hint, "unsigned", evidence=[cite(step, text)])
     for statement in logs.new_statements:
         first_statement = next(own for own in logs.signed[node] if own.is_same_step(statement))
         if first_statement != statement:
-            hint = f"What records that {node} has already taken this step in this round?"
-            return Violation(
-                f"{node} signed {first_statement}, and then {statement}", [node], hint, "twice"
-            )
+            text = f"{node} signed {first_statement}, and then {statement}"
+            evidence = _cite_signing(past, node, statement, first_statement)
+            return Violation(text, [node], diagnosis="twice", evidence=evidence)
     return None
 
 
@@ -220,14 +269,19 @@ def validity(valid: Callable[[str], bool]) -> Rule:
             value = statement.value
             if statement.kind == "Prevote" and value is not None and not valid(value):
                 text = f"{node} signed {statement}, but that value is not valid"
-                hint = "A Byzantine proposer can sign any value. Who tests it?"
-                return Violation(text, [node], hint, "invalid")
+                hint = "A Byzantine proposer can sign any value, so each node must test it"
+                evidence = [
+                    *_cite_signing(past, node, statement),
+                    *_cite_arrivals(past, node, kind="Proposal", value=value),
+                ]
+                return Violation(text, [node], hint, "invalid", evidence=evidence)
             if statement.kind == "Proposal" and not _knows_value(past, node, value):
                 text = (
                     f"{node} signed {statement}, which is neither its own value nor one that it "
                     "has heard of"
                 )
-                return Violation(text, [node], diagnosis="invented")
+                evidence = _cite_signing(past, node, statement)
+                return Violation(text, [node], diagnosis="invented", evidence=evidence)
         return None
 
     @rule.on_change("decision")
@@ -243,7 +297,11 @@ def validity(valid: Callable[[str], bool]) -> Rule:
             if value in own_values:
                 return None
         text = f"{step.node} decided {value!r}, which is no node's own value"
-        return Violation(text, [step.node], diagnosis="invented")
+        evidence = [
+            _cite_decision(past, step.node),
+            *_cite_arrivals(past, step.node, value=value),
+        ]
+        return Violation(text, [step.node], diagnosis="invented", evidence=evidence)
 
     return rule
 
@@ -273,20 +331,21 @@ def _unjustified_step(past: Past, step: Step) -> Violation | None:
     for vote in logs.new_statements:
         if vote.value is None:
             continue
-        if vote.kind == "Prevote" and (finding := _missing_proposal(logs, node, vote)):
+        if vote.kind == "Prevote" and (finding := _missing_proposal(past, node, vote)):
             return finding
         prevote = vote._replace(kind="Prevote")
         if vote.kind == "Precommit" and not logs.has_quorum(node, prevote):
-            finding = _no_quorum(logs, node, f"signed {vote}", prevote)
+            finding = _no_quorum(past, step, f"signed {vote}", prevote)
             return _unless_sent_soon(past, node, [prevote], finding)
 
     decision = step.changed.get("decision")
     if decision is None or node in past.byzantine:
         return None
-    return _unjustified_decision(past, node, decision)
+    return _unjustified_decision(past, step, decision)
 
 
-def _unjustified_decision(past: Past, node: str, value: Any) -> Violation | None:
+def _unjustified_decision(past: Past, step: Step, value: Any) -> Violation | None:
+    node = step.node
     logs = _logs(past)
     known_statements = (*logs.genuine[node], *logs.forged[node])
     precommits = [
@@ -302,7 +361,7 @@ def _unjustified_decision(past: Past, node: str, value: Any) -> Violation | None
         return logs.lacks_only_own_vote(node, vote), len(signers)
 
     closest_vote = max(precommits, key=closeness_to_quorum)
-    finding = _no_quorum(logs, node, f"decided {value!r}", closest_vote)
+    finding = _no_quorum(past, step, f"decided {value!r}", closest_vote)
     return _unless_sent_soon(past, node, precommits, finding)
 
 
@@ -320,7 +379,8 @@ def _unless_sent_soon(
     return None
 
 
-def _missing_proposal(logs: _MessageLogs, node: str, vote: Statement) -> Violation | None:
+def _missing_proposal(past: Past, node: str, vote: Statement) -> Violation | None:
+    logs = _logs(past)
     proposal = vote._replace(kind="Proposal")
     proposer = logs.members[vote.round % len(logs.members)]
     if proposer in logs.genuine[node][proposal]:
@@ -329,37 +389,48 @@ def _missing_proposal(logs: _MessageLogs, node: str, vote: Statement) -> Violati
         f"{node} signed {vote}, but has no such proposal from {proposer}, the proposer of that "
         "round"
     )
+    evidence = [
+        *_cite_signing(past, node, vote),
+        *_cite_arrivals(past, node, kind="Proposal", value=vote.value),
+    ]
     if proposer in logs.forged[node][proposal]:
         hint = (
             f"It received one in {proposer}'s name, with a forged signature. Is every proposal "
             "verified?"
         )
-        return Violation(text, [node, proposer], hint, "unverified")
+        return Violation(text, [node, proposer], hint, "unverified", evidence=evidence)
     if other_signers := sorted(logs.genuine[node][proposal]):
         hint = f"It received one that {other_signers[0]} signed. Do you check whose turn it is?"
-        return Violation(text, [node, other_signers[0]], hint, "not-the-proposer")
-    hint = "Which proposal did it vote for, and of which round?"
-    return Violation(text, [node, proposer], hint, "not-proposed")
+        return Violation(
+            text, [node, other_signers[0]], hint, "not-the-proposer", evidence=evidence
+        )
+    return Violation(text, [node, proposer], diagnosis="not-proposed", evidence=evidence)
 
 
-def _no_quorum(logs: _MessageLogs, node: str, action: str, needed: Statement) -> Violation:
-    """Explain why a node took an `action` without a quorum for the statement that it `needed`."""
+def _no_quorum(past: Past, step: Step, action: str, needed: Statement) -> Violation:
+    """Explain why a step took an `action` without a quorum for the statement that it `needed`."""
+    logs = _logs(past)
+    node = step.node
     signers_of = logs.genuine[node]
     votes = f"{needed.kind.lower()}s"
     signers = signers_of[needed]
     if signers:
-        evidence = f"it has {needed} only from {', '.join(sorted(signers))}"
+        shortfall = f"it has {needed} only from {', '.join(sorted(signers))}"
     else:
-        evidence = f"it has no {votes} for that value"
-    text = f"{node} {action}, but {evidence}, and a quorum is {logs.quorum} of {len(logs.members)}"
+        shortfall = f"it has no {votes} for that value"
+    text = f"{node} {action}, but {shortfall}, and a quorum is {logs.quorum} of {len(logs.members)}"
 
+    evidence = [
+        cite(step, f"{node} has {action} in this step"),
+        *_cite_arrivals(past, node, kind=needed.kind, value=needed.value),
+    ]
     forged = logs.forged[node][needed] - signers
     if len(signers | forged) >= logs.quorum:
         hint = (
             f"It also received forged {votes} in the name of {', '.join(sorted(forged))}. Is "
             "every vote verified?"
         )
-        return Violation(text, [node], hint, "unverified")
+        return Violation(text, [node], hint, "unverified", evidence=evidence)
 
     signers_in_any_round: set[str] = set()
     for statement in signers_of:
@@ -370,13 +441,8 @@ def _no_quorum(logs: _MessageLogs, node: str, action: str, needed: Statement) ->
             f"It would have a quorum with the {votes} of other rounds. Do you count each round "
             "separately?"
         )
-        return Violation(text, [node], hint, "other-rounds")
-
-    hint = (
-        "How many votes do you require? Do you count each signer once, and only for this kind, "
-        "round and value?"
-    )
-    return Violation(text, [node], hint, "too-few")
+        return Violation(text, [node], hint, "other-rounds", evidence=evidence)
+    return Violation(text, [node], diagnosis="too-few", evidence=evidence)
 
 
 lock_rule = Rule(
@@ -401,16 +467,15 @@ def _breaks_lock(past: Past, step: Step) -> Violation | None:
             if (
                 conflicts
                 and is_new_pair
-                and (finding := _unreleased_lock(logs, step.node, lock, vote))
+                and (finding := _unreleased_lock(past, step.node, lock, vote))
             ):
                 return finding
     return None
 
 
-def _unreleased_lock(
-    logs: _MessageLogs, node: str, lock: Statement, vote: Statement
-) -> Violation | None:
+def _unreleased_lock(past: Past, node: str, lock: Statement, vote: Statement) -> Violation | None:
     """Report a prevote against a lock, unless a quorum of prevotes has released that lock."""
+    logs = _logs(past)
     quorum_rounds = [
         statement.round
         for statement in logs.genuine[node]
@@ -423,20 +488,22 @@ def _unreleased_lock(
         return None
 
     text = f"{node} signed {lock} and {vote}"
+    evidence = [
+        *_cite_signing(past, node, vote, lock),
+        *_cite_arrivals(past, node, kind="Proposal", round=vote.round),
+    ]
     if lock in logs.new_statements:
         hint = "It precommitted in a round that it had already left"
-        return Violation(text, [node], hint, "went-back")
+        return Violation(text, [node], hint, "went-back", evidence=evidence)
     danger = f"Another node may have decided {lock.value!r} in round {lock.round}"
     if quorum_rounds:
         hint = (
             f"{danger}. The quorum of prevotes for {vote.value!r} is from round "
             f"{max(quorum_rounds)}, before the lock"
         )
-        return Violation(text, [node], hint, "older-quorum")
-    hint = (
-        f"{danger}. {node} has no quorum of prevotes for {vote.value!r}, so what released its lock?"
-    )
-    return Violation(text, [node], hint, "no-quorum")
+        return Violation(text, [node], hint, "older-quorum", evidence=evidence)
+    hint = f"{danger}. {node} has no quorum of prevotes for {vote.value!r} to release its lock"
+    return Violation(text, [node], hint, "no-quorum", evidence=evidence)
 
 
 def termination(within: float) -> Rule:
@@ -472,18 +539,27 @@ def termination(within: float) -> Rule:
 
         logs = _logs(past)
         for node in undecided_nodes:
-            if finding := _lagging_node(logs, node):
+            if finding := _lagging_node(past, node):
                 return finding
         node = undecided_nodes[0]
-        diagnosis, hint = _why_undecided(logs, node, correct_nodes)
+        cause = _why_undecided(past, node, correct_nodes)
         text = f"{node} has not decided after {within:g} s of a timely network"
-        return Violation(text, [node], hint, diagnosis)
+        evidence = [
+            *cause.evidence,
+            *_cite_signing(past, node, *reversed(logs.signed[node][-2:])),
+            *_cite_arrivals(past, node),
+        ]
+        last_step = past.steps(node)[-1]
+        return cause.violation(
+            text, [node], evidence or [cite(last_step, describe_step(last_step))]
+        )
 
     return rule
 
 
-def _lagging_node(logs: _MessageLogs, node: str) -> Violation | None:
+def _lagging_node(past: Past, node: str) -> Violation | None:
     """Report a node that stays in an early round, although f + 1 nodes are in a much later one."""
+    logs = _logs(past)
     if not logs.signed[node]:
         return None
     max_faulty = len(logs.members) - logs.quorum
@@ -500,11 +576,16 @@ def _lagging_node(logs: _MessageLogs, node: str) -> Violation | None:
         f"reached {latest_round}"
     )
     hint = "It has their votes. Which rule lets it skip the rounds in between?"
-    return Violation(text, [node], hint, "behind")
+    evidence = [
+        *_cite_arrivals(past, node, round=latest_round),
+        *_cite_signing(past, node, logs.signed[node][-1]),
+    ]
+    return Violation(text, [node], hint, "behind", evidence=evidence)
 
 
-def _why_undecided(logs: _MessageLogs, node: str, correct_nodes: list[str]) -> tuple[str, str]:
-    """Return a diagnosis and a hint for a node that has not decided."""
+def _why_undecided(past: Past, node: str, correct_nodes: list[str]) -> Cause:
+    """Explain why a node has not decided."""
+    logs = _logs(past)
     # In the early rounds every node gets two turns to propose. A node that gets beyond them is not
     # stuck. Messages of later rounds do not count as missing, because they may still be in flight.
     early_round_count = 2 * len(logs.members)
@@ -518,44 +599,36 @@ def _why_undecided(logs: _MessageLogs, node: str, correct_nodes: list[str]) -> t
             f"It has received messages of {len(unused_rounds)} rounds in which it has not voted. "
             "What makes it leave a round? Only verified messages from f + 1 signers may"
         )
-        return "hurried", hint
+        return Cause("hurried", hint)
     if not signed:
-        hint = (
-            f"{node} has signed nothing. What does it do after Start, and if no proposal arrives?"
-        )
-        return "silent", hint
+        starts = [
+            step for step in past.steps(node) if step.message and step.message.kind == "Start"
+        ]
+        facts = [cite(step, describe_step(step)) for step in starts]
+        return Cause("silent", f"{node} has signed nothing", facts)
 
     for other in correct_nodes:
         for statement, signers in logs.genuine[other].items():
             if statement.round >= early_round_count:
                 continue
             if missing := sorted(signers - logs.genuine[node][statement]):
-                hint = (
-                    f"{other} has {statement} from {missing[0]}, which never reached {node}. Who "
-                    "forwards it?"
-                )
-                return "gossip", hint
+                hint = f"{other} has {statement} from {missing[0]}, which never reached {node}"
+                return Cause("gossip", hint, _cite_arrivals(past, other, **statement._asdict()))
 
     latest = signed[-1]
     if latest.round < early_round_count:
-        hint = (
-            f"The last thing that it signed is {latest}. Which rule or timeout should apply next?"
-        )
-        return "stuck", hint
+        hint = f"The last thing that it signed is {latest}"
+        return Cause("stuck", hint)
 
     skipped_most_rounds = 2 * len({own.round for own in signed}) < latest.round
     precommitted_recently = any(own.kind == "Precommit" for own in signed[-RECENT_STATEMENT_COUNT:])
     if skipped_most_rounds or not precommitted_recently:
-        hint = (
-            f"It has reached round {latest.round} without finishing the rounds. What makes it "
-            "leave one?"
-        )
-        return "hurried", hint
-    hint = (
-        f"It has reached round {latest.round}. What do the proposers propose, and may a locked "
-        "node prevote for that?"
-    )
-    return "endless-rounds", hint
+        hint = f"It has reached round {latest.round} without finishing the rounds"
+        return Cause("hurried", hint)
+    proposals = [own for own in signed if own.kind == "Proposal"]
+    precommits = _non_nil_votes(signed, "Precommit")
+    facts = _cite_signing(past, node, *proposals[-1:], *precommits[-1:])
+    return Cause("endless-rounds", f"It has reached round {latest.round}", facts)
 
 
 # Without this rule, a program could sit out the rounds in which a scenario attacks it, and would
@@ -591,7 +664,14 @@ def _wasted_round(past: Past) -> Violation | None:
         f"round {round} decides nothing, although its proposer {proposer} is correct and no "
         "message is delayed"
     )
-    hint = (
-        "Does a node skip that round, or vote nil in it? Is a timeout too short, or set too early?"
-    )
-    return Violation(text, [proposer], hint, "wasted-round")
+    evidence = []
+    for node in correct_nodes:
+        # A node wastes the round with its first vote for nil, or by going on to a later round.
+        wasteful_statements = [
+            own
+            for own in logs.signed[node]
+            if own.round > round or (own.round == round and own.value is None)
+        ]
+        evidence += _cite_signing(past, node, *wasteful_statements[:1])
+    evidence += _cite_signing(past, proposer, *logs.signed[proposer][:1])
+    return Violation(text, [proposer], diagnosis="wasted-round", evidence=evidence)
