@@ -16,6 +16,7 @@ from labkit.authoring.parts import Part
 from labkit.authoring.result import PartResult
 from labkit.authoring.soak import outcomes
 from labkit.authoring.variants import Mutant
+from labkit.check import Violation
 from labkit.check.names import Usage, problem_with, recording_usage
 from labkit.check.vocabulary import read_vocabulary
 from labkit.errors import LabkitError
@@ -221,6 +222,13 @@ def _verdict_problems(suite: MutationSuite, mutant: Mutant) -> Iterator[str]:
             yield f"passes {part}, although its run with seed {seed} alone would lose points"
         elif not mutant.is_expected(part, result.cause):
             yield _wrong_cause(mutant, result)
+        elif counterexample is not None and not reference_passes(suite, counterexample):
+            yield f"gets a counterexample in {part} that the reference also fails"
+        elif counterexample is not None and lacks_evidence(suite, part, counterexample.violation):
+            yield (
+                f"violates {counterexample.violation.property!r} in {part}, but that rule cites no "
+                "evidence. Add some, as in Violation(text, evidence=[cite(step, fact)])"
+            )
         elif counterexample is not None and not reference_passes(suite, part, counterexample):
             yield f"gets a counterexample in {part} that the reference also fails"
 
@@ -238,6 +246,12 @@ def _why_not_caught(suite: MutationSuite, mutant: Mutant, part: str) -> str:
 def _wrong_cause(mutant: Mutant, result: PartResult) -> str:
     expected = mutant.loses[result.name]
     return f"gets {result.cause} in {result.name} instead of {expected}: “{result.told}”"
+
+
+def lacks_evidence(suite: MutationSuite, part: str, violation: Violation) -> bool:
+    """Return whether a violation in a simulated part has no evidence that its rule has cited."""
+    is_simulated = isinstance(suite.part(part), Part)
+    return is_simulated and all(fact.is_inferred for fact in violation.evidence)
 
 
 def reference_passes(suite: MutationSuite, part: str, counterexample: Counterexample) -> bool:

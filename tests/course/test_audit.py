@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from labkit.authoring import Rule, SystemModel, Violation, mutate
-from labkit.authoring.audit import Audit, audit, refresh_seeds
+from labkit.authoring import Evidence, Rule, SystemModel, Violation, mutate
+from labkit.authoring.audit import Audit, audit, lacks_evidence, refresh_seeds
 from labkit.authoring.failing_seeds import read_seeds
 from labkit.authoring.measure import Measure
 from labkit.authoring.mutation import REFERENCE, MutationSuite
@@ -130,6 +130,15 @@ def test_audit_reports_a_failing_correct_program_with_its_seed() -> None:
 def test_audit_counts_the_failing_runs_of_the_reference() -> None:
     report = audited(solution=SILENT)
     assert report.row()[3] == "8 of 8" and "“reference” fails quiet" in report.problems[0]
+
+
+def test_only_evidence_that_a_rule_has_cited_satisfies_the_audit() -> None:
+    cited = Evidence(text="n1 votes", seq=1)
+    inferred = replace(cited, is_inferred=True)
+
+    assert not lacks_evidence(RAFT, "quiet", Violation("wrong", evidence=[cited]))
+    assert lacks_evidence(RAFT, "quiet", Violation("wrong", evidence=[inferred]))
+    assert lacks_evidence(RAFT, "quiet", Violation("wrong"))
 
 
 def test_a_counterexample_that_the_reference_fails_too_is_reported(

@@ -6,6 +6,7 @@ stub gets nothing.
 
 import pytest
 
+from labkit.authoring.audit import lacks_evidence
 from labkit.authoring.mutation import REFERENCE
 from labkit.authoring.parts import Adversary, Part
 from labkit.authoring.result_view import result_text
@@ -60,6 +61,7 @@ def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(
                 assert not false_claims(run.trace, tell(run.trace)[:60])
             if run.violation is not None:
                 assert wrong.is_expected(part, run.violation.cause), (run.violation, advice)
+                assert not lacks_evidence(suite, part, run.violation), run.violation
                 continue
         (result,) = suite.judge(program, [seed], [part]).parts
         assert suite.is_caught(wrong, result), (result.told, advice)
