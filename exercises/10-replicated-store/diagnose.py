@@ -272,7 +272,8 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
         ]
         return Cause("committed", hint, facts)
     if asked_servers and leader not in asked_servers:
-        hint = f"{leader} is the leader, but {clerk} sends its request to {' and '.join(asked_servers)}"
+        receivers = " and ".join(asked_servers)
+        hint = f"{leader} is the leader, but {clerk} sends its request to {receivers}"
         fact = past.cite(leader, "raft.role", f"{leader} becomes the leader")
         return Cause("leader-not-asked", hint, [fact])
     return None

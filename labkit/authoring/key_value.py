@@ -231,7 +231,7 @@ def linearizability(
         )
         cause = Cause(*(explain(past, anomaly) or Cause(anomaly.kind)))
         nodes = (call.client, call.node)
-        evidence = violation.evidence if anomaly.write is None else _cite_anomaly(anomaly)
+        evidence = violation.evidence if anomaly.kind == "reordered" else _cite_anomaly(anomaly)
         finding = cause.violation(anomaly.text, nodes, evidence)
         return replace(finding, at=call, verdict=violation.verdict)
 
@@ -240,9 +240,9 @@ def linearizability(
 
 def _cite_anomaly(anomaly: Anomaly) -> list[Evidence]:
     """Cite the reply, and the requests that it conflicts with."""
-    assert anomaly.write is not None and anomaly.call.end_seq is not None
+    assert anomaly.call.end_seq is not None
     evidence = [cite(anomaly.call, _describe_reply(anomaly.call))]
-    for call in (anomaly.write, *anomaly.others):
+    for call in filter(None, (anomaly.write, *anomaly.others)):
         if _answered_before(call, anomaly.call.end_seq):
             evidence.append(cite(call, _describe_reply(call)))
         elif call is not anomaly.call and call.question is not None:

@@ -15,7 +15,7 @@ from labkit.check.operation import (
 )
 
 # Of the operations before an unexplained one, the last few updates have made its object's state.
-_MAX_CITED_UPDATES = 3
+_MAX_CITED_UPDATES = 2
 
 
 def explain_violation(verdict: Linearizability) -> str:
@@ -73,7 +73,11 @@ def conflicting_operations(verdict: Linearizability) -> list[Op]:
     # The last operation of the explained prefix may be a read, which has fixed the order.
     prefix = verdict.linearization
     updates = [op for op in prefix if op.f not in READS][-_MAX_CITED_UPDATES:]
-    return list(dict.fromkeys([culprit, *prefix[-1:], *reversed(updates), *sources]))
+    unordered_updates = [
+        op for op in same_key_ops if op.f not in READS and op.type == "ok" and op not in prefix
+    ]
+    operations = [culprit, *prefix[-1:], *reversed(updates), *unordered_updates[-1:], *sources]
+    return list(dict.fromkeys(operations))
 
 
 def _why_read_is_wrong(read: Op, operations: Sequence[Op]) -> str:

@@ -180,7 +180,10 @@ def _follow(past: Past, requests: Sequence[Envelope]) -> list[Evidence]:
         arrival = fate.silent_arrival
         if arrival is None:
             break
-        requests = _last_requests(past, past.sent(arrival.node, since=arrival.time))
+        # The receiver may be busy with other things, so follow only what this request made it send.
+        passed_on = [sent.message for sent in arrival.sent]
+        later_sends = past.sent(arrival.node, since=arrival.time)
+        requests = _last_requests(past, [sent for sent in later_sends if sent.message in passed_on])
     return facts
 
 

@@ -240,4 +240,4 @@ def test_an_exception_is_cited_at_its_step():
 
     trace = Experiment(Fragile).run(Plan(seed=0)).trace
     (fact,) = no_errors(trace).evidence
-    assert "ValueError" in fact.text and trace[fact.seq].kind == "error"
+    assert (fact.node, trace[fact.seq].kind) == ("n1", "error")

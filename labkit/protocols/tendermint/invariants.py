@@ -171,7 +171,9 @@ def _cite_arrivals(past: Past, node: str, **fields: Any) -> list[Evidence]:
     logs = _logs(past)
     first_arrivals: dict[_Signature, Step] = {}
     for step in past.steps(node):
-        for signature in logs.signatures_in(past, step.message) if step.message else ():
+        if step.message is None:
+            continue
+        for signature in logs.signatures_in(past, step.message):
             first_arrivals.setdefault(signature, step)
 
     facts = []
@@ -421,7 +423,7 @@ def _no_quorum(past: Past, step: Step, action: str, needed: Statement) -> Violat
     text = f"{node} {action}, but {shortfall}, and a quorum is {logs.quorum} of {len(logs.members)}"
 
     evidence = [
-        cite(step, f"{node} has {action} in this step"),
+        cite(step, f"{node} {action} in this step"),
         *_cite_arrivals(past, node, kind=needed.kind, value=needed.value),
     ]
     forged = logs.forged[node][needed] - signers

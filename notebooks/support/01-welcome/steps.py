@@ -9,7 +9,17 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+)
 
 ONE_HOUR = 3600.0  # seconds: longer than any reasonable timeout
 
@@ -33,6 +43,7 @@ def _heard_without_message(past: Past, step: Step) -> Violation | None:
             f"{step.node} knows the rumour without having received it",
             [step.node],
             diagnosis="untold",
+            evidence=[cite(step, f"{step.node} sets heard", attribute="heard")],
         )
     return None
 
@@ -42,9 +53,16 @@ def _find_uninformed_nodes(past: Past) -> Violation | None:
     uninformed_nodes = [node for node in past.nodes if not past.state[node]["heard"]]
     if not uninformed_nodes:
         return None
-    hint = "Messages get lost, so a node that knows the rumour must keep repeating it"
+    attempts = past.sent(to=uninformed_nodes[0])
+    evidence = cite_stall(past, attempts[-1] if attempts else "n1")
+    hint = ""
+    if attempts and all(attempt.dropped for attempt in attempts):
+        hint = "Messages get lost, so a node that knows the rumour must keep repeating it"
     return Violation(
-        f"{' and '.join(uninformed_nodes)} never heard the rumour", uninformed_nodes, hint
+        f"{' and '.join(uninformed_nodes)} never heard the rumour",
+        uninformed_nodes,
+        hint,
+        evidence=evidence,
     )
 
 

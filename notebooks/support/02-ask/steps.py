@@ -9,7 +9,18 @@ from collections import Counter
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Evidence, Part, Past, Rule, Scenario, StepCheck, Violation, cite
+from labkit.authoring import (
+    Evidence,
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+)
 
 YEAR_SECONDS = 60.0  # the length of a run, in seconds
 ORDERS = 100  # the number of coffees that Ann orders
@@ -103,27 +114,37 @@ def _wrong_bill(past: Past) -> Violation | None:
     duplicates = [number for number, count in arrivals.items() if count > 1]
 
     bill = f"Ann got {cups} coffees and paid for {paid}"
+    # A repeated order shows how the shop treats retries, and any other how it treats new orders.
+    orders = [step for step in past.steps("shop") if step.message]
+    repeated_orders = [step for step in orders if step.message["number"] in duplicates[:1]]
+    evidence = [cite(step, describe_step(step)) for step in repeated_orders[:2] or orders[-2:]]
     if cups < ORDERS and duplicates:
         text = (
             f"Ann got {cups} coffees and is still waiting for the next one. Her retries get no "
             "reply"
         )
         hint = "Ann retries when a reply is lost. Don't charge her again, but do resend the reply"
-        return Violation(text, ["shop"], hint=hint, diagnosis="retry-ignored")
+        return Violation(
+            text, ["shop"], hint=hint, diagnosis="retry-ignored", evidence=cite_stall(past, "ann")
+        )
     if paid > ORDERS and duplicates:
         text = f"{bill}. Order {duplicates[0]} arrived {arrivals[duplicates[0]]} times"
         return Violation(
-            text, ["shop"], hint="Record which orders have been charged", diagnosis="charged-twice"
+            text,
+            ["shop"],
+            hint="Record which orders have been charged",
+            diagnosis="charged-twice",
+            evidence=evidence,
         )
     if paid < min(cups, ORDERS):
         return Violation(
             bill,
             ["shop"],
-            hint="Does the shop mistake a new order for a retry?",
             diagnosis="not-charged",
+            evidence=[cite(step, describe_step(step)) for step in orders[-2:]],
         )
     if cups < ORDERS or paid > ORDERS:
-        return Violation(bill, ["shop"])
+        return Violation(bill, ["shop"], evidence=evidence)
     return None
 
 

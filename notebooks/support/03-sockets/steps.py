@@ -11,7 +11,18 @@ import struct
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+)
 
 ORDERS = ["coffee", "tea", {"cake": 2}]
 WORDS = ["I am", "not", "angry"]
@@ -92,18 +103,24 @@ def _find_misordered_words(past: Past, step: Step) -> Violation | None:
     if step.node != "n2" or not isinstance(heard, list) or heard == WORDS[: len(heard)]:
         return None
     text = f"n2 heard “{' '.join(map(str, heard))}”"
+    arrivals = [arrival for arrival in past.steps("n2") if arrival.message]
+    evidence = [
+        cite(arrival, describe_step(arrival), attribute="heard") for arrival in arrivals[::-1][:3]
+    ]
     if len(set(map(str, heard))) < len(heard):
         return Violation(
             f"{text}, which repeats a word",
             ["n2"],
             hint="Has this number arrived before?",
             diagnosis="duplicate",
+            evidence=evidence,
         )
     return Violation(
         f"{text}, which is out of order",
         ["n2"],
         hint="Buffer a word until the earlier ones arrive",
         diagnosis="early",
+        evidence=evidence,
     )
 
 
@@ -115,13 +132,24 @@ def _find_missing_words(past: Past) -> Violation | None:
             ["n1"],
             hint="Does your `start` call `super().start()`?",
             diagnosis="silent",
+            evidence=cite_stall(past, "n1"),
         )
     heard = past.state["n2"]["heard"]
     if heard == WORDS:
         return None
     words = " ".join(heard) if isinstance(heard, list) else ""
-    hint = "After you deliver a word, check whether the next one has already arrived"
-    return Violation(f"n2 heard only “{words}”", ["n2"], hint)
+    evidence = [past.cite("n2", "heard", f"n2 has heard “{words}”")]
+    next_words = WORDS[len(words.split()) :][:1]
+    arrivals = [
+        step
+        for step in past.steps("n2")
+        if step.message and any(map(step.message.contains, next_words))
+    ]
+    evidence += [cite(arrival, describe_step(arrival)) for arrival in arrivals[:1]]
+    hint = ""
+    if arrivals and arrivals[0].seq < evidence[0].seq:
+        hint = "After you deliver a word, check whether the next one has already arrived"
+    return Violation(f"n2 heard only “{words}”", ["n2"], hint, evidence=evidence)
 
 
 STEPS = (

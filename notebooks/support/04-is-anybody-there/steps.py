@@ -10,7 +10,18 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Event, Trace, latency
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+)
 
 RADIOS = {
     "on a calm day": latency.Exponential(mean=1.0),
@@ -90,12 +101,20 @@ accuracy = Rule("Accuracy", "The alarm sounds only while the boat is silent.")
 @accuracy.on_change("alarm")
 def _false_alarm(past: Past, step: Step) -> Violation | None:
     if step.after["alarm"] and "boat" not in past.crashed:
-        hint = "Each heartbeat must reset the 20-second timer. Is an old timer still running?"
+        heartbeats = [earlier for earlier in past.steps("guard") if earlier.message][-1:]
+        evidence = [
+            cite(step, f"{describe_step(step)}, and the alarm goes off", attribute="alarm"),
+            *(cite(heartbeat, describe_step(heartbeat)) for heartbeat in heartbeats),
+        ]
+        hint = ""
+        if step.timer and heartbeats:
+            hint = "Each heartbeat must reset the 20-second timer. Is an old timer still running?"
         return Violation(
             f"The alarm goes off at {step.time:.0f} s, but the boat is fine",
             ["guard"],
             hint=hint,
             diagnosis="false-alarm",
+            evidence=evidence,
         )
     return None
 
@@ -107,9 +126,18 @@ def _expect_alarm_to_stop(past: Past, step: Step) -> None:
             f"The boat has been sending heartbeats again since {step.time:.0f} s, but the alarm "
             "still sounds"
         )
-        finding = Violation(text, ["guard"], diagnosis="never-stops")
+
+        def still_sounds() -> Violation | None:
+            if not past.state["guard"]["alarm"]:
+                return None
+            evidence = [
+                *cite_stall(past, "boat"),
+                past.cite("guard", "alarm", "the alarm goes off"),
+            ]
+            return Violation(text, ["guard"], diagnosis="never-stops", evidence=evidence)
+
         deadline = HEARTBEAT_INTERVAL + MAX_DELAY + GRACE_SECONDS
-        past.after(deadline, lambda: finding if past.state["guard"]["alarm"] else None)
+        past.after(deadline, still_sounds)
 
 
 completeness = Rule("Completeness", "The alarm goes off soon after the boat capsizes.", "liveness")
@@ -120,7 +148,18 @@ def _expect_alarm(past: Past, crash: Event) -> None:
     deadline = TIMEOUT + MAX_DELAY + GRACE_SECONDS
     text = f"The boat capsized at {crash.time:.0f} s, and {deadline:.0f} s later there is no alarm"
     hint = "When nothing arrives, no message handler runs. What else could set self.alarm to True?"
-    past.after(deadline, lambda: None if _alarm_changes(past) else Violation(text, ["guard"], hint))
+
+    def stays_silent() -> Violation | None:
+        if _alarm_changes(past):
+            return None
+        last_step = past.steps("guard")[-1]
+        evidence = [
+            cite(last_step, f"{describe_step(last_step)}, which is its last step"),
+            cite(crash, "the boat capsizes"),
+        ]
+        return Violation(text, ["guard"], "" if last_step.timer else hint, evidence=evidence)
+
+    past.after(deadline, stays_silent)
 
 
 def report_alarm(trace: Trace) -> str:

@@ -6,7 +6,17 @@ The tasks: synchronous replication, and preventing split brain.
 from __future__ import annotations
 
 from labkit import Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+)
 
 SEATS = 40  # per fan
 FANS = {"ann": "Fan", "bob": "Fan"}
@@ -56,23 +66,34 @@ def _sold_twice(past: Past, step: Step) -> Violation | None:
         text = f"{fan} has seat {seat} twice"
     else:
         text = f"{first_owner} and {fan} both have seat {seat}"
+    evidence = [
+        cite(sale.message.step, f"{sale.message.sender} sells seat {seat} to {sale.node}")
+        for sale in (step, first_sale)
+        if sale.message and sale.message.step
+    ]
     if not past.sent("backup", "Seat"):
         hint = (
             "While one sale waits for the backup, the next sale can change self.sold. Did you "
             "copy it first?"
         )
-        return Violation(text, [fan, first_owner], hint=hint, diagnosis="interleaved")
+        return Violation(
+            text, [fan, first_owner], hint=hint, diagnosis="interleaved", evidence=evidence
+        )
     if past.crashed:
         hint = (
             "The office burnt down before the backup knew of this sale. What must happen before "
             "it replies?"
         )
-        return Violation(text, [fan, first_owner], hint=hint, diagnosis="not-replicated")
+        return Violation(
+            text, [fan, first_owner], hint=hint, diagnosis="not-replicated", evidence=evidence
+        )
     hint = (
         "The backup had taken over, but still let the office sell seats. When should it stop "
         "acknowledging?"
     )
-    return Violation(text, [fan, first_owner], hint=hint, diagnosis="split-brain")
+    return Violation(
+        text, [fan, first_owner], hint=hint, diagnosis="split-brain", evidence=evidence
+    )
 
 
 served = Rule(
@@ -84,7 +105,11 @@ served = Rule(
 
 @served.on_end
 def _find_unserved_fan(past: Past) -> Violation | None:
-    hint = "Messages get lost. Does the office resend a sale until the backup acknowledges it?"
+    evidence = cite_stall(past, "office", to="backup")
+    exchange = [*past.sent("office", to="backup"), *past.sent("backup", to="office")]
+    hint = ""
+    if any(message.dropped for message in exchange):
+        hint = "Messages get lost. Does the office resend a sale until the backup acknowledges it?"
     if not past.sent("office", "Seat"):
         if past.sent("office", "Sold") and not past.sent("backup", "Noted"):
             hint = (
@@ -92,11 +117,20 @@ def _find_unserved_fan(past: Past) -> Violation | None:
                 "seat itself"
             )
         return Violation(
-            "the office never sent a seat to a fan", ["office"], hint=hint, diagnosis="no-sale"
+            "the office never sent a seat to a fan",
+            ["office"],
+            hint=hint,
+            diagnosis="no-sale",
+            evidence=evidence,
         )
     fewest_seats, fan = min((len(past.state[fan]["seats"] or ()), fan) for fan in FANS)
     if fewest_seats < SEATS:
-        return Violation(f"{fan} got only {fewest_seats} of {SEATS} seats", [fan], hint)
+        return Violation(
+            f"{fan} got only {fewest_seats} of {SEATS} seats",
+            [fan],
+            hint,
+            evidence=[*evidence, *cite_stall(past, fan)],
+        )
     return None
 
 

@@ -13,6 +13,7 @@ from labkit import Cluster, Trace
 from labkit.authoring import (
     Call,
     Envelope,
+    Evidence,
     Part,
     Past,
     Rule,
@@ -20,6 +21,8 @@ from labkit.authoring import (
     Step,
     StepCheck,
     Violation,
+    cite,
+    describe_step,
     request,
 )
 
@@ -125,19 +128,26 @@ def when_quiescent(
     return rule
 
 
+def _cite_news(past: Past, phone: str, text: str) -> list[Evidence]:
+    """Cite the step in which a text is typed on a phone, or first reaches it."""
+    arrivals = [step for step in past.steps(phone) if step.message and step.message.contains(text)]
+    return [cite(arrival, describe_step(arrival)) for arrival in arrivals[:1]]
+
+
 def _find_stale_screen(past: Past, changes: Changes, phone: str) -> Violation | None:
     text = list(changes.author)[-1]
     author = changes.author[text]
     shown = past.state[phone]
     if shown["text"] == text:
         return None
+    evidence = _cite_news(past, phone, text)
     if phone == author:
         problem = (
             f"{_display_name(phone)} typed “{text}”, but it is not on the screen. "
             "write() must also set "
             "self.text"
         )
-        return Violation(problem, [phone], diagnosis="not-shown")
+        return Violation(problem, [phone], diagnosis="not-shown", evidence=evidence)
 
     old_text = _quote_texts({shown["text"]} - {"", None})
     problem = (
@@ -150,6 +160,7 @@ def _find_stale_screen(past: Past, changes: Changes, phone: str) -> Violation | 
             f"{problem}. The change was never sent: broadcast a Note",
             [phone, author],
             diagnosis="not-sent",
+            evidence=_cite_news(past, author, text),
         )
     problem += (
         f". The change has the timestamp {stamps[-1]}, "
@@ -161,6 +172,11 @@ def _find_stale_screen(past: Past, changes: Changes, phone: str) -> Violation | 
         [phone, author],
         hint="A timestamp must exceed every timestamp that its author has seen",
         diagnosis="low-stamp",
+        evidence=[
+            *evidence,
+            *_cite_news(past, author, text),
+            past.cite(phone, "stamp", f"{phone}'s stamp becomes {shown['stamp']}"),
+        ],
     )
 
 
@@ -169,6 +185,8 @@ def _wrong_versions(past: Past, changes: Changes, phone: str) -> Violation | Non
     shown = set(notes.values()) if isinstance(notes, dict) else set()
     latest = changes.latest()
     screen = f"{_display_name(phone)}'s phone shows {_quote_texts(shown)}"
+
+    last_change = past.cite(phone, "notes", screen)
 
     missing = latest - shown
     if missing:
@@ -180,21 +198,26 @@ def _wrong_versions(past: Past, changes: Changes, phone: str) -> Violation | Non
         else:
             why = "it is new: put it on the screen"
         return Violation(
-            f"{screen}. {author} wrote “{lost_text}”, and {why}", [phone], diagnosis="lost"
+            f"{screen}. {author} wrote “{lost_text}”, and {why}",
+            [phone],
+            diagnosis="lost",
+            evidence=[*_cite_news(past, phone, lost_text), last_change],
         )
 
     obsolete = sorted(shown - latest)
     if obsolete:
         obsolete_text = obsolete[0]
         replacements = [text for text, causes in changes.causes.items() if obsolete_text in causes]
+        evidence = [*_cite_news(past, phone, obsolete_text), last_change]
         if replacements:
             newer_text = replacements[0]
+            evidence = _cite_news(past, phone, newer_text) + evidence
             author = _display_name(changes.author[newer_text])
             screen += (
                 f". {author} had seen “{obsolete_text}” when writing “{newer_text}”, "
                 "which replaces it"
             )
-        return Violation(screen, [phone], diagnosis="obsolete")
+        return Violation(screen, [phone], diagnosis="obsolete", evidence=evidence)
     return None
 
 
@@ -218,7 +241,8 @@ def _find_clock_reading(past: Past, step: Step) -> Violation | None:
             "Did you read the clock? "
             "Use a counter"
         )
-        return Violation(text, [step.node])
+        fact = cite(step, f"{step.node}'s stamp becomes {stamp:g}", attribute="stamp")
+        return Violation(text, [step.node], evidence=[fact])
     return None
 
 

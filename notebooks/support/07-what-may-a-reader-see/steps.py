@@ -9,7 +9,19 @@ import random
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Call, Part, Past, Rule, Scenario, StepCheck, Violation, request
+from labkit.authoring import (
+    Call,
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+    request,
+)
 
 CITIES = ("paris", "tokyo")
 REPLY_TIME = 1.0  # seconds within which a replica must reply if it is up to date for the client
@@ -65,7 +77,7 @@ def _find_stale_read(past: Past, call: Call) -> Violation | None:
             f"{call.node.title()} has not received that write yet, but msg.since tells it that "
             "there is a newer write for this key"
         )
-        return Violation(text, [call.client], hint)
+        return Violation(text, [call.client], hint, evidence=cite_stall(past, call))
     return None
 
 
@@ -84,8 +96,13 @@ def _await_reply(past: Past, call: Call) -> None:
         f"{call.client} asked {call.node.title()} about {call.request['key']}, "
         f"and still had no reply {deadline:.0f} s later"
     )
-    finding = Violation(text, [call.client], hint=hint, diagnosis=call.client)
-    past.after(deadline, lambda: None if call.reply else finding)
+
+    def no_reply() -> Violation | None:
+        if call.reply:
+            return None
+        return Violation(text, [call.client], hint, call.client, evidence=cite_stall(past, call))
+
+    past.after(deadline, no_reply)
 
 
 def report_wait(trace: Trace) -> str:
@@ -129,16 +146,23 @@ convergence = Rule(
 def _find_divergence(past: Past) -> Violation | None:
     paris, tokyo = dinners(past)
     last_value = past.calls[-1].request["value"]
+    last_arrivals = [step for city in CITIES for step in past.steps(city)[-2:] if step.message]
+    evidence = [cite(arrival, describe_step(arrival)) for arrival in last_arrivals]
     if paris != tokyo:
         return Violation(
             f"The replicas diverge: Paris has {paris}, Tokyo has {tokyo}",
             CITIES,
             diagnosis="diverged",
+            evidence=evidence,
         )
     if paris != last_value:
         text = f"Both replicas have {paris}, but {last_value} was written later"
         return Violation(
-            text, CITIES, hint="Compare the timestamps of the two notes", diagnosis="older-wins"
+            text,
+            CITIES,
+            hint="Compare the timestamps of the two notes",
+            diagnosis="older-wins",
+            evidence=evidence,
         )
     return None
 

@@ -9,7 +9,18 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+)
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
 
@@ -39,6 +50,7 @@ def _second_leader(past: Past, step: Step) -> Violation | None:
     node = step.node
     votes = voters(past, step.node)
     hint = "How many votes does a leader need?"
+    evidence = [cite(step, f"{describe_step(step)}, and becomes leader", attribute="role")]
     first_leader = past.memory.setdefault("leader", node)
     if first_leader == node:
         if len(votes) >= MAJORITY:
@@ -47,20 +59,27 @@ def _second_leader(past: Past, step: Step) -> Violation | None:
             f"{node} became leader with only {len(votes)} of 5 votes, so the others could elect a "
             "second leader"
         )
-        return Violation(text, [node], hint=hint, diagnosis="no-majority")
+        return Violation(text, [node], hint, "no-majority", evidence=evidence)
 
     leaders = [first_leader, node]
     text = f"{first_leader} and {node} are both leaders"
     double_voters = votes & voters(past, first_leader)
+    evidence.append(past.cite(first_leader, "role", f"{first_leader} becomes leader"))
     if double_voters:
+        evidence += [
+            cite(vote.step, f"{vote.sender} votes for {vote.receiver}")
+            for vote in past.sent(min(double_voters), "Yes")
+            if vote.step and vote.receiver in leaders
+        ]
         hint = "A server has one vote. What must it remember once it has cast it?"
         return Violation(
             f"{text}: {min(double_voters)} voted for both",
             leaders,
             hint=hint,
             diagnosis="voted-twice",
+            evidence=evidence,
         )
-    return Violation(text, leaders, hint=hint, diagnosis="no-majority")
+    return Violation(text, leaders, hint, "no-majority", evidence=evidence)
 
 
 somebody_leads = Rule(
@@ -79,14 +98,24 @@ def _no_leader(past: Past) -> Violation | None:
     if other_votes == 0:
         text = f"{' and '.join(candidates)} asked for votes, but no server replied Yes"
         hint = "To reply to the sender, return a message from the handler: return Yes()"
-        return Violation(text, [favourite], hint=hint, diagnosis="no-votes")
+        return Violation(
+            text,
+            [favourite],
+            hint=hint,
+            diagnosis="no-votes",
+            evidence=cite_stall(past, favourite, kind="Ask"),
+        )
     if len(candidates) > 1 and other_votes + 1 < MAJORITY:
         return None  # a split vote, which correct code allows
 
     votes = "1 vote" if other_votes == 1 else f"{other_votes} votes"
     text = f"{favourite} got {votes} besides its own, but did not become leader"
     hint = f"Collect the senders in self.votes. Set self.role once there are {MAJORITY}"
-    return Violation(text, [favourite], hint)
+    arrivals = [
+        step for step in past.steps(favourite) if step.message and step.message.kind == "Yes"
+    ]
+    evidence = [cite(arrival, describe_step(arrival)) for arrival in reversed(arrivals)]
+    return Violation(text, [favourite], hint, evidence=evidence)
 
 
 def report_elections(trace: Trace) -> str:

@@ -19,6 +19,10 @@ from labkit.authoring import (
     Step,
     StepCheck,
     Violation,
+    cite,
+    cite_stall,
+    describe_call,
+    describe_step,
     show,
 )
 from labkit.check import ClusterState
@@ -86,9 +90,10 @@ def _find_early_acknowledgement(past: Past, done: Envelope) -> Violation | None:
         f"only {' and '.join(holders)} have it" if len(holders) > 1 else "no other server has it"
     )
     hint = "How many of the five servers must have the entry for it to survive the loss of any two?"
-    return Violation(
-        f"{done.sender} told Ann that {show(guest)} is saved, but {who_has_it}", holders, hint
-    )
+    text = f"{done.sender} told Ann that {show(guest)} is saved, but {who_has_it}"
+    evidence = [cite(done, f"{done.sender} replies with Done")]
+    evidence += [past.cite(node, "log", f"{node} last changes its log") for node in holders]
+    return Violation(text, holders, hint, evidence=evidence)
 
 
 writes_acknowledged = Rule("Progress", "Every write is acknowledged.", "liveness")
@@ -101,7 +106,13 @@ def _await_reply(past: Past, call: Call) -> None:
         "`self.copies` holds each server's log as far as the leader knows it, including the "
         "leader's own"
     )
-    past.after(WRITE_TIMEOUT, lambda: None if call.reply else Violation(text, [call.node], hint))
+
+    def no_reply() -> Violation | None:
+        if call.reply:
+            return None
+        return Violation(text, [call.node], hint, evidence=cite_stall(past, call))
+
+    past.after(WRITE_TIMEOUT, no_reply)
 
 
 def report_replication(trace: Trace) -> str:
@@ -129,7 +140,18 @@ def _find_incomplete_leader(past: Past, step: Step) -> Violation | None:
         "write was acknowledged"
     )
     hint = "Voters have logs too. What in the candidate's `log` should make them refuse their vote?"
-    return Violation(text, [step.node], hint)
+    write = next(
+        call for call in past.calls if call.reply and call.request["command"] == missing[0]
+    )
+    evidence = [
+        cite(step, f"{describe_step(step)}, and becomes leader", attribute="role"),
+        past.cite(step.node, "log", f"{step.node} last changes its log"),
+        cite(write, describe_call(write)),
+    ]
+    if step.message and step.message.step:
+        vote = step.message.step
+        evidence.insert(1, cite(vote, f"{vote.node} votes for {step.node}"))
+    return Violation(text, [step.node], hint, evidence=evidence)
 
 
 somebody_leads = Rule("Failover", "When the leader crashes, the others elect another.", "liveness")
@@ -142,12 +164,16 @@ def _no_successor(past: Past) -> Violation | None:
     steps_since_crash = past.steps(since=max(past.crashed.values()))
     if any(step.changed.get("role") == "leader" for step in steps_since_crash):
         return None
-    hint = (
-        "If no server has missed a write, all logs are equal. A candidate must be able to win in "
-        "that case too"
-    )
+    logs = [past.state[node]["log"] for node in past.up]
+    hint = ""
+    if all(log == logs[0] for log in logs):
+        hint = "No server has missed a write, so all logs are equal. A candidate must win then too"
+    candidates = [step.node for step in steps_since_crash if step.timer and step.sent]
+    evidence = [fact for node in candidates[-1:] for fact in cite_stall(past, node)]
     return Violation(
-        "the leader crashed, and three seconds later there is still no new leader", hint=hint
+        "the leader crashed, and three seconds later there is still no new leader",
+        hint=hint,
+        evidence=evidence,
     )
 
 

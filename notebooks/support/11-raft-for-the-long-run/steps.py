@@ -10,7 +10,19 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Fault, Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation, request
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    describe_step,
+    describe_value,
+    request,
+)
 from labkit.protocols.raft import AddServer, Raft, RemoveServer
 from labkit.protocols.raft.invariants import leader_of
 from labkit.protocols.sessions import Done, Put
@@ -43,6 +55,16 @@ def _find_miscount(past: Past, step: Step) -> Violation | None:
     sold_count = sum((step.after["sold"] or {}).values())
     ordered_count = len(past.received("till"))
     served_count = sum(call.reply is not None for call in past.calls)
+    if served_count <= sold_count <= ordered_count:
+        return None
+
+    writes = [write for write in past.steps("till") if write.written and write is not step]
+    evidence = [
+        cite(step, f"{describe_step(step)}, and then counts {sold_count}", attribute="sold")
+    ]
+    for write in writes[-1:]:
+        evidence.append(cite(write, f"the till writes {describe_value(write.written)} to its disk"))
+    is_restart = step.cause == "boot"
     if sold_count > ordered_count:
         hint = (
             "Can an order be in both the snapshot and the log when the power fails? How could "
@@ -52,19 +74,14 @@ def _find_miscount(past: Past, step: Step) -> Violation | None:
             f"Ann has ordered {_format_teas(ordered_count)}, "
             f"but the till says that it has sold {sold_count}"
         )
-        return Violation(text, ["till"], hint=hint, diagnosis="counted-twice")
-    if sold_count < served_count:
-        hint = "Is there a moment when an order is neither in the log nor in the snapshot?"
         return Violation(
-            (
-                f"Ann has been served {_format_teas(served_count)}, "
-                f"but the till has counted {sold_count}"
-            ),
-            ["till"],
-            hint=hint,
-            diagnosis="lost",
+            text, ["till"], hint if is_restart else "", "counted-twice", evidence=evidence
         )
-    return None
+    hint = "Is there a moment when an order is neither in the log nor in the snapshot?"
+    text = (
+        f"Ann has been served {_format_teas(served_count)}, but the till has counted {sold_count}"
+    )
+    return Violation(text, ["till"], hint if is_restart else "", "lost", evidence=evidence)
 
 
 def _format_teas(number: int) -> str:
@@ -82,6 +99,7 @@ def _find_long_log(past: Past, step: Step) -> Violation | None:
             f"The log holds {log_length} orders",
             ["till"],
             "Empty both self.log and the log on the disk",
+            evidence=[cite(step, f"the log grows to {log_length} orders", attribute="log")],
         )
     return None
 

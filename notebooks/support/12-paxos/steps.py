@@ -9,7 +9,18 @@ import random
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+)
 
 ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSERS = ("ann", "bob", "cho")
@@ -89,15 +100,23 @@ def _find_unchosen_value(past: Past, step: Step) -> Violation | None:
 
     acceptors_text = f"only {min(acceptors)}" if acceptors else "no acceptor"
     text = f"{node} puts up a sign that says {value}, but {acceptors_text} has accepted it"
+    evidence = [
+        cite(step, f"{node} puts up its sign", attribute="chosen"),
+        *cite_stall(past, node, kind="Accept"),
+    ]
     if any(proposal["value"] != value for proposal in past.sent(node, "Accept")):
         return Violation(
             text,
             [node],
             hint="Return the value that you proposed, which may not be the one that you wanted",
             diagnosis="other-value",
+            evidence=evidence,
         )
     return Violation(
-        text, [node], f"Propose it, and wait until a quorum has accepted it: {PROPOSE_CODE}"
+        text,
+        [node],
+        f"Propose it, and wait until a quorum has accepted it: {PROPOSE_CODE}",
+        evidence=evidence,
     )
 
 
@@ -114,7 +133,13 @@ def _two_values(past: Past, step: Step) -> Violation | None:
     if value == chosen:
         return None
     text = f"{first} puts up a sign that says {chosen}, and {node} puts up one that says {value}"
-    return Violation(text, [node, first], _explain_proposal(past, node))
+    promises = [own for own in past.steps(node) if own.message and own.message.kind == "Promise"]
+    evidence = [
+        cite(step, f"{node} puts up a sign that says {value}", attribute="chosen"),
+        *(cite(promise, describe_step(promise)) for promise in promises[:2]),
+        past.cite(first, "chosen", f"{first} puts up a sign that says {chosen}"),
+    ]
+    return Violation(text, [node, first], _explain_proposal(past, node), evidence=evidence)
 
 
 def _explain_proposal(past: Past, proposer: str) -> str:
@@ -168,6 +193,14 @@ def _broken_promise(past: Past, step: Step) -> Violation | None:
             text,
             [step.node],
             "Remember the highest number that you have promised, and check it before you accept",
+            evidence=[
+                cite(step, f"{step.node} accepts proposal {number}", attribute="accepted_n"),
+                *(
+                    cite(promise, f"{step.node} promises number {highest_promised}")
+                    for promise in past.sent(step.node, "Promise")
+                    if promise["n"] == highest_promised
+                ),
+            ],
         )
     return None
 
@@ -183,6 +216,7 @@ def _no_sign(past: Past) -> Violation | None:
         "cho never puts up a sign, although her proposal number is the highest",
         ["cho"],
         _explain_stall(past),
+        evidence=cite_stall(past, "cho"),
     )
 
 

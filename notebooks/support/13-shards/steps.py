@@ -10,7 +10,19 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Envelope, Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Envelope,
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+)
 
 OLD_SERVERS = ["n1", "n2", "n3", "n4"]
 USERS = [f"client {n}" for n in range(2_000)]
@@ -73,8 +85,15 @@ def _find_write_after_handover(past: Past, step: Step) -> Violation | None:
     has_grown = len(basket) > len(step.before["basket"] or [])
     if step.node == "old" and has_grown and past.sent("old", "Basket"):
         text = f"old had sent the basket to new, and then added item {basket[-1]} to its own copy"
+        evidence = [
+            cite(step, f"old adds item {basket[-1]}", attribute="basket"),
+            cite(past.sent("old", "Basket")[0], "old sends the basket to new"),
+        ]
         return Violation(
-            text, ["old"], "Once old has sent the basket, it no longer owns it: self.basket = None"
+            text,
+            ["old"],
+            "Once old has sent the basket, it no longer owns it: self.basket = None",
+            evidence=evidence,
         )
     return None
 
@@ -87,12 +106,22 @@ def _find_lost_item(past: Past, step: Step) -> Violation | None:
     basket = step.after["basket"] or []
     lost_items = sorted(set(past.memory.get("basket", ())) - set(basket))
     if step.node == "new" and lost_items:
-        if basket:
-            hint = "Did the basket arrive a second time? Ann has added to it since"
-        else:
-            hint = "Why did new discard it?"
+        hint = ""
+        if (
+            step.message
+            and step.message.kind == "Basket"
+            and len(past.received("new", "Basket")) > 1
+        ):
+            hint = "The basket has arrived a second time, and Ann has added to it since"
+        evidence = [
+            cite(step, f"{describe_step(step)}, and then lacks it", attribute="basket"),
+            past.cite("new", "basket", "new last changed the basket", at=past.steps("new")[-2:][0]),
+        ]
         return Violation(
-            f"item {lost_items[0]} was in the basket, but has been lost", ["new"], hint
+            f"item {lost_items[0]} was in the basket, but has been lost",
+            ["new"],
+            hint,
+            evidence=evidence,
         )
     if basket and step.node in ("old", "new"):
         past.memory["basket"] = basket
@@ -115,6 +144,7 @@ def _find_endless_retries(past: Past, message: Envelope) -> Violation | None:
             ["old", "new"],
             hint=hint,
             diagnosis="endless",
+            evidence=cite_stall(past, "old", kind="Basket"),
         )
     return None
 
@@ -124,9 +154,18 @@ def _find_incomplete_basket(past: Past) -> Violation | None:
     item_count = len(past.state["new"]["basket"] or ())
     if item_count == BASKET_ITEMS:
         return None
-    hint = "Three in ten messages get lost. How does old find out that the basket has arrived?"
+    hint = ""
+    if past.sent("old", "Basket") and not past.received("new", "Basket"):
+        hint = "Three in ten messages get lost. How does old find out that the basket has arrived?"
+    evidence = [
+        *cite_stall(past, "old", kind="Basket"),
+        past.cite("new", "basket", f"new has {item_count} items from here on"),
+    ]
     return Violation(
-        f"at the end, new has {item_count} of Ann's {BASKET_ITEMS} items", ["new"], hint
+        f"at the end, new has {item_count} of Ann's {BASKET_ITEMS} items",
+        ["new"],
+        hint,
+        evidence=evidence,
     )
 
 

@@ -10,7 +10,20 @@ from itertools import permutations
 from typing import Any
 
 from labkit import Cluster, Fault, Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation, request
+from labkit.authoring import (
+    Evidence,
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+    request,
+)
 
 COMPANIES = {"airline": "seat", "hotel": "room"}
 TRIPS = range(1, 101)
@@ -44,16 +57,23 @@ both_or_none = Rule(
 )
 
 
+def _cite_trip(past: Past, trip: int) -> list[Evidence]:
+    """Cite the messages about a trip that the companies have received, and their votes."""
+    facts = []
+    for step in past.steps():
+        if step.node in COMPANIES and step.message and step.message.fields.get("trip") == trip:
+            replies = "".join(f", and replies {reply.kind}" for reply in step.sent)
+            facts.append(cite(step, describe_step(step) + replies))
+    return facts
+
+
 @both_or_none.on_end
 def _half_a_trip(past: Past) -> Violation | None:
     for company, other in permutations(COMPANIES):
         if half_trips := trips(past, company, "booked") - trips(past, other, "booked"):
             text = f"client {min(half_trips)} has a {COMPANIES[company]}, but no {COMPANIES[other]}"
-            hint = (
-                "How did the two companies vote before the agency decided? Did both receive the "
-                "same decision?"
-            )
-            return Violation(text, [company, other], hint)
+            evidence = _cite_trip(past, min(half_trips))
+            return Violation(text, [company, other], evidence=evidence)
     return None
 
 
@@ -73,12 +93,16 @@ def _find_undecided_trip(past: Past) -> Violation | None:
                 [company],
                 hint=hint,
                 diagnosis="held",
+                evidence=_cite_trip(past, min(held_trips)),
             )
     booked_count = len(trips(past, "airline", "booked"))
     if booked_count < MIN_BOOKINGS:
         text = f"only {booked_count} of 100 clients have a trip, though there is room for 75"
         return Violation(
-            text, ["agency"], "If both companies say Yes(), send both Decided(trip=trip, go=True)"
+            text,
+            ["agency"],
+            "If both companies say Yes(), send both Decided(trip=trip, go=True)",
+            evidence=cite_stall(past, "agency"),
         )
     return None
 
@@ -157,14 +181,24 @@ def _wrong_decision(past: Past, step: Step) -> Violation | None:
     if node not in COMPANIES:
         return None
     (other,) = COMPANIES.keys() - {node}
+    evidence = [
+        cite(step, f"the {node} goes from {step.before['state']} to {state}", attribute="state"),
+        past.cite(other, "state", f"the {other}'s state becomes {past.state[other]['state']}"),
+    ]
     if step.before["state"] in UNDECIDED and state not in ("ready", *DECISIONS):
         return Violation(
-            f"`decide` returned {state!r}", [node], 'It must return "committed" or "aborted"'
+            f"`decide` returned {state!r}",
+            [node],
+            'It must return "committed" or "aborted"',
+            evidence=evidence,
         )
     if state == "committed" and not past.sent(other, "Yes"):
         text = f"the {node} committed, although the {other} never voted yes"
         return Violation(
-            text, [node, other], "Which states prove that both participants voted yes?"
+            text,
+            [node, other],
+            "Which states prove that both participants voted yes?",
+            evidence=evidence,
         )
     if state not in DECISIONS:
         return None
@@ -178,7 +212,10 @@ def _wrong_decision(past: Past, step: Step) -> Violation | None:
             f"{state}"
         )
         return Violation(
-            text, [node, other], f"Given what the {node} knew, what could the {other} have decided?"
+            text,
+            [node, other],
+            f"Given what the {node} knew, what could the {other} have decided?",
+            evidence=evidence,
         )
     return None
 
@@ -194,7 +231,10 @@ def _find_blocked_participant(past: Past) -> Violation | None:
         state = past.state[company]["state"]
         if company not in past.crashed and state in UNDECIDED:
             return Violation(
-                f"the {company} is still {state}", [company], 'Return "committed" or "aborted"'
+                f"the {company} is still {state}",
+                [company],
+                'Return "committed" or "aborted"',
+                evidence=[past.cite(company, "state", f"the {company} becomes {state}")],
             )
     return None
 

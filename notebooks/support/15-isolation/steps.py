@@ -9,7 +9,19 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Envelope, Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Envelope,
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+)
 
 EUROS = 100  # that Ann and Bob put in together
 FRIDAYS = range(1, 101)
@@ -36,10 +48,18 @@ def _find_second_holder(past: Past, done: Envelope) -> Violation | None:
         return None
     if holder := past.memory.get("holder"):
         hint = "While self.holder isn't None, the next request has to wait for its reply"
+        evidence = [
+            cite(done, f"the bank gives {done.receiver} the lock"),
+            cite(past.memory["grant"], f"the bank gives {holder} the lock"),
+        ]
         return Violation(
-            f"{done.receiver} gets the lock while {holder} still holds it", ["bank"], hint
+            f"{done.receiver} gets the lock while {holder} still holds it",
+            ["bank"],
+            hint,
+            evidence=evidence,
         )
     past.memory["holder"] = done.receiver
+    past.memory["grant"] = done
     return None
 
 
@@ -51,8 +71,19 @@ def _find_missing_euros(past: Past) -> Violation | None:
     euros = past.state["bank"]["euros"] or 0
     if euros == EUROS:
         return None
-    hint = "Does every client that requests the lock eventually get it? Does Unlock release it?"
-    return Violation(f"the piggy bank has {euros} of the {EUROS} euros", ["bank"], hint)
+    last_requests = {request.sender: request for request in past.sent(to="bank")}
+    lock_requests = [request for request in last_requests.values() if request.kind == "Lock"]
+    evidence = [fact for request in lock_requests[:1] for fact in cite_stall(past, request)]
+    unlocks = [
+        step for step in past.steps("bank") if step.message and step.message.kind == "Unlock"
+    ]
+    evidence += [cite(unlock, describe_step(unlock)) for unlock in unlocks[-1:]]
+    evidence.append(past.cite("bank", "euros", f"the piggy bank has {euros} euros from here on"))
+    hint = ""
+    if lock_requests:
+        hint = f"{lock_requests[0].sender} is still waiting for the lock. Does Unlock release it?"
+    text = f"the piggy bank has {euros} of the {EUROS} euros"
+    return Violation(text, ["bank"], hint, evidence=evidence)
 
 
 def report_savings(trace: Trace) -> str:

@@ -6,7 +6,19 @@ The tasks: a read quorum, and the write-back of the ABD algorithm.
 from __future__ import annotations
 
 from labkit import Trace
-from labkit.authoring import Call, Part, Past, Rule, Scenario, StepCheck, Violation
+from labkit.authoring import (
+    Call,
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_call,
+    describe_step,
+)
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 PHONES = {"Dora": "phone1", "Ann": "phone2", "Bob": "phone3"}
@@ -76,20 +88,29 @@ says_a_gate = Rule("Progress", "A phone answers every request with a gate.", "li
 
 @says_a_gate.on_request()
 def _await_reply(past: Past, call: Call) -> None:
-    hint = "`newest` must return a Gate. Is it waiting for a reply that never arrives?"
+    hint = ""
     if past.crashed:
         hint = "Two of the five servers have crashed. How many replies can a phone wait for?"
-    no_reply = Violation(
-        f"{call.client}'s phone does not reply", [call.client], hint=hint, diagnosis="no-reply"
-    )
-    past.after(REPLY_TIMEOUT, lambda: None if call.reply else no_reply)
+
+    def no_reply() -> Violation | None:
+        if call.reply:
+            return None
+        text = f"{call.client}'s phone does not reply"
+        return Violation(text, [call.client], hint, "no-reply", evidence=cite_stall(past, call))
+
+    past.after(REPLY_TIMEOUT, no_reply)
 
 
 @says_a_gate.on_reply()
 def _no_gate(past: Past, call: Call) -> Violation | None:
     if call.answer is not None and call.answer.kind != "Gate":
         text = f"{call.client}'s phone says {call.answer.message}, which is not a Gate"
-        return Violation(text, [call.client], "`ask` returns a list of Gates. Return one of them")
+        return Violation(
+            text,
+            [call.client],
+            "`ask` returns a list of Gates. Return one of them",
+            evidence=[cite(call, describe_call(call))],
+        )
     return None
 
 
@@ -124,25 +145,39 @@ def _find_stale_read(past: Past, call: Call) -> Violation | None:
         f"{news} gate {newest_gate['number']}, and then {call.client}'s phone shows gate "
         f"{call.reply['number']}"
     )
+    earlier_calls = [other for other in past.calls if other.reply is newest_gate]
+    evidence = [cite(shown, describe_call(shown)) for shown in (call, *earlier_calls)]
+    answers = [
+        step
+        for step in past.steps(call.node, call.time)
+        if step.message and step.message.sender in SERVERS
+    ]
+    evidence += [cite(answer, describe_step(answer)) for answer in answers[-3:]]
     heard_versions = _versions_heard(past, call)
     if newest_gate["version"] in heard_versions.values():
         hint = (
             "Your phone also received the newer gate. Every `Gate` has a `version`: which reply "
             "is the newest?"
         )
-        return Violation(text, [call.client, witness], hint=hint, diagnosis="not-newest")
+        return Violation(
+            text, [call.client, witness], hint=hint, diagnosis="not-newest", evidence=evidence
+        )
     if len(heard_versions) < 3:
         hint = (
             f"Your phone heard from {len(heard_versions)} of 5 servers. "
             "If any three have the newer gate, "
             "how many replies must it wait for?"
         )
-        return Violation(text, [call.client, witness], hint=hint, diagnosis="small-quorum")
+        return Violation(
+            text, [call.client, witness], hint=hint, diagnosis="small-quorum", evidence=evidence
+        )
     hint = (
         f"When {witness} saw the new gate, fewer than three servers had it. What must be true "
         "before a phone replies?"
     )
-    return Violation(text, [call.client, witness], hint=hint, diagnosis="no-write-back")
+    return Violation(
+        text, [call.client, witness], hint=hint, diagnosis="no-write-back", evidence=evidence
+    )
 
 
 def report_read_quorum(trace: Trace) -> str:

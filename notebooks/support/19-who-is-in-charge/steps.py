@@ -9,7 +9,19 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation, request
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_step,
+    request,
+)
 from labkit.protocols.bully import Bully
 
 FIRST_ELECTION_SECONDS = 0.5  # seconds after which the first election is over
@@ -117,6 +129,10 @@ def _find_overwrite(past: Past, step: Step) -> Violation | None:
     previous_token = past.memory.get("token", 0)
     past.memory["token"] = write["token"]
     lost_orders = [name for name in step.before["value"] if name not in step.after["value"]]
+    requests = [request for request in past.steps(step.node) if request.message]
+    evidence = [
+        cite(request, describe_step(request), attribute="value") for request in requests[::-1][:3]
+    ]
     if write["token"] < previous_token:
         text = (
             f"{write.sender}'s write with token {write['token']} is accepted after a write with "
@@ -129,6 +145,7 @@ def _find_overwrite(past: Past, step: Step) -> Violation | None:
             [write.sender, step.node],
             hint="Compare `msg.token` with the highest token so far",
             diagnosis="stale",
+            evidence=evidence,
         )
     if lost_orders:
         text = (
@@ -140,7 +157,9 @@ def _find_overwrite(past: Past, step: Step) -> Violation | None:
             "A `Fetch` has a token too. What must `self.highest` be after it, and may it ever "
             "decrease?"
         )
-        return Violation(text, [write.sender, step.node], hint=hint, diagnosis="unfenced-read")
+        return Violation(
+            text, [write.sender, step.node], hint=hint, diagnosis="unfenced-read", evidence=evidence
+        )
     return None
 
 
@@ -162,10 +181,14 @@ def _find_rejected_worker(past: Past) -> Violation | None:
                 ["w2", "storage"],
                 hint=hint,
                 diagnosis=kind,
+                evidence=cite_stall(past, "w2", to="storage"),
             )
     if "Bob" not in past.state["storage"]["value"]:
         return Violation(
-            "Bob's order is confirmed, but is not on the list", ["storage"], "Call `super().store`"
+            "Bob's order is confirmed, but is not on the list",
+            ["storage"],
+            "Call `super().store`",
+            evidence=cite_stall(past, "w2", to="storage"),
         )
     return None
 

@@ -12,7 +12,18 @@ from itertools import combinations
 from typing import Any, NamedTuple
 
 from labkit import Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_value,
+)
 
 BRANCHES = ("n1", "n2", "n3", "n4")
 CUTS = 200
@@ -117,12 +128,23 @@ def _find_early_closing(past: Past, step: Step) -> Violation | None:
     cheques = "1 cheque is" if in_flight == 1 else f"{in_flight} cheques are"
     text = f"The auditor closes while {cheques} in flight"
     last_counts = {reply.sender: reply for reply in past.received(step.node, "Counts")}
+    delivered_cheques = past.received(kind="Cheque")
+    cheque = next(sent for sent in past.sent(kind="Cheque") if sent not in delivered_cheques)
+    evidence = [
+        cite(step, "the auditor closes", attribute="closed"),
+        cite(cheque, f"{cheque.sender} sends {cheque.receiver} a cheque, which is still in flight"),
+        *(
+            cite(counts, f"{branch} reports {describe_value(counts.message)}")
+            for branch, counts in last_counts.items()
+        ),
+    ]
     if len(last_counts) < len(BRANCHES):
         return Violation(
             text,
             [step.node],
             hint="She has not heard from every branch. Call `await self.ask_all()`",
             diagnosis="blind",
+            evidence=evidence,
         )
 
     sent = sum(reply["sent"] for reply in last_counts.values())
@@ -134,12 +156,13 @@ def _find_early_closing(past: Past, step: Step) -> Violation | None:
             [step.node],
             hint="A cheque can be slow. What do the totals say about the channels?",
             diagnosis="unequal",
+            evidence=evidence,
         )
     hint = (
         "The totals match by accident, because that cut was inconsistent. What would another "
         "round have shown?"
     )
-    return Violation(text, [step.node], hint=hint, diagnosis="inconsistent-cut")
+    return Violation(text, [step.node], hint=hint, diagnosis="inconsistent-cut", evidence=evidence)
 
 
 not_late = Rule(
@@ -155,7 +178,10 @@ def _find_late_closing(past: Past) -> Violation | None:
         return None
     text = f"{CLOSING_DEADLINE:g} s after the last cheque has arrived, the auditor has not closed"
     return Violation(
-        text, ["auditor"], "Keep asking, and return as soon as the counts prove that it is over"
+        text,
+        ["auditor"],
+        "Keep asking, and return as soon as the counts prove that it is over",
+        evidence=cite_stall(past, "auditor"),
     )
 
 

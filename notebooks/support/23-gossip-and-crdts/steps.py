@@ -22,6 +22,9 @@ from labkit.authoring import (
     StepCheck,
     Violation,
     brief,
+    cite,
+    cite_stall,
+    describe_step,
 )
 
 DOORS = ("north", "east", "south")
@@ -169,13 +172,19 @@ def _find_forbidden_send(past: Past, message: Envelope) -> Violation | None:
                 f"{node} sends more than one Ask in a round",
                 [node],
                 "Ask one peer, and only in `round`",
+                evidence=[
+                    cite(ask, f"{node} asks {ask.receiver}") for ask in past.sent(node, "Ask")[-2:]
+                ],
             )
     elif message.kind == "Rumour":
         ask_counts[other, node] -= 1
         if ask_counts[other, node] < 0:
             text = f"{node} sends a Rumour to {other}, which has not asked for it"
             return Violation(
-                text, [node, other], "Send the Rumour only in `asked`, and only to `sender`"
+                text,
+                [node, other],
+                "Send the Rumour only in `asked`, and only to `sender`",
+                evidence=[cite(message, text)],
             )
     return None
 
@@ -189,7 +198,10 @@ def _find_invented_news(past: Past, step: Step) -> Violation | None:
             "announced"
         )
         return Violation(
-            text, [step.node], "Reply only if `self.news` is set, and pass on exactly that text"
+            text,
+            [step.node],
+            "Reply only if `self.news` is set, and pass on exactly that text",
+            evidence=[cite(step, describe_step(step), attribute="news")],
         )
     return None
 
@@ -212,12 +224,15 @@ def _find_uninformed_guide(past: Past) -> Violation | None:
         ):
             hint = "No guide has replied with a Rumour. What should `asked` do if the guide knows?"
         else:
-            hint = (
-                f"{node} has asked {len(asked_peers)} of its {GUIDES - 1} peers. "
-                "Does it draw a new one "
-                "in every round?"
-            )
-        return Violation(f"After {ROUNDS} rounds, {node} still does not know", [node], hint)
+            hint = f"{node} has asked {len(asked_peers)} of its {GUIDES - 1} peers"
+            if len(asked_peers) == 1:
+                hint += ". Does it draw a new one in every round?"
+        return Violation(
+            f"After {ROUNDS} rounds, {node} still does not know",
+            [node],
+            hint,
+            evidence=cite_stall(past, node, kind="Ask"),
+        )
     return None
 
 

@@ -12,7 +12,17 @@ from typing import Any, NamedTuple
 from msgspec.structs import replace
 
 from labkit import Trace
-from labkit.authoring import Part, Past, Rule, Scenario, Step, StepCheck, Violation
+from labkit.authoring import (
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    describe_step,
+)
 
 KEY = b"the key of the bank's servers"
 OTHER_KEY = b"a key that Mallory has chosen"
@@ -160,19 +170,35 @@ def _find_wrong_execution(past: Past, step: Step) -> Violation | None:
         if (sender, number) in executed_at:
             return None
         hint = _explain_rejection(node, sender, number, executed_at)
-        return Violation(f"{node} rejects {name}, although it has never executed it", [node], hint)
+        text = f"{node} rejects {name}, although it has never executed it"
+        earlier_packets = [
+            earlier
+            for earlier in past.steps(node)[:-1]
+            if earlier.message and earlier.message.kind == "Packet"
+        ]
+        evidence = [cite(step, f"{node} rejects {name}", attribute="rejected")]
+        evidence += [cite(earlier, describe_step(earlier)) for earlier in earlier_packets[-1:]]
+        return Violation(text, [node], hint, evidence=evidence)
 
     if (sender, number) not in executed_at:
         executed_at[sender, number] = step.time
         return None
+    first_execution = past.steps(node, since=executed_at[sender, number])[0]
+    evidence = [
+        cite(step, f"{node} executes {name}, again"),
+        cite(first_execution, f"{node} executes {name}"),
+        *past.cite_restart(node, after=first_execution),
+    ]
     if past.boots(node, since=executed_at[sender, number]):
         hint = "What survives a restart?"
-        return Violation(f"{node} executes {name}, again after a restart", [node], hint)
+        return Violation(
+            f"{node} executes {name}, again after a restart", [node], hint, evidence=evidence
+        )
     hint = (
         "Does `is_fresh` remember the packets that it has accepted? `self.disk` returns "
         "copies: assign them back"
     )
-    return Violation(f"{node} executes {name}, a second time", [node], hint)
+    return Violation(f"{node} executes {name}, a second time", [node], hint, evidence=evidence)
 
 
 def _explain_rejection(
