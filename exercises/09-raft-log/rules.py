@@ -631,6 +631,7 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
             f"{describe_step(rejection.step)}, and replies {describe_value(rejection.message)}",
         )
         for rejection in reversed(rejections[-2:])
+        if rejection.step is not None
     ]
     # What the leader made of a rejection decides what it tries next.
     arrivals = [step for step in past.steps(leader) if step.message in rejections]

@@ -404,7 +404,7 @@ def progress(within: float, settled: float, explain: Explain) -> Rule:
             past.after(POLL_INTERVAL, partial(overdue, past, first_attempt))
             return None
 
-        cause = Cause(*explain(past, call))
+        cause = explain(past, call)
         text = (
             f"{call.client}'s {call.kind} at {first_attempt.time:.3f} s has no reply after "
             f"{within:g} s without a fault"
@@ -433,7 +433,7 @@ def unaffected_shards(explain: Explain) -> Rule:
         shard = shards_of(call)[0]
         if not is_available(past, owner(past, shard)):
             return None
-        cause = Cause(*explain(past, call))
+        cause = explain(past, call)
         text = (
             f"{PROBE} has waited {UNAFFECTED_REPLY_TIME:g} s for shard {shard}, "
             f"which stays with {owner(past, shard)} while others move"

@@ -29,15 +29,17 @@ def _last_move(past: Past, shard: int) -> Call | None:
 
 
 def _cite_last_changes(past: Past, shard: int) -> list[Evidence]:
-    """Cite, for each group, the first of its servers to begin or stop serving a shard last time."""
+    """Cite each group's last change in serving a shard, at the server that made it first."""
     changes: dict[str, Step] = {}  # by group
     for step in past.steps():
+        old_shards = step.before["owns"]
         if step.cause == "boot" or not isinstance(step.changed.get("owns"), list):
             continue
         is_served = shard in step.after["owns"]
         group = group_of(step.node)
         was_served = group in changes and shard in changes[group].after["owns"]
-        if is_served != was_served and is_served != (shard in (step.before["owns"] or ())):
+        has_changed = is_served != (isinstance(old_shards, list) and shard in old_shards)
+        if has_changed and is_served != was_served:
             changes[group] = step
 
     facts = []

@@ -4,7 +4,6 @@ docs/write-a-lab.md builds a lab with it step by step.
 """
 
 from labkit.authoring.common_rules import (
-    Explanation,
     cite_traffic,
     disk_limit,
     requests_answered,
@@ -76,7 +75,6 @@ __all__ = [
     "Envelope",
     "Evidence",
     "Exercise",
-    "Explanation",
     "Fields",
     "Load",
     "Measure",

@@ -222,15 +222,13 @@ def _verdict_problems(suite: MutationSuite, mutant: Mutant) -> Iterator[str]:
             yield f"passes {part}, although its run with seed {seed} alone would lose points"
         elif not mutant.is_expected(part, result.cause):
             yield _wrong_cause(mutant, result)
-        elif counterexample is not None and not reference_passes(suite, counterexample):
+        elif counterexample is not None and not reference_passes(suite, part, counterexample):
             yield f"gets a counterexample in {part} that the reference also fails"
         elif counterexample is not None and lacks_evidence(suite, part, counterexample.violation):
             yield (
                 f"violates {counterexample.violation.property!r} in {part}, but that rule cites no "
                 "evidence. Add some, as in Violation(text, evidence=[cite(step, fact)])"
             )
-        elif counterexample is not None and not reference_passes(suite, part, counterexample):
-            yield f"gets a counterexample in {part} that the reference also fails"
 
 
 def _why_not_caught(suite: MutationSuite, mutant: Mutant, part: str) -> str:

@@ -24,7 +24,6 @@ from labkit.check.names import Kind, is_of_kind
 from labkit.engine.descriptions import brief
 from labkit.errors import LabkitError
 
-Explanation = tuple[str, str] | None  # a diagnosis and a hint, if the trace shows the cause
 NodeFilter = Callable[[str], bool]  # selects nodes by id
 ByteLimit = int | Callable[[Past], int]  # a constant, or a function of the run so far
 
@@ -114,7 +113,7 @@ def requests_answered(
         return not kinds or any(is_of_kind(call.kind, kind) for kind in kinds)
 
     def no_reply_violation(past: Past, call: Call, text: str) -> Violation:
-        cause = Cause(*(explain(past, call) or Cause("no-reply")))
+        cause = explain(past, call) or Cause("no-reply")
         # The stall can take up all the room, so what the lab has found comes first.
         evidence = [*cause.evidence, *cite_stall(past, call)]
         return cause.violation(text, [call.client, call.node], evidence)

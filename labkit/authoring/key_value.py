@@ -229,7 +229,7 @@ def linearizability(
         anomaly = find_anomaly(past.calls, call) or Anomaly(
             "reordered", call, None, violation.message
         )
-        cause = Cause(*(explain(past, anomaly) or Cause(anomaly.kind)))
+        cause = explain(past, anomaly) or Cause(anomaly.kind)
         nodes = (call.client, call.node)
         evidence = violation.evidence if anomaly.kind == "reordered" else _cite_anomaly(anomaly)
         finding = cause.violation(anomaly.text, nodes, evidence)

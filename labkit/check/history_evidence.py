@@ -69,7 +69,7 @@ def _involved_operations(verdict: Any) -> list[Op]:
     if anomalies := getattr(verdict, "anomalies", ()):
         operations = [verdict.transactions[name] for name in anomalies[0].transactions]
     else:
-        operations = getattr(verdict, "core", ())
+        operations = getattr(verdict, "core", [])
     return sorted(operations, key=lambda op: op.end or 0.0, reverse=True)
 
 

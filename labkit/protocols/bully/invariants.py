@@ -47,7 +47,7 @@ def highest_leads(
                 f"{past.stable_for:.1f} s after the last fault, {highest} is the highest "
                 f"running node, but {node} {belief}"
             )
-            cause = Cause(*(explain(past, node, highest) or Cause("")))
+            cause = explain(past, node, highest) or Cause("")
             evidence = [
                 past.cite(node, "leader", f"{node} {belief}"),
                 *cause.evidence,

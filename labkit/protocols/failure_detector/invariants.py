@@ -77,7 +77,11 @@ def suspicions(trace: Trace) -> list[Suspicion]:
     return history
 
 
-def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
+def _unexplained(past: Past, node: str, other: str) -> None:
+    return None
+
+
+def completeness(within: float = 1.0, explain: Explain = _unexplained) -> Rule:
     """Return the rule of strong completeness: every running node suspects all crashed nodes.
 
     Args:
@@ -92,7 +96,7 @@ def completeness(within: float = 1.0, explain: Explain | None = None) -> Rule:
     )
 
 
-def eventual_accuracy(within: float = 1.0, explain: Explain | None = None) -> Rule:
+def eventual_accuracy(within: float = 1.0, explain: Explain = _unexplained) -> Rule:
     """Return the rule of eventual strong accuracy: no node suspects one that it can reach.
 
     Args:
@@ -130,9 +134,7 @@ def _cite_opinion(past: Past, node: str, other: str) -> list[Evidence]:
     return evidence
 
 
-def _report_lasting_mistakes(
-    rule: Rule, within: float, mistake: Mistake, explain: Explain | None
-) -> Rule:
+def _report_lasting_mistakes(rule: Rule, within: float, mistake: Mistake, explain: Explain) -> Rule:
     """Make `rule` report a `mistake` that exists `within` or more seconds after the last fault."""
 
     @rule.on_stable(within)
@@ -140,7 +142,7 @@ def _report_lasting_mistakes(
         for node in past.up:
             for other in past.nodes:
                 if description := mistake(past, node, other):
-                    cause = Cause(*((explain and explain(past, node, other)) or Cause("")))
+                    cause = explain(past, node, other) or Cause("")
                     text = f"{node} {description}, {past.stable_for:.1f} s after the last fault"
                     return cause.violation(text, [node, other], _cite_opinion(past, node, other))
         return None

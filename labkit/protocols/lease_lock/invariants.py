@@ -34,7 +34,7 @@ def one_holder(
         for old_holder in past.up:
             also_holds = old_holder != new_holder and past.state[old_holder]["holding"] is True
             if also_holds and not (excused(past, old_holder) or excused(past, new_holder)):
-                cause = Cause(*(explain(past, old_holder, new_holder) or Cause("")))
+                cause = explain(past, old_holder, new_holder) or Cause("")
                 evidence = [
                     cite(step, f"{new_holder} takes the lock", attribute="holding"),
                     past.cite(old_holder, "holding", f"{old_holder} takes the lock, and keeps it"),

@@ -116,7 +116,9 @@ def _wrong_bill(past: Past) -> Violation | None:
     bill = f"Ann got {cups} coffees and paid for {paid}"
     # A repeated order shows how the shop treats retries, and any other how it treats new orders.
     orders = [step for step in past.steps("shop") if step.message]
-    repeated_orders = [step for step in orders if step.message["number"] in duplicates[:1]]
+    repeated_orders = [
+        step for step in orders if step.message and step.message["number"] in duplicates[:1]
+    ]
     evidence = [cite(step, describe_step(step)) for step in repeated_orders[:2] or orders[-2:]]
     if cups < ORDERS and duplicates:
         text = (
