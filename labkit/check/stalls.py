@@ -85,7 +85,10 @@ def cite_stall(
     if isinstance(waiting, Envelope):
         return _follow(past, [waiting])
 
-    requests = _last_requests(past, past.sent(waiting, kind, to, since))
+    sent = past.sent(waiting, kind, to, since)
+    requests = _last_requests(past, sent)
+    if to is not None and not requests:
+        requests = sent[-1:]  # The receiver is a client, or the node itself.
     if requests:
         return _follow(past, requests)
     return _cite_silence(past, waiting, kind, to, since)
@@ -106,12 +109,18 @@ def _is_in_flight(envelope: Envelope) -> bool:
 
 
 def _has_settled(past: Past, request: Envelope) -> bool:
-    """Return whether a request is lost, or has arrived and any immediate answer has settled too."""
+    """Return whether a request is lost, or has arrived and no answer to it is on its way."""
     arrival = _arrival_of(past, request)
     if arrival is None:
         return bool(request.dropped)
-    answers = [sent for sent in arrival.sent if sent.receiver == request.sender]
-    return all(answer.dropped or _arrival_of(past, answer) for answer in answers)
+    answer = _first_answer(past, arrival, request.sender)
+    return answer is None or bool(answer.dropped) or _arrival_of(past, answer) is not None
+
+
+def _first_answer(past: Past, arrival: Step, asker: str) -> Envelope | None:
+    """Return the first message that a node has sent the asker, from a request's arrival on."""
+    sent_back = past.sent(arrival.node, to=asker, since=arrival.time)
+    return next((envelope for envelope in sent_back if envelope.seq > arrival.first), None)
 
 
 def _is_reply(envelope: Envelope) -> bool:
@@ -158,8 +167,6 @@ def _cite_silence(
     text = f"{node} has sent no {what} to {to or 'another node'}"
     if since > 0:
         text += f" since {since:.3f} s"
-    if past.sent(node, kind, to, since) and to is not None:
-        text = f"{node} takes its last step"  # The receiver is a client, or the node itself.
     return [cite(steps[-1], text)]
 
 
@@ -203,12 +210,8 @@ def _fate_of(past: Past, request: Envelope) -> _Fate:
         return _Fate([_cite_transit(past, request)])
 
     receiving = f"{receiver} receives {describe_value(request.message)} from {asker}"
-    sent_back = [
-        envelope
-        for envelope in past.sent(receiver, to=asker, since=arrival.time)
-        if envelope.seq > arrival.first
-    ]
-    if not sent_back:
+    answer = _first_answer(past, arrival, asker)
+    if answer is None:
         facts = [cite(arrival, f"{receiving}, and sends {asker} nothing from then on")]
         crashes = [
             fault
@@ -219,7 +222,6 @@ def _fate_of(past: Past, request: Envelope) -> _Fate:
             facts.append(cite(crashes[0], f"{receiver} crashes"))
         return _Fate(facts, silent_arrival=arrival)
 
-    answer = sent_back[0]
     if answer.step is not arrival:
         receiving += f", and sends {asker} nothing in that step"
     answer_arrival = _arrival_of(past, answer)
