@@ -25,6 +25,10 @@ PCT_SHARE = 0.1
 # Faults at random times mostly miss those. So in this share of the attacks that aim at the start,
 # each of the first messages gets a fate of its own instead.
 FATES_SHARE = 0.2
+# If a model names no `epoch`, this share of the attacks aims at one that is guessed. The others
+# strike at random times, because aiming hides some bugs: that of Figure 8 in the Raft paper shows
+# in 9 of 400 attacks at random times, and in 1 of 400 aimed ones.
+HINTS_SHARE = 0.5
 
 # The hard ending takes this share of an attack, but at most this many virtual seconds. That is
 # enough for a node to catch up, which takes a few round trips or one heartbeat.
@@ -115,7 +119,8 @@ def _faults(
     """Return the activities that inject a strategy's faults until the virtual time `end`."""
     if s.cluster.scripted:
         return []
-    model = model.with_hints(s)
+    if s.rng("hints").random() < HINTS_SHARE:
+        model = model.with_hints(s)
     if strategy == "nemeses":
         return list(model.nemeses(s, end))
     if strategy == "chains":
