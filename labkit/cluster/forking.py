@@ -19,6 +19,7 @@ from labkit.engine.loop import VirtualLoop
 from labkit.engine.timetable import Timetable
 from labkit.engine.trace import Trace, have_same_prefix
 from labkit.errors import LabkitError
+from labkit.message import Message
 
 # A replay needs no budget: it takes only steps that the original run has taken.
 UNLIMITED_STEPS = 1 << 62
@@ -32,7 +33,7 @@ class Input(NamedTuple):
         time: The virtual time.
         steps: The number of steps that the loop had taken.
         events: The length of the trace.
-        action: "fault", "inject", "keep", "follow" or "invoke".
+        action: "fault", "inject", "keep", "follow", "send" or "invoke".
         args: The arguments of the action.
     """
 
@@ -58,6 +59,7 @@ class Replayable(Protocol):
     def inject(self, faults: Iterable[Fault]) -> None: ...  # noqa: D102
     def follow(self, schedule: Timetable) -> None: ...  # noqa: D102
     def keep_messages(self) -> None: ...  # noqa: D102
+    def send(self, sender: str, to: str, msg: Message) -> None: ...  # noqa: D102
     def client(self, name: str) -> Client: ...  # noqa: D102
     def forget_errors(self) -> None: ...  # noqa: D102
 
@@ -152,6 +154,8 @@ def repeat_input(fork: Replayable, entry: Input) -> None:
         fork.keep_messages()
     elif entry.action == "follow":
         fork.follow(*entry.args)
+    elif entry.action == "send":
+        fork.send(*entry.args)
     else:
         client, to, message, timeout = entry.args
         fork.client(client).invoke(to, message, timeout=timeout)

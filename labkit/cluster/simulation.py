@@ -568,6 +568,18 @@ class Cluster(FaultInjection, display.Displayable):
         )
         self.inputs.append(entry)
 
+    def send(self, sender: str, to: str, msg: Message) -> None:
+        """Let the running node `sender` send the message `msg` to the node `to`.
+
+        Unlike a call of the node's own `send` from outside, this is repeated by a fork.
+
+        Raises:
+            NodeDown: The sender is not running.
+        """
+        node = self.nodes[sender]
+        self._log_input("send", sender, self.check_id(to), msg)
+        node.send(to, msg)
+
     # --- clients
 
     def client(self, name: str) -> Client:

@@ -58,7 +58,8 @@ class Case:
             self.trace = subject.trace
             seq = subject.violation.seq
             recording = subject.recording or recording_of(self.trace, focus=seq)
-            self.steps = recording.steps
+            # The recording goes on after the violation, but the report does not.
+            self.steps = recording.steps[: subject.picture["debugger"]["total"]]
             if subject.run.ended == ENDLESS and self.trace[seq].kind == "error":
                 self.endless_step = recording.step_at(seq)
         if self.trace.origin is None:

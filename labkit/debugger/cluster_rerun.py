@@ -316,6 +316,9 @@ def _describe_input(input: Input) -> str:
     if input.action == "invoke":
         client, to, message, _ = input.args
         return f"{client} asks {to}: {brief(message)}"
+    if input.action == "send":
+        sender, to, message = input.args
+        return f"{sender} sends {brief(message)} to {to}"
     if input.action == "fault":
         return _describe_fault(input.args[0])
     return "the scenario prepares faults or delays"

@@ -22,6 +22,7 @@ from labkit.engine.quiet import quietly
 from labkit.engine.trace import Trace
 from labkit.explore.counterexample import Counterexample
 from labkit.view import assets
+from labkit.view.cited import DrawnValues, drawn_values
 from labkit.view.director import Focus
 from labkit.view.fallback import Fallback
 from labkit.view.kernel import main_loop, shell
@@ -142,7 +143,10 @@ class SessionView(LiveView):
         else:
             first_run = case.rerun_to_violation()
         super().__init__(first_run, loop, speed=None, at=session.now, **options)
-        self.header = self.header | {"steered": opened_by}
+        self.header = self.header | {
+            "steered": opened_by,
+            "drawn_values": self._drawn_values(first_run),
+        }
         self._css += assets.steering_style()
         session.on_move = self._follow_session
 
@@ -230,6 +234,22 @@ class SessionView(LiveView):
         """Run on, but not yet beyond the original violation, at which the animation pauses."""
         deadline = self._session.case.deadline(self._runs[run].cluster)
         super()._advance(run, min(target_time, deadline))
+
+    def _send_events(
+        self, run: int, request: dict[str, Any], *, error: str | None = None, **extra: Any
+    ) -> None:
+        # The player offers its faults as code, but they alone would not reproduce this run.
+        extra["fault_count"] = 0
+        extra["drawn_values"] = self._drawn_values(self._runs[run].cluster)
+        super()._send_events(run, request, error=error, **extra)
+
+    def _drawn_values(self, rerun: Rerun) -> DrawnValues:
+        """Return the values of the attributes that the failure's replay draws at the nodes."""
+        counterexample = self._session.case.counterexample
+        if counterexample is None:
+            return {}
+        document = rerun.trace.document()
+        return drawn_values(document | {"debugger": counterexample.picture["debugger"]})
 
     def _story(self, run: int, have: int = 0) -> dict[str, Any]:
         rerun = self._runs[run].cluster

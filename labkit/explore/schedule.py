@@ -285,9 +285,7 @@ class ScheduleReplay:
             raise _ImpossibleChoice("there is no such node")
         elif choice.do in ("start", "restart"):
             boot_number = harness.boots + 1
-            self.trace.record(
-                (self.trace.now, "start", choice.node, None, boot_number, None, None)
-            )
+            self.trace.record((self.trace.now, "start", choice.node, None, boot_number, None, None))
             harness.boot(choice.until)
         elif harness.process is None:
             raise _ImpossibleChoice("the node is down")

@@ -47,9 +47,7 @@ def test_left_alone_a_session_repeats_the_run_and_stops_at_its_violation(kind, m
 @pytest.mark.parametrize("kind", ["timetable", "schedule"])
 def test_steps_have_the_numbers_of_the_report_even_if_they_leave_no_event(kind):
     original = failure(kind)
-    for step in original.recording.steps[:-1]:
-        if step.first_seq > original.violation.seq:
-            break
+    for step in original.recording.steps[: original.picture["debugger"]["total"] - 1]:
         session = debug(original, at=step.number)
         assert (session.next_step, len(session.trace)) == (step.number, step.first_seq)
         assert session.step().next_step == step.number + 1

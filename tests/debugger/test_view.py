@@ -83,6 +83,7 @@ def test_a_failure_is_taken_over_at_the_moment_of_its_picture_which_omits_events
 def test_the_bridge_opens_a_replay_of_a_cluster_or_says_why_not(loop, sent):
     cluster = Cluster(SleepySeller, size=2)
     cluster.client("c1").call("n1", Buy())
+    cluster.send("n1", "n2", Buy())
     bridge = Bridge(loop)
     bridge.add("key", offer_of(Replay(cluster).subject))
     request = {"request": "1", "key": "key", "count": len(cluster.trace), "time": cluster.now}

@@ -95,6 +95,8 @@ class Bridge {
       const view = await manager.create_view(await manager.get_model(model));
       // The replay's style sheet hides the recording for as long as the live view is there.
       replay.append(view.el);
+      // The live view is laid out in the next frame.
+      requestAnimationFrame(() => view.el.scrollIntoView({ block: "nearest" }));
       this._liveViews.add(view.el);
       tell(replay, { isAvailable: true });
     } catch (failure) {

@@ -53,8 +53,8 @@ class SteeringPanel {
       "div",
       { class: "lk-steering lk-panel" },
       toolbar,
-      this.violation,
       columns,
+      this.violation,
       this.note,
     );
   }
@@ -129,7 +129,11 @@ export class SteeredSession extends Session {
     const leave = this.header.steered === "replay" ? () => model.send({ type: "close" }) : null;
     this.panel = new SteeringPanel((name, option) => this._command(name, option), leave);
     // The player owns its root, so the panel has a root of its own.
-    root.after(html("div", { class: "labkit-view" }, this.panel.element));
+    const panelRoot = html("div", { class: "labkit-view" }, this.panel.element);
+    // Above the player, the buttons stay under the pointer when a banner or a run is added. A full
+    // player would not fit on a laptop's screen below them.
+    if (this.header.layout === "full") root.after(panelRoot);
+    else root.before(panelRoot);
     model.on("msg:custom", this._receiveSteering);
     // A view in a replay's place is not told when its cell's output is cleared.
     this._stopWatching = watchSize(root, () => {

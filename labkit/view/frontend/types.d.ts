@@ -692,6 +692,8 @@ export interface EventsMessage {
   story?: Story & { start: number };
   /** New positions for the nodes. */
   positions?: Position[];
+  /** In a debugging session, all values that are drawn at the nodes. */
+  drawn_values?: TraceHeader["drawn_values"];
   /** All marks of the run. */
   marks?: Mark[];
   /** The faults injected so far, as Python code. */

@@ -77,7 +77,7 @@ export class ValueLines {
   draw(id, count) {
     if (!this._blocks.has(id)) return false;
     const { x, left, right, texts, stem } = this._blocks.get(id);
-    const changes = this.trace.drawnValues[id];
+    const changes = this.trace.drawnValues[id] ?? [];
     const letterCount = Math.floor((right - left - 2 * MARGIN) / LETTER_WIDTH);
     const [, lines = []] = changes[upperBound(changes, count, ([since]) => since) - 1] ?? [];
     const shownLines = letterCount < MIN_LETTERS ? [] : lines;

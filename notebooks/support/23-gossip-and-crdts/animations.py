@@ -23,7 +23,7 @@ def morning(door: type[Node], visitor: Message) -> Cluster:
     museum.run(0.05)
     for name, number in VISITORS.items():
         for _ in range(number):
-            museum.nodes[name].send(name, visitor)
+            museum.send(name, name, visitor)
             museum.run(0.06)
     museum.heal()
     museum.run(until=lambda museum: counts(museum) != "they disagree", limit=10.0)
@@ -110,7 +110,7 @@ def shopping(phone: type[Node], *updates: tuple[str, str, str]) -> Cluster:
 
     def update(name: str, verb: str, item: str) -> None:
         request = Add(item) if verb == "add" else Remove(item)
-        phones.nodes[name].send(name, request)
+        phones.send(name, name, request)
         phones.run(0.015)
 
     phones.run(0.01)
@@ -168,7 +168,7 @@ def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
     """A rumour spreads from one guide to all, round by round."""
     guides = Cluster(guide, size=size, seed=2, latency=0.6)
     guides.run(0.01)
-    guides.nodes["n1"].send("n1", rumour)
+    guides.send("n1", "n1", rumour)
     guides.run(until=lambda guides: all(guide.news for guide in guides.nodes.values()), limit=30.0)
 
     def count_informed(time: float) -> int:
