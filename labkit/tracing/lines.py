@@ -139,9 +139,27 @@ class LineTracer:
         # Python does not report the line with the `await` again, although it runs on.
         self._positions[frame.f_code.co_filename, frame.f_lineno] = None
 
+    def adopt(self, frame: FrameType, earlier_tracer: LineTracer) -> Any:
+        """Take over a frame whose line was reported to the tracer of an earlier step.
+
+        Python reports no call for a coroutine that resumes because the one that it awaits has
+        caught an exception, such as a timeout, and has returned.
+
+        Returns:
+            The frame's new trace function, or None to keep the old one.
+        """
+        if not self._is_tracing:
+            return None
+        self._resume(frame, earlier_tracer)
+        self._on_line(frame, "line", None)
+        return self._on_line
+
     def _on_line(self, frame: FrameType, event: str, argument: Any) -> Any:
-        if event != "line" or not self._is_tracing:
+        if event != "line":
             return None  # Python then keeps the frame's trace function.
+        if not self._is_tracing:
+            current_tracer = getattr(sys.gettrace(), "__self__", None)
+            return current_tracer.adopt(frame, self) if type(current_tracer) is LineTracer else None
         self.executed += 1
         if self.executed > self._allowance:
             self._is_tracing = False

@@ -2,6 +2,7 @@
 
 import logging
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -238,3 +239,21 @@ def test_a_finder_stops_before_its_step_and_is_called_at_its_start(number):
     assert (cluster.now, starts) == (recording.steps[number - 2].time, [])
     cluster.advance(5.0)
     assert starts == [recording.steps[number - 1].time]
+
+
+class Retrier(Node):
+    async def start(self):
+        self.is_served = True
+        await self.ask()
+        self.goes_on = self.is_served
+
+    async def ask(self):
+        with suppress(TimeoutError):
+            await self.call("n2", Ping(1), timeout=1.0)
+
+
+def test_a_coroutine_is_followed_after_its_helper_has_caught_a_timeout():
+    recording = record_run(Retrier, size=2, faults=[Fault(0.0, "crash", "n2")])
+    timeout = recording.steps[-1]
+    assert "self.goes_on = self.is_served" in code_of(recording, timeout)
+    assert "self.is_served" in [read.name for read in timeout.reads]
