@@ -7,7 +7,9 @@ import pytest
 
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_html, result_text
+from labkit.catalog import cells
 from labkit.explore.guide import PAGE, guide_html, guide_reference
+from tests.harness.courses import notebook
 from tests.harness.suites import COURSE, lab_suite
 
 MAX_BYTES_IN_NOTEBOOK = 200_000
@@ -17,7 +19,7 @@ MAX_BYTES_IN_NOTEBOOK = 200_000
 def result() -> ExerciseResult:
     suite = lab_suite("raft-election")
     source = suite.solution.replace('self.disk["voted_for"] = voted_for', "pass")
-    return suite.only(["memory"]).evaluate(suite.build(source), range(20))
+    return suite.only(["memory"]).evaluate(suite.build(source), range(20), is_interactive=True)
 
 
 def test_a_failure_adds_at_most_200_kb_to_the_saved_notebook(result: ExerciseResult) -> None:
@@ -47,3 +49,16 @@ def test_elsewhere_a_failure_brings_the_guide_along(monkeypatch, tmp_path) -> No
     monkeypatch.chdir(tmp_path)
     assert "<h2>Is it fixed?</h2>" in guide_html()
     assert "href" not in guide_html()
+
+
+def test_the_bug_in_unit_2_shows_as_a_stale_value_in_the_step_that_the_evidence_cites() -> None:
+    sources = {cell.id: cell.source for cell in cells.read(COURSE.units[1].notebook).cells}
+    with notebook() as session:
+        session.run(sources["shop"])
+        session.run(sources["stubborn"])
+        counterexample = session.run(sources["retry"]).counterexample
+    recording = counterexample.recording
+    gives_up = recording.step_at(counterexample.violation.evidence[0].seq)
+    (read,) = [read for read in gives_up.reads if read.name == "self.served"]
+    assert read.value == "True"
+    assert recording.steps[read.writer - 1].text.startswith("receives Coffee(number=1)")

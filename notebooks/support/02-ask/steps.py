@@ -10,7 +10,6 @@ from typing import Any
 
 from labkit import Trace
 from labkit.authoring import (
-    Evidence,
     Part,
     Past,
     Rule,
@@ -50,21 +49,25 @@ every_cup = Rule(
 )
 
 
-def _abandoned_order(past: Past) -> list[Evidence]:
-    """Cite the first order whose coffee never arrived, and what Ann did about it."""
+def _missing_coffees(past: Past) -> Violation:
+    """Report the first order whose coffee never arrived, at the step in which Ann gave it up."""
+    text = f"Ann got {_cups_received(past)} of {ORDERS} coffees"
     served = {coffee["number"] for coffee in past.received("ann")}
     orders = list(past.sent("ann"))
     number = next((order["number"] for order in orders if order["number"] not in served), None)
     if number is None:
-        return []
+        evidence = [past.cite("ann", "cups", f"Ann has counted {_cups_received(past)} cups")]
+        return Violation(text, ["ann"], diagnosis="gives-up", evidence=evidence)
 
     last_attempt = [order for order in orders if order["number"] == number][-1]
     evidence = [cite(last_attempt, f"Ann orders coffee {number}, which never arrives")]
     next_order = next((order for order in orders if order.seq > last_attempt.seq), None)
-    if next_order is not None and next_order.step is not None:
-        text = f"Ann goes on to coffee {next_order['number']}, and never asks for {number} again"
-        evidence.insert(0, cite(next_order.step, text, attribute="cups"))
-    return evidence
+    if next_order is None or next_order.step is None:
+        return Violation(text, ["ann"], diagnosis="gives-up", evidence=evidence)
+
+    moving_on = f"Ann goes on to coffee {next_order['number']}, and never asks for {number} again"
+    evidence.insert(0, cite(next_order.step, moving_on))
+    return Violation(text, ["ann"], diagnosis="gives-up", evidence=evidence, at=next_order.step)
 
 
 @every_cup.on_end
@@ -87,12 +90,7 @@ def _wrong_cups(past: Past) -> Violation | None:
         text = f"Ann got {cups} coffees, and then waited forever for the next one"
         return Violation(text, ["ann"], hint="Give `call` a timeout", diagnosis="no-timeout")
     if cups < ORDERS:
-        return Violation(
-            f"Ann got {cups} of {ORDERS} coffees",
-            ["ann"],
-            diagnosis="gives-up",
-            evidence=_abandoned_order(past),
-        )
+        return _missing_coffees(past)
     if cups > ORDERS:
         text = f"Ann ordered {ORDERS} coffees and counted {cups} cups"
         return Violation(
