@@ -15,6 +15,7 @@ from labkit.grade.marks import Mark
 from labkit.grade.pages import EXPLANATIONS, feedback_page
 from labkit.grade.reports import write_reports
 from labkit.grade.sandbox import probe
+from labkit.view.assets import script_element
 from tests.grade import echo
 
 pytestmark = pytest.mark.usefixtures("echo_course")
@@ -53,7 +54,9 @@ def test_a_page_escapes_everything_and_its_replay_plays(
     page.locator("iframe").first.scroll_into_view_if_needed()
     page.frame_locator("iframe").first.get_by_text("Violated here").first.wait_for(timeout=15_000)
     assert all(inside.title() != "owned" for inside in page.frames)
-    assert page.locator("main img[onerror], main img[src=x], main script").count() == 0
+    assert page.locator("main img[onerror], main img[src=x]").count() == 0
+    scripts = page.locator("main script").evaluate_all("all => all.map(one => one.outerHTML)")
+    assert set(scripts) == {script_element("host.js"), script_element("verdict.js")}
     assert HOSTILE in page.locator("main").inner_text()
 
 

@@ -9,7 +9,15 @@ import pytest
 from labkit.view import assets
 from tests.harness.frontend import FRONTEND, needs_node
 
-BUNDLES = ["ask.js", "history_editor.js", "widget.js", "replay.js", "loader.js"]
+BUNDLES = [
+    "ask.js",
+    "history_editor.js",
+    "widget.js",
+    "replay.js",
+    "loader.js",
+    "host.js",
+    "verdict.js",
+]
 
 
 def test_every_bundle_is_tested():
