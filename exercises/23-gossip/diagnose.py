@@ -210,7 +210,7 @@ def cite_shown(past: Past, read: Call, element: int) -> list[Evidence]:
             is_change = (element in new_value) != (element in old_value)
             if is_change and (element in new_value) == is_returned:
                 text = f"{read.node}'s `{name}` {'gains' if is_returned else 'loses'} {element}"
-                return [cite(step, text, attribute=name)]
+                return [cite(step, text, attribute=name, key=element)]
     return []
 
 

@@ -1,4 +1,4 @@
-"""The values that the picture of a failing run draws below its nodes.
+"""The values that the picture of a failing run draws at its nodes.
 
 They are the attributes that the violated rule reads. A rule that reads only what clients were told
 cites none, and then the picture draws those that the listed steps change most often.
@@ -18,6 +18,8 @@ from labkit.view.parts import inner, inner_state
 # More lines, or longer ones, would run into the next node.
 MAX_LINES = 2
 MAX_LINE_LENGTH = 34
+# A crowded picture cuts lines to about this length, which must not hide the item that is cited.
+SAFE_LINE_LENGTH = 20
 # A counter may change in every step. Only a node's last changes are kept, to bound the page's size.
 MAX_CHANGES = 200
 
@@ -116,7 +118,7 @@ def _states(document: dict[str, Any]) -> Iterator[tuple[int, str, dict[str, Any]
 def _line(name: str, value: Any, evidence: list[_Fact]) -> str:
     """Describe an attribute. Of a collection that is too long, show the item that is cited."""
     line = f"{name} = {_source(value)}"
-    if len(line) > MAX_LINE_LENGTH and isinstance(value, list | dict):
+    if len(line) > SAFE_LINE_LENGTH and isinstance(value, list | dict):
         facts = [fact for fact in evidence if fact.key is not None]
         facts.sort(key=lambda fact: fact.attribute != name)
         item_lines = (_item_line(name, value, fact) for fact in facts)

@@ -29,6 +29,7 @@ MIN_RADIUS_FOR_DETAILS = 19  # a smaller node has no room for its term and its s
 GROUP_MARGIN = 14  # between a node and the outline of its side of a partition
 GRID_MARGIN = 15
 LINE_HEIGHT = 13  # of the text below a node
+LETTER_WIDTH = 6  # of that text, on average
 
 # Beyond these numbers the picture would be too crowded to read.
 MAX_NAMED_NODES = 150  # with more, each node is a dot in a grid
@@ -148,14 +149,19 @@ def poster_svg(document: dict[str, Any], scene: Scene) -> str:
     radius = _node_radius(list(places.values()))
     values = drawn_values(document)
 
+    def labels(node: SceneNode) -> list[_Label]:
+        if len(places) > MAX_NAMED_NODES:
+            return []
+        lines = lines_at(values, node.id, scene.count)
+        lines = [brief(line, _letters_that_fit(node.id, places)) for line in lines]
+        return _node_labels(node, radius, lines)
+
     nodes = [
         {
             "id": node.id,
             "place": places[node.id],
             "shapes": _node_shapes(node, radius),
-            "labels": _node_labels(node, radius, lines_at(values, node.id, scene.count))
-            if len(places) <= MAX_NAMED_NODES
-            else [],
+            "labels": labels(node),
         }
         for node in scene.nodes
     ]
@@ -254,6 +260,16 @@ def _node_radius(places: list[Place]) -> float:
         return math.dist(places[0], places[1]) / 2.8
     min_distance = min((math.dist(*pair) for pair in combinations(places, 2)), default=math.inf)
     return max(MIN_RADIUS, min(MAX_RADIUS, min_distance / 2.6))
+
+
+def _letters_that_fit(node: str, places: dict[str, Place]) -> int:
+    """Return how long a line below a node may be without meeting an edge or a neighbour's line."""
+    x, y = places[node]
+    widths = [2 * x, 2 * (WIDTH - x)]
+    for other, (other_x, other_y) in places.items():
+        if other != node and abs(other_y - y) < 3 * LINE_HEIGHT:
+            widths.append(abs(other_x - x))
+    return max(1, int(min(widths) / LETTER_WIDTH))
 
 
 # The functions named `..._shapes` format only numbers and constants, so they need no escaping.

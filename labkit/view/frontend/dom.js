@@ -179,6 +179,14 @@ export function jumpLink(content, title, onclick) {
 }
 
 /**
+ * Turn the parts of a text that stand in backticks into <code> elements.
+ * @param {string} text
+ */
+export function withCodeSpans(text) {
+  return text.split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part));
+}
+
+/**
  * Join the CSS classes that apply: `classes("lk-link", isCut && "lk-severed")`.
  * @param {...unknown} names Falsy values are skipped.
  */

@@ -1,5 +1,13 @@
 /* Lays out and draws the open views, alone or beside the same views of another run. */
-import { button, focusedElement, html, setAttribute, setChildren, setText } from "./dom.js";
+import {
+  button,
+  focusedElement,
+  html,
+  setAttribute,
+  setChildren,
+  setText,
+  withCodeSpans,
+} from "./dom.js";
 import { watchSize } from "./page.js";
 import { ViewMenu } from "./view_menu.js";
 import { FALLBACK_VIEWS, VIEWS } from "./views.js";
@@ -111,14 +119,6 @@ class ViewBox {
     }
     this.resize({ force: true });
   }
-}
-
-/**
- * Turn the parts of a text that stand in backticks into <code> elements.
- * @param {string} text
- */
-function withCodeSpans(text) {
-  return text.split("`").map((part, i) => (i % 2 ? html("code", {}, part) : part));
 }
 
 /**

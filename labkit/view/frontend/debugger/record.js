@@ -194,44 +194,43 @@ export class StepRecord {
   /**
    * Find the nearest steps on which some steps depend, by a breadth-first search.
    * @param {Step[]} effects
-   * @returns {Map<number, string>} For each of these and of their dependences, by number, its role.
+   * @returns {Map<number, string>} For each of these and of their dependences, by number, what it
+   *   sets that a later one reads, or else "".
    */
   dependencesOf(effects) {
-    const roles = new Map(effects.map(({ number }) => [number, ""]));
+    const reasons = new Map(effects.map(({ number }) => [number, ""]));
     const queue = [...effects];
     for (const step of queue) {
-      for (const [number, role] of this._directDependences(step)) {
+      for (const [number, reason] of this._directDependences(step)) {
         const dependence = this.byNumber.get(number);
-        if (!dependence || roles.has(number)) continue;
-        if (queue.length >= effects.length + MAX_DEPENDENCES) return roles;
+        if (!dependence || reasons.has(number)) continue;
+        if (queue.length >= effects.length + MAX_DEPENDENCES) return reasons;
         // Every chain ends at the nodes' first starts, so these explain little.
         const isFirstStart = dependence.kind === "boot" && !this._faultBefore(dependence);
         if (isFirstStart && !effects.includes(step)) continue;
-        roles.set(number, role);
+        reasons.set(number, reason);
         queue.push(dependence);
       }
     }
-    return roles;
+    return reasons;
   }
 
   /**
    * @param {Step} step
-   * @returns {[number: number, role: string][]} The nearest first.
+   * @returns {[number: number, reason: string][]} The nearest first.
    */
   _directDependences(step) {
     /** @type {[number, string][]} */
-    const dependences = [[step.cause, `Leads to step ${step.number}`]];
+    const dependences = [[step.cause, ""]];
     if (step.kind === "boot") {
       // A restart reads nothing from the crash, but the crash is why the memory is empty.
       const crash = this._faultBefore(step);
-      dependences.push([crash?.number, `Comes before the start in step ${step.number}`]);
+      dependences.push([crash?.number, ""]);
     }
     for (const number of step.needs) {
       const read = step.reads.find(({ writer }) => writer === number);
-      const role = read
-        ? `Sets ${read.name}, which step ${step.number} reads`
-        : `Step ${step.number} depends on it`;
-      dependences.push([number, role]);
+      const reason = read ? `Sets ${read.name}, which step ${step.number} reads` : "";
+      dependences.push([number, reason]);
     }
     return dependences;
   }

@@ -1,5 +1,13 @@
 /* The debugger's list: the key steps, all steps, search results, or the answer to "Why now?". */
-import { button, classes, focusedElement, html, setAttribute, setChildren } from "../dom.js";
+import {
+  button,
+  classes,
+  focusedElement,
+  html,
+  setAttribute,
+  setChildren,
+  withCodeSpans,
+} from "../dom.js";
 import { clamp, upperBound } from "../numbers.js";
 import { plural } from "../words.js";
 
@@ -206,7 +214,9 @@ export class StepList {
       },
       html("i", {}, step.number),
       html("span", {}, html("b", {}, step.node), " ", step.text),
-      reason ? html("small", {}, facts.length > 0 && html("em", {}, "Evidence "), reason) : null,
+      reason
+        ? html("small", {}, facts.length > 0 && html("em", {}, "Evidence "), withCodeSpans(reason))
+        : null,
     );
   }
 

@@ -7,6 +7,7 @@ import {
   jumpLink,
   setAttribute,
   setChildren,
+  withCodeSpans,
 } from "../dom.js";
 import { TIME_EPSILON } from "../numbers.js";
 import { describeStep, formatSeconds, repr, whyLost } from "../words.js";
@@ -139,10 +140,24 @@ export class StepPanel {
         "Other evidence",
         otherFacts.map((
           fact,
-        ) => [fact.text, " ", this._link(fact.step, `(step ${fact.step})`, "Go to that step")]),
+        ) => [
+          withCodeSpans(fact.text),
+          " ",
+          this._link(fact.step, `(step ${fact.step})`, "Go to that step"),
+        ]),
       ),
     );
     this.effects.scrollTop = 0;
+  }
+
+  /**
+   * A client runs none of the program, so offer the step that does.
+   * @param {Step} step
+   */
+  _clientNote({ cause }) {
+    const hasCode = Number.isInteger(this.record.byNumber.get(cause)?.path);
+    const link = this._link(cause, `See the code of step ${cause}`, "Go to that step");
+    return hasCode && html("p", {}, link, ", which led to this one.");
   }
 
   /**
@@ -152,12 +167,11 @@ export class StepPanel {
   _factRow(fact, step) {
     const { owner, record } = this;
     const seq = lastChange(record.trace, fact, step.count);
-    if (seq < 0 || record.stepOfEvent(seq) === step) return fact.text;
-    const name = `${fact.node}'s ${fact.attribute}${
-      fact.key === null ? "" : `, ${repr(fact.key)}`
-    }`;
+    if (seq < 0 || record.stepOfEvent(seq) === step) return withCodeSpans(fact.text);
+    const item = fact.key === null ? "" : `${repr(fact.key)} in `;
+    const name = `(last change of ${item}${fact.attribute})`;
     const title = "Go to the step that last changed it";
-    return [fact.text, " ", jumpLink(name, title, () => owner.jumpToEvent(seq))];
+    return [withCodeSpans(fact.text), " ", jumpLink(name, title, () => owner.jumpToEvent(seq))];
   }
 
   /** @param {Step["changes"][number]} change */
@@ -257,5 +271,5 @@ function section(heading, rows) {
 
 /** @param {string} text */
 function note(text) {
-  return html("p", { class: "lk-note" }, text);
+  return html("p", { class: "lk-note" }, withCodeSpans(text));
 }
