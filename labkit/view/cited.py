@@ -58,15 +58,13 @@ def drawn_values(document: dict[str, Any]) -> DrawnValues:
     except msgspec.ValidationError:
         return {}
 
-    ranked_names = _ranked_attributes(debugger)
+    changed_names = _changed_attributes(debugger)
     values: DrawnValues = {}
     for count, node, state in _states(document):
         drawn = document.get("drawn", {}).get(node, {})
-        # The role and the term are drawn inside the node.
-        omitted_names = {drawn.get("role", "role"), drawn.get("term", "term")}
-        names = dict.fromkeys(inner(name, drawn.get("part")) for name in ranked_names)
-        shown_names = [name for name in names if name in state and name not in omitted_names]
-        lines = [_line(name, state[name], debugger.evidence) for name in shown_names[:MAX_LINES]]
+        names = _drawable(debugger.attributes, state, drawn)
+        names = names or _drawable(changed_names, state, drawn)
+        lines = [_line(name, state[name], debugger.evidence) for name in names[:MAX_LINES]]
 
         changes = values.setdefault(node, [])
         if not changes or changes[-1][1] != lines:
@@ -80,8 +78,15 @@ def lines_at(values: DrawnValues, node: str, count: int) -> list[str]:
     return earlier_lines[-1] if earlier_lines else []
 
 
-def _ranked_attributes(debugger: _Debugger) -> list[str]:
-    """Return the attributes that the rule reads, and then those that the listed steps change."""
+def _drawable(names: list[str], state: dict[str, Any], drawn: dict[str, str]) -> list[str]:
+    """Return the attributes that a node has, except the role and term that are inside it."""
+    omitted_names = {drawn.get("role", "role"), drawn.get("term", "term")}
+    inner_names = dict.fromkeys(inner(name, drawn.get("part")) for name in names)
+    return [name for name in inner_names if name in state and name not in omitted_names]
+
+
+def _changed_attributes(debugger: _Debugger) -> list[str]:
+    """Return the attributes that the listed steps change, the most frequent first."""
     listed_numbers = {step.number for step in debugger.listed}
     change_counts: Counter[str] = Counter()
     for step in debugger.steps:
@@ -90,7 +95,7 @@ def _ranked_attributes(debugger: _Debugger) -> list[str]:
             change_counts.update({change.attribute: 1 for change in step.changes})
     changed_names = [name for name, _ in change_counts.most_common()]
     # The disk usually repeats what is in memory.
-    return [*debugger.attributes, *sorted(changed_names, key=lambda name: name == "disk")]
+    return sorted(changed_names, key=lambda name: name == "disk")
 
 
 def _states(document: dict[str, Any]) -> Iterator[tuple[int, str, dict[str, Any]]]:

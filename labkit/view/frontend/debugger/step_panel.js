@@ -129,6 +129,7 @@ export class StepPanel {
       error ? html("div", { class: "lk-error" }, error) : null,
       section("Evidence", facts.map((fact) => this._factRow(fact, step))),
       reason && !facts.length ? note(reason) : null,
+      step.kind === "client" && this._clientNote(step),
       didNothing &&
         html("p", { class: "lk-nothing" }, `It changed no ${observed} and sent no message.`),
       section("Printed", printed ? [html("pre", {}, printed)] : []),
