@@ -76,7 +76,24 @@ def replay(
             repeat_input(fork, entry)
     _inject_additional_faults(fork, Faults(faults), time)
 
-    for entry in original.inputs:
+    if original.started:
+        run_with_inputs(fork, original.inputs, time, event_count)
+    fork.forget_errors()
+    _check_same_prefix(original, fork)
+
+
+def run_with_inputs(
+    fork: Replayable, inputs: Iterable[Input], time: float, event_count: int | None
+) -> None:
+    """Run a new cluster, and repeat the inputs that its original got after the start.
+
+    Args:
+        fork: The new cluster. It has had the inputs from before the start.
+        inputs: All inputs of the original.
+        time: The virtual time at which to stop.
+        event_count: The length of the trace at which to stop, or None for all events at `time`.
+    """
+    for entry in inputs:
         if not entry.started:
             continue
         if entry.time > time or (event_count is not None and entry.events >= event_count):
@@ -84,13 +101,10 @@ def replay(
         _advance_to_input(fork, entry)
         repeat_input(fork, entry)
 
-    if original.started:
-        if event_count is None:
-            fork.advance(time)
-        else:
-            fork.advance(time, lambda: len(fork.trace) >= event_count)
-    fork.forget_errors()
-    _check_same_prefix(original, fork)
+    if event_count is None:
+        fork.advance(time)
+    else:
+        fork.advance(time, lambda: len(fork.trace) >= event_count)
 
 
 def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int | None]:

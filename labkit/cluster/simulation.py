@@ -148,7 +148,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.trace.drawn = drawings(self.programs)
         if launch is None:  # Otherwise the classes are only stand-ins for code that runs elsewhere.
             self.trace.programs = tuple(dict.fromkeys(self.programs.values()))
-        if launch is None and type(self) is Cluster:  # A subclass may have inputs of its own.
+        if type(self) is Cluster:  # A subclass may have inputs of its own.
             self.trace.origin = Origin(self.arguments, self.inputs, self.trace.programs)
         self.nodes: Mapping[str, Node] = Nodes(self)
         self.faults = Faults()

@@ -1,4 +1,4 @@
-"""Inside the sandbox: runs one boot of one node.
+"""Inside the sandbox: runs one boot of one node, or else has `labkit.grade.rerun` trace a run.
 
 The student's class runs on the usual runtime (`labkit.engine.process`), but an `Outbox` records the
 effects of each event for the referee to apply.
@@ -42,6 +42,7 @@ from labkit.grade.program import (
     load_failure,
     stop_endless_loops,
 )
+from labkit.grade.rerun import trace_run
 from labkit.message import Message, by_value
 from labkit.node import Node
 
@@ -107,10 +108,14 @@ def prepare() -> None:
 def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None:
     """Load the program, then answer events until the referee closes the connection."""
     lines = _receive_lines(link)
-    boot = wire.decode_boot(next(lines))
-    is_load_test = not boot.id
+    boot = wire.decode_first_line(next(lines))
     printed = Printed()
     sys.stdout = sys.stderr = printed
+    if isinstance(boot, wire.Rerun):
+        _send_line(link, trace_run(boot, program, _ProgramClasses(from_disk=False)))
+        return
+
+    is_load_test = not boot.id
     # This keeps a run repeatable even if the cells draw random numbers outside any node.
     random.seed(boot.seed)
 

@@ -20,6 +20,7 @@ from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
 from labkit.grade.grades import UNSCORED, Evidence, Job, PartGrade, Result, Verdict
 from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.program import EARLIER
+from labkit.grade.recordings import with_recording
 from labkit.grade.referee import Referee
 from labkit.grade.sandbox import Sandbox
 
@@ -233,7 +234,9 @@ def run(
         return Outcome(error.status, f"while its cells ran, {error.detail}")
 
     status, message = _status_and_message(referee)
-    result = exercise.result(referee.results, program.own)
+    cpu = budget.cpu + budget.uncharged
+    results = with_recording(referee.results, program, exercise.nodes, sandbox, budget.limits)
+    result = exercise.result(results, program.own)
     return Outcome(
         status,
         message,
@@ -241,7 +244,7 @@ def run(
         printed=referee.printed,
         events=referee.events,
         notes=referee.notes,
-        cpu=budget.cpu + budget.uncharged,
+        cpu=cpu,
         seeds=referee.seeds,
         strict_runs=referee.results[-1].runs if isinstance(exercise.parts[-1], Adversary) else 0,
         search_runs=referee.searched,

@@ -233,7 +233,18 @@ def _common_failures(book: Gradebook, marks: Sequence[Mark]) -> list[dict[str, A
         if examples:
             _, diagnosis = cause
             shortest_example = Counterexample.from_json(min(examples, key=len))
+            _remove_code(shortest_example)
             failures.append(
                 {"students": len(students), "diagnosis": diagnosis, "example": shortest_example}
             )
     return failures
+
+
+def _remove_code(example: Counterexample) -> None:
+    """Take the source and the output out of an example, so that it can be shown to the class."""
+    if debugger := example.picture.get("debugger"):
+        debugger["sources"] = []
+        debugger["paths"] = []
+        for step in debugger["steps"]:
+            step.pop("path", None)
+            step.pop("printed", None)

@@ -39,9 +39,10 @@ LABKIT = Path(labkit.__file__).resolve().parent
 # The parts of labkit that a node needs. A node's process can read no other file of labkit.
 VISIBLE = (
     "__init__.py", "__pycache__", "errors.py", "display.py", "message.py", "node.py", "client.py",
-    "cluster", "engine", "shared_memory",
+    "cluster", "engine", "shared_memory", "tracing",
     "grade/__init__.py", "grade/__pycache__", "grade/boot.py", "grade/broker.py", "grade/child.py",
-    "grade/confine.py", "grade/program.py", "grade/selftest.py", "grade/wire.py", "grade/zygote.py",
+    "grade/confine.py", "grade/program.py", "grade/rerun.py", "grade/selftest.py", "grade/wire.py",
+    "grade/zygote.py",
 )  # fmt: skip
 
 BUBBLEWRAP = "bubblewrap"

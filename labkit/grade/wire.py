@@ -72,7 +72,17 @@ class ExitStatus(msgspec.Struct, forbid_unknown_fields=True):
     spent: float = 0.0  # processor time of all processes of the submission so far
 
 
-class Boot(msgspec.Struct, forbid_unknown_fields=True):
+class Rerun(msgspec.Struct, forbid_unknown_fields=True, tag=True):
+    """The first line to a process that is to trace a whole run (`labkit.grade.rerun`)."""
+
+    nodes: dict[str, str]  # the name of each node's class, by id
+    setup: bytes  # the options and the inputs of the run's cluster, pickled
+    seconds: float  # the run's length in virtual seconds
+    events: int  # the length of its trace
+    focus: int  # the event of its violation
+
+
+class Boot(msgspec.Struct, forbid_unknown_fields=True, tag=True):
     """The first line to a process, which says what node it runs.
 
     If `id` is empty, the process only loads the program and replies with `Loaded`.
@@ -264,7 +274,7 @@ encode: Callable[[Any], bytes] = msgspec.json.Encoder().encode
 decode_program = msgspec.json.Decoder(Program).decode
 decode_command = msgspec.json.Decoder(Command).decode
 decode_exit_status = msgspec.json.Decoder(ExitStatus).decode
-decode_boot = msgspec.json.Decoder(Boot).decode
+decode_first_line = msgspec.json.Decoder(Boot | Rerun).decode
 decode_event = msgspec.json.Decoder(Event).decode
 decode_search = msgspec.json.Decoder(Search).decode
 decode_searched = msgspec.json.Decoder(Searched).decode

@@ -1,0 +1,104 @@
+"""The debugger on a feedback page: traced in the sandbox, and trusted with nothing."""
+
+import json
+
+import msgspec
+import pytest
+
+from labkit import Cluster
+from labkit.course.program import Program
+from labkit.explore import Counterexample
+from labkit.grade import grader, pages
+from labkit.grade.grades import Job
+from labkit.grade.program import EARLIER
+from labkit.grade.recordings import is_valid, with_sources
+from labkit.grade.sandbox import probe
+from labkit.tracing import Line, Read, Recorder, Sent, Source
+from tests.grade import echo
+from tests.tracing.recording import in_steps
+
+WRONG = echo.wrong("n == 1").replace("n = msg.items[0].n", "n = msg.items[0].n; on_forward()")
+
+
+def graded(on_forward):
+    """Grade a wrong answer whose handler also runs a statement. Return the result and debugger."""
+    helper = f"import os, sys\ndef on_forward():\n    {on_forward}"
+    job = Job("echo", echo.notebook(WRONG, own=helper), echo.SEEDS.secret("echo"))
+    result = grader.grade(job, probe(), echo.SHORT)
+    return result, json.loads(result.evidence.counterexamples["small"])["picture"]["debugger"]
+
+
+@pytest.mark.usefixtures("echo_course")
+def test_the_first_failure_shows_the_students_lines_and_output():
+    result, debugger = graded("print('</script><b>hello')")
+    (step,) = [step for step in debugger["steps"] if "printed" in step]
+    path = debugger["paths"][step["path"]]
+    lines = [debugger["sources"][source]["lines"][number - 1].strip() for source, number in path]
+    assert lines[1:] == ["print('</script><b>hello')", "return Answer(n=-9 if n == 1 else n)"]
+    _, page = echo.with_page(result)
+    assert "<iframe" in page and "<b>hello" not in page
+
+    example = Counterexample.from_json(result.evidence.counterexamples["small"])
+    pages._remove_code(example)
+    assert "hello" not in json.dumps(example.picture)
+
+
+@pytest.mark.usefixtures("echo_course")
+@pytest.mark.parametrize(
+    "sabotage",
+    [
+        "os._exit(3)",
+        "os.write(3, b'{}\\n')",
+        "sys._getframe(1).f_locals['self'].note('another run')",
+        pytest.param("sum(range(10**12))", marks=pytest.mark.slow),
+    ],
+)
+def test_sabotage_of_tracing_leaves_the_mark_and_the_plain_report(sabotage):
+    result, debugger = graded(f"if sys.gettrace(): {sabotage}")
+    assert (result.verdict.status, result.verdict.score, result.verdict.notes) == ("wrong", 0, [])
+    assert debugger["steps"] and not debugger["paths"]
+
+
+def recorded_cluster():
+    cluster = Cluster(in_steps(lambda self: None, lambda self: None), size=1)
+    recorder = Recorder()
+    with recorder.watch(cluster):
+        cluster.run(2.0)
+    return cluster, recorder.recording()
+
+
+@pytest.mark.parametrize(
+    "forgery",
+    [
+        {"number": 7},
+        {"node": "n9"},
+        {"first_seq": 0},
+        {"end_seq": 10**9},
+        {"cause": 3},
+        {"needs": {1: -1}},
+        {"reads": (Read(name="x", value="1", writer=-1),)},
+        {"sent": (Sent(text="x", receiver="n1", received=3),)},
+        {"lines": (Line(99, 1),)},
+        {"printed": "x" * 100_000},
+    ],
+    ids=lambda forgery: next(iter(forgery)),
+)
+def test_a_forged_step_is_refused(forgery):
+    cluster, recording = recorded_cluster()
+    assert is_valid(recording, cluster.trace)
+    recording.steps[1] = msgspec.structs.replace(recording.steps[1], **forgery)
+    assert not is_valid(recording, cluster.trace)
+
+
+def test_only_the_students_cells_and_the_given_code_are_shown():
+    earlier = f"{EARLIER}raft"
+    cells = [(earlier, "answer"), ("given", "given"), ("cell 2", "own")]
+    _, recording = recorded_cluster()
+    labels = (earlier, "/course/checks.py", "cell 2", "given")
+    recording.sources = [Source(label=label, lines=("forged",)) for label in labels]
+    recording.steps[0].lines = (*(Line(index, 1) for index in range(4)), Line(2, 99))
+
+    shown = with_sources(recording, Program(cells, given=[earlier, "given"]))
+    sources = [(source.lines, source.is_given) for source in shown.sources]
+    assert sources == [(("given",), True), (("own",), False)]
+    assert shown.steps[0].lines == (Line(1, 1), Line(0, 1))
