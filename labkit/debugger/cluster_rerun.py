@@ -79,7 +79,7 @@ class ClusterRerun(Rerun):
 
     def __init__(self, original: Trace):
         super().__init__(original)
-        self._cluster = SteppedCluster(**self.origin.arguments | {"title": original.title})
+        self._cluster = SteppedCluster(**self._arguments)
         self._loop = self._cluster.loop
         self._cluster.observe(self)
         self.faults = self._cluster.faults

@@ -108,6 +108,7 @@ class Rerun(ABC):
     def __init__(self, original: Trace):
         self.original = original
         self.origin: Origin = original.origin
+        self._arguments: dict[str, Any] = self.origin.arguments | {"title": original.title}
         self.moves: list[Move] = []
         self.printed: dict[int, str] = {}
         self.first_intervention: int | None = None
