@@ -11,6 +11,7 @@ from tests.harness.frontend import FRONTEND, needs_node
 
 BUNDLES = [
     "ask.js",
+    "bridge.js",
     "history_editor.js",
     "widget.js",
     "replay.js",
