@@ -92,3 +92,10 @@ def test_a_decision_may_rest_on_an_unsent_vote_of_any_round():
         LAB.run(LAB.correct["correct/one-coroutine-and-batched-gossip"], "adversary", 255).violation
         is None
     )
+
+
+def test_a_node_that_does_not_decide_is_shown_the_conflicting_votes_that_it_has_received():
+    mutant = LAB.mutants["keeps-one-vote-of-each-signer"]
+    violation = LAB.run(mutant.program, "lies", LAB.known_seed(mutant, "lies")).violation
+    traitors_votes = {fact.text for fact in violation.evidence if "signed by n1" in fact.text}
+    assert len(traitors_votes) == 2 and all("round 0" in text for text in traitors_votes)

@@ -166,8 +166,8 @@ def _cite_signing(past: Past, node: str, *statements: Statement) -> list[Evidenc
     ]
 
 
-def _cite_arrivals(past: Past, node: str, **fields: Any) -> list[Evidence]:
-    """Cite the first arrival of each signature on a statement with these fields, newest first."""
+def _first_arrivals(past: Past, node: str) -> dict[_Signature, Step]:
+    """Return the step in which each signature first reached a node, oldest first."""
     logs = _logs(past)
     first_arrivals: dict[_Signature, Step] = {}
     for step in past.steps(node):
@@ -175,9 +175,26 @@ def _cite_arrivals(past: Past, node: str, **fields: Any) -> list[Evidence]:
             continue
         for signature in logs.signatures_in(past, step.message):
             first_arrivals.setdefault(signature, step)
+    return first_arrivals
 
+
+def _cite_equivocation(past: Past, node: str) -> list[Evidence]:
+    """Cite the last pair of conflicting statements that a node has received from one signer."""
+    arrivals_by_slot: dict[tuple[str, str, int], list[Evidence]] = defaultdict(list)
+    conflict: list[Evidence] = []
+    for (statement, signer, is_genuine), step in _first_arrivals(past, node).items():
+        if is_genuine:
+            arrivals = arrivals_by_slot[signer, statement.kind, statement.round]
+            arrivals.append(cite(step, f"{node} receives {statement}, signed by {signer}"))
+            if len(arrivals) > 1:
+                conflict = [arrivals[-1], arrivals[0]]
+    return conflict
+
+
+def _cite_arrivals(past: Past, node: str, **fields: Any) -> list[Evidence]:
+    """Cite the first arrival of each signature on a statement with these fields, newest first."""
     facts = []
-    for (statement, signer, is_genuine), step in reversed(first_arrivals.items()):
+    for (statement, signer, is_genuine), step in reversed(_first_arrivals(past, node).items()):
         matches = all(getattr(statement, name) == value for name, value in fields.items())
         if matches and signer != node:
             origin = f"signed by {signer}" if is_genuine else f"forged in {signer}'s name"
@@ -549,6 +566,7 @@ def termination(within: float) -> Rule:
         evidence = [
             *cause.evidence,
             *_cite_signing(past, node, *reversed(logs.signed[node][-2:])),
+            *_cite_equivocation(past, node),
             *_cite_arrivals(past, node),
         ]
         last_step = past.steps(node)[-1]
