@@ -54,7 +54,7 @@ class PartResult:
     @property
     def told(self) -> str:
         """The complete feedback, including the hint."""
-        if self.counterexample is None:
+        if self.counterexample is None or not self.counterexample.violation.hint:
             return self.message
         return f"{self.message}. {self.counterexample.violation.hint}"
 
