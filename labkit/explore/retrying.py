@@ -9,14 +9,15 @@ A correct program passes all runs that count here:
 - A variation of a seed's run is an ordinary run. Its workload and its attack make the same choices,
   such as to crash the leader after a write, but the nodes and the links draw other random numbers.
 - If shrinking has made a timetable, the model is asynchronous and only safety is judged. That must
-  hold whenever the faults strike, so the same faults are fair in every variation.
+  hold whenever the faults strike, so the same faults are fair in every variation, and at other
+  times (see `labkit.explore.retiming`).
 - Other recorded faults were timed for the old program. They count only while the run keeps its
   course.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
 
@@ -29,6 +30,7 @@ from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.explore.experiment import Experiment, Plan, Run
+from labkit.explore.retiming import Move, moves_of, retimed
 from labkit.explore.runaway import ENDLESS
 from labkit.explore.schedule import Schedule
 from labkit.explore.search import collecting_garbage
@@ -38,6 +40,10 @@ from labkit.explore.search import collecting_garbage
 SIMILAR_SHARE = 0.25
 # A search of a few runs gets twice as many similar ones, up to this number.
 FEW_RUNS = 12
+# Retiming a run takes one run for each of its moves, so its cost grows with their square. The
+# budget is a few seconds. An attempt fails if some timer fires too early, so several are made.
+RETIMING_BUDGET = 40_000
+MAX_RETIMED_RUNS = 20
 # An outline is stored, so it is cut short. An edit nearly always shows long before that.
 MAX_OUTLINE_LENGTH = 2_000
 
@@ -51,18 +57,25 @@ class Outline(msgspec.Struct, frozen=True):
         rule: The name of the property that was violated.
         end: The virtual time of the violation.
         actions: What the nodes did, each as its virtual time and a sentence.
+        moves: What was done to them, if the run can be retimed.
     """
 
     rule: str
     end: float
     actions: tuple[tuple[float, str], ...]
+    moves: tuple[Move, ...]
 
     @classmethod
     def of(cls, run: Run) -> Outline:
         """Outline a failing run."""
         violation = run.violation
         assert violation is not None
-        return cls(violation.property, violation.time, _actions(run.trace, violation.time))
+        return cls(
+            rule=violation.property,
+            end=violation.time,
+            actions=_actions(run.trace, violation.time),
+            moves=moves_of(run),
+        )
 
     def divergence(self, trace: Trace) -> str:
         """Say where a trace first takes another course, or return "" if it does not."""
@@ -139,7 +152,7 @@ def retry(experiment: Experiment, plan: Plan, *, runs: int) -> Retrial:
         return trial
 
     ordinary_plans = [Plan(seed) for seed in range(runs)]
-    failing_run, count = _first_failure(experiment, ordinary_plans, _ignore_progress)
+    failing_run, count = _first_failure(experiment, ordinary_plans)
     if failing_run is None:
         ending = f"So did {_count(count, 'ordinary run')}."
     else:
@@ -152,17 +165,13 @@ def similar_runs(ordinary_runs: int) -> int:
     return max(min(2 * ordinary_runs, FEW_RUNS), round(ordinary_runs * SIMILAR_SHARE))
 
 
-def _ignore_progress(done: int, total: int) -> None:
-    pass
-
-
 def retry_similar(
     experiment: Experiment,
     plan: Plan,
     *,
     similar: int,
     outline: Outline | None = None,
-    progress: Callable[[int, int], None] = _ignore_progress,
+    progress: Callable[[int, int], None] = lambda done, total: None,
 ) -> Retrial:
     """Make a run that has failed before, and if it passes, search similar runs.
 
@@ -194,21 +203,69 @@ def retry_similar(
         return Retrial(run, runs_made, account)
 
     account = _account_of_repetition(False, outline, divergence)
-    plans = list(_similar_plans(plan, similar))
-    failing_run, count = _first_failure(experiment, plans, progress)
-    if failing_run is not None:
-        account += (
-            f" But a similar run fails (number {count:,} of those tried: "
-            f"{_similarity(failing_run.plan)})."
+    families = _families(experiment, plan, similar, () if outline is None else outline.moves)
+    total = sum(family.count for family in families)
+    similar_made = 0
+    for family in families:
+        plans = map(family.plan, range(plan.variation, plan.variation + family.count))
+        failing_run, count = _first_failure(
+            experiment, plans, lambda done, before=similar_made: progress(before + done, total)
         )
-    elif plan.withholds and plans:
-        account += (
-            f" {_count(count, 'similar run')} passed too: {similar:,} with {_similarity(plan)}, "
-            f"and {similar:,} with {_similarity(original_plan)}."
+        similar_made += count
+        if failing_run is not None:
+            account += f" But a similar run fails, with {family.description}."
+            return Retrial(failing_run, runs_made + similar_made, account)
+
+    if total:
+        tried = "; ".join(f"{family.count:,} with {family.description}" for family in families)
+        account += f" Similar runs passed too: {tried}."
+    return Retrial(None, runs_made + total, account)
+
+
+@dataclass(frozen=True)
+class _Family:
+    """Similar runs of one kind.
+
+    Attributes:
+        description: What they have in common with the failure.
+        count: How many of them are made.
+        plan: Returns the plan of one of them, given a number that varies it.
+    """
+
+    description: str
+    count: int
+    plan: Callable[[int], Plan]
+
+
+def _families(
+    experiment: Experiment, plan: Plan, count: int, moves: Sequence[Move]
+) -> list[_Family]:
+    """Return the kinds of run that are like that of a plan, the most promising first."""
+    families = []
+    if moves and count:
+        families.append(
+            _Family(
+                description="the same order of deliveries and faults, timed for your new code",
+                count=max(1, min(MAX_RETIMED_RUNS, RETIMING_BUDGET // len(moves) ** 2)),
+                plan=lambda number: retimed(experiment, plan._replace(variation=number), moves),
+            )
         )
-    elif plans:
-        account += f" {_count(count, 'similar run')} passed too, with {_similarity(original_plan)}."
-    return Retrial(failing_run, runs_made + count, account)
+    if plan.withholds:
+        families.append(
+            _Family(
+                description="the same faults and deliveries, but other random numbers",
+                count=count,
+                plan=lambda number: plan._replace(variation=number + 1),
+            )
+        )
+    families.append(
+        _Family(
+            description="the same scenario, but other delays and random numbers",
+            count=count,
+            plan=lambda number: Plan(plan.seed, variation=number + 1),
+        )
+    )
+    return families
 
 
 def _is_fair(run: Run, outline: Outline | None, divergence: str) -> bool:
@@ -222,24 +279,20 @@ def _is_fair(run: Run, outline: Outline | None, divergence: str) -> bool:
     return is_whole_outline and not divergence and run.violation.time <= outline.end
 
 
-def _similar_plans(plan: Plan, count: int) -> Iterator[Plan]:
-    variations = range(plan.variation + 1, plan.variation + 1 + count)
-    if plan.withholds:
-        yield from (plan._replace(variation=variation) for variation in variations)
-    yield from (Plan(plan.seed, variation=variation) for variation in variations)
-
-
 def _first_failure(
-    experiment: Experiment, plans: list[Plan], progress: Callable[[int, int], None]
+    experiment: Experiment,
+    plans: Iterable[Plan],
+    progress: Callable[[int], None] = lambda done: None,
 ) -> tuple[Run | None, int]:
     """Make runs until one fails. Return that one or None, and the number of runs."""
+    count = 0
     with collector_paused():
         for count, plan in enumerate(collecting_garbage(plans), 1):
             run = experiment.run(plan)
             if run.violation is not None:
                 return run, count
-            progress(count, len(plans))
-    return None, len(plans)
+            progress(count)
+    return None, count
 
 
 # --- Words
@@ -264,12 +317,6 @@ def _account_of_repetition(
             "or not it fixes the bug."
         )
     return f"{subject} begins as it did, and now passes."
-
-
-def _similarity(plan: Plan) -> str:
-    if plan.withholds:
-        return "the same faults and deliveries but other random numbers in the nodes"
-    return "the same scenario but other delays and random numbers"
 
 
 def _count(number: int, noun: str) -> str:

@@ -18,7 +18,7 @@ def scenario(s):
 roll = Part("roll", "It rolls", 10, scenario, (), size=1, runs=2)
 exercise = Exercise("Dice", ("Dice",), (roll,))
 """
-# With this bug, a run fails if the node's timer falls in an interval. Seeds 0 and 1 pass, and 3 fails.
+# A run fails if the node's timer falls in an interval. Seeds 0 and 1 pass, and 3 fails.
 PROGRAM = """
 from labkit import Node
 
@@ -77,7 +77,7 @@ def test_a_real_fix_gets_its_points_and_an_account_of_what_was_tried(session):
     define(session, limit=0)
     result = session.run("check('first')")
     assert result.score == 10
-    assert "4 similar runs passed too" in shown(result) and "2 ordinary runs" in shown(result)
+    assert "Similar runs passed too: 4 with" in shown(result) and "2 ordinary runs" in shown(result)
     assert not session.run("check('first')").parts[0].retried
 
 
