@@ -29,11 +29,12 @@ from labkit.course.progress import record_lab
 from labkit.course.unrun_edits import find_unrun_edit, open_notebook_path
 from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import markup
+from labkit.engine import debuggers
 from labkit.engine.quiet import Muted, aloud
 from labkit.errors import LabkitError
 from labkit.explore import last_failure
 from labkit.explore.counterexample_view import sentence
-from labkit.explore.experiment import Plan, Run
+from labkit.explore.experiment import Plan
 from labkit.explore.output import is_worth_repeating, output_note, run_aloud
 from labkit.explore.repeatability import MakeRun, repeatability_warning
 
@@ -234,16 +235,17 @@ def _evaluate(
     progress = _ProgressDisplay([part.name for part in exercise.parts])
     try:
         build = builder(find, exercise.nodes[0])
-        result = exercise.evaluate(
-            build,
-            seeds,
-            progress=progress.update,
-            alert=progress.alert,
-            is_interactive=True,
-            texts=program.own,
-            earlier_failures=failures,
-        )
-        warning = repeatability_warning(_sample_of_runs(exercise, build, result, seeds))
+        with debuggers.suspended():  # A debugger would slow down the judging between the runs too.
+            result = exercise.evaluate(
+                build,
+                seeds,
+                progress=progress.update,
+                alert=progress.alert,
+                is_interactive=True,
+                texts=program.own,
+                earlier_failures=failures,
+            )
+            warning = repeatability_warning(_sample_of_runs(exercise, build, result, seeds))
     except Exception as error:
         raise CourseError(sentence(_explain_error_in_checks(error, program))) from error
     finally:
@@ -261,8 +263,8 @@ def _evaluate(
 
 
 def _shows_replay(result: ExerciseResult) -> bool:
-    """Return whether a result shows a cluster's run, with the output of each step."""
-    return result.counterexample is not None and isinstance(result.counterexample.run, Run)
+    """Return whether a result shows a run with the output of each step."""
+    return result.counterexample is not None and result.counterexample.recording is not None
 
 
 def _repeat_aloud(exercise: Exercise, build: Build, result: ExerciseResult, seed: int) -> None:

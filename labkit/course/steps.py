@@ -348,7 +348,8 @@ def _simulate(
     if counterexample is not None:
         last_failure.remember(counterexample)
         violation = counterexample.violation
-        if note := output_note(muted, counterexample, one_run=""):
+        one_run = f"Cluster({check.writes[0]}).run(1.0)"
+        if note := output_note(muted, counterexample, one_run):
             remarks = (*remarks, note)
         return StepVerdict(
             sentence(violation.message, counterexample.picture["nodes"]),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from labkit.debugger.breakpoints import stop_at
 from labkit.debugger.case import Case
 from labkit.debugger.failures import find_counterexample
 from labkit.debugger.live import show
@@ -37,7 +38,8 @@ def debug(failure: Any = None, *, at: int | None = None, step: int | None = None
         raise LabkitError("pass either at= for a live cluster, or step= to go through its lines")
     counterexample = find_counterexample(failure)
     if step is not None:
-        raise NotImplementedError
+        stop_at(counterexample, step)
+        return None
     if isinstance(counterexample.run, Execution):
         return execution_before(counterexample.run, at)
 

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import bdb
+import linecache
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import contextmanager
-from types import FrameType
+from types import BuiltinFunctionType, FrameType
+from typing import Any
 
+from labkit.engine.interception import Patch
 from labkit.engine.tracebacks import is_hidden
 
 # The functions in which pdb and debugpy wait for the user, by module and name.
 _WAITING_FUNCTIONS = frozenset({("pdb", "interaction"), ("pydevd", "do_wait_suspend")})
+_RUNS_A_CELL = ("IPython.core.interactiveshell", "run_code")
 
 # A learner's code is in the notebook, or in a module that `check` has made from a lab's cells.
 _NOTEBOOK_PACKAGES = ("__main__", "passed")
@@ -41,16 +45,30 @@ def suspended() -> Iterator[None]:
         finally:
             sys.settrace(tracer)
     elif is_attached() and not _is_suspended:
-        trace_this_thread = sys.modules["debugpy"].trace_this_thread
-        trace_this_thread(False)
         _is_suspended = True
         try:
-            yield
+            with _without_debugpy():
+                yield
         finally:
             _is_suspended = False
-            trace_this_thread(True)
     else:
         yield
+
+
+@contextmanager
+def _without_debugpy() -> Iterator[None]:
+    debugpy = sys.modules["debugpy"]
+    tracing = sys.modules["pydevd_tracing"]
+    debugpy.trace_this_thread(False)
+    # debugpy may have wrapped `sys.settrace`, and would print a warning when a run is recorded.
+    was_wrapped = not isinstance(sys.settrace, BuiltinFunctionType)
+    tracing.restore_sys_set_trace_func()
+    try:
+        yield
+    finally:
+        if was_wrapped:
+            tracing.replace_sys_set_trace_func()
+        debugpy.trace_this_thread(True)
 
 
 def enter(frame: FrameType) -> None:
@@ -80,6 +98,10 @@ def _pdb_for(first_frame: FrameType) -> bdb.Bdb:
                 return False
             return super().stop_here(frame)
 
+        def canonic(self, filename: str) -> str:
+            # A label such as "In [3]" is no relative path, and the source is known only by it.
+            return filename if filename in linecache.cache else super().canonic(filename)
+
     return ProgramPdb(nosigint=True)
 
 
@@ -93,21 +115,48 @@ def session() -> Iterator[None]:
     outer_hook = sys.breakpointhook
     outer_tracer = sys.gettrace()
     if not os.environ.get("PYTHONBREAKPOINT"):  # Otherwise the user has chosen a debugger, or none.
-        sys.breakpointhook = lambda *arguments, **options: enter(sys._getframe(1))
+        sys.breakpointhook = _enter_at_caller
     try:
         yield
     except bdb.BdbQuit:
         pass  # The user has typed `quit`.
     finally:
         sys.breakpointhook = outer_hook
-        if sys.gettrace() is not outer_tracer:
+        if is_attached():
+            sys.modules["debugpy"].trace_this_thread(True)
+        elif sys.gettrace() is not outer_tracer:
             sys.settrace(outer_tracer)
+
+
+def _enter_at_caller(*arguments: Any, **options: Any) -> None:
+    enter(sys._getframe(1))
+
+
+def patches_for_a_run() -> list[Patch]:
+    """Return what lets `breakpoint()` work in a cluster that a notebook's cell runs.
+
+    The kernel hands `breakpoint()` to debugpy, which ignores it unless the debugger is switched on.
+    """
+    if not getattr(sys.breakpointhook, "__module__", "").startswith("debugpy"):
+        return []
+    return [Patch(sys, "breakpointhook", _enter_if_in_cell)]
+
+
+def _enter_if_in_cell(*arguments: Any, **options: Any) -> None:
+    # A live view runs its cluster between cells, where pdb would wait for input that cannot come.
+    caller = sys._getframe(1)
+    if is_attached() or _is_within(caller, {_RUNS_A_CELL}):
+        enter(caller)
 
 
 def is_paused(frame: FrameType | None) -> bool:
     """Return whether the thread with this innermost frame waits for the user of a debugger."""
+    return _is_within(frame, _WAITING_FUNCTIONS)
+
+
+def _is_within(frame: FrameType | None, functions: Container[tuple[Any, str]]) -> bool:
     while frame is not None:
-        if (frame.f_globals.get("__name__"), frame.f_code.co_name) in _WAITING_FUNCTIONS:
+        if (frame.f_globals.get("__name__"), frame.f_code.co_name) in functions:
             return True
         frame = frame.f_back
     return False

@@ -13,7 +13,7 @@ import functools
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine import restrictions, virtual_random, virtual_time
+from labkit.engine import debuggers, restrictions, virtual_random, virtual_time
 from labkit.engine.callers import calling_process, for_nodes
 from labkit.engine.interception import (
     USE_REPLACEMENTS,
@@ -67,4 +67,4 @@ class _Isolation(Patched):
         super().__enter__()
 
 
-isolation = _Isolation(intercept_standard_library)
+isolation = _Isolation(lambda: [*intercept_standard_library(), *debuggers.patches_for_a_run()])

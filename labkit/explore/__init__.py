@@ -193,7 +193,8 @@ def explore(
             )
     last_failure.remember(report.counterexample)
 
-    if runs == 1 and not is_exhaustive and report.counterexample is None:
+    is_recorded = report.counterexample is not None and report.counterexample.recording is not None
+    if runs == 1 and not is_exhaustive and not is_recorded:
         if is_worth_repeating(muted):
             run_aloud(experiment, Plan(seed))
         return report

@@ -5,7 +5,7 @@ from __future__ import annotations
 from labkit.engine import debuggers
 from labkit.engine.quiet import Muted, aloud, quietly
 from labkit.explore.counterexample import Counterexample
-from labkit.explore.experiment import Experiment, Plan, Run
+from labkit.explore.experiment import Experiment, Plan
 
 
 def output_note(muted: Muted, counterexample: Counterexample | None, one_run: str) -> str:
@@ -16,7 +16,7 @@ def output_note(muted: Muted, counterexample: Counterexample | None, one_run: st
         counterexample: The failure that is shown, if any.
         one_run: The call that makes a single run aloud.
     """
-    is_replayed = counterexample is not None and isinstance(counterexample.run, Run)
+    is_replayed = counterexample is not None and counterexample.recording is not None
     sentences = []
     if muted.output and is_replayed:
         sentences.append(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.engine.quiet import quietly
 from labkit.engine.trace import have_same_prefix
 from labkit.explore.experiment import Experiment, Run
 from labkit.explore.runaway import ENDLESS
@@ -21,7 +22,8 @@ def record(experiment: Experiment, run: Run) -> Recording | None:
     focus = None if run.violation is None else run.violation.seq
     recorder = Recorder(detailed_events(len(run.trace), focus))
     try:
-        repeated = experiment.run(run.plan, watch=recorder.watch)
+        with quietly():  # The recorder takes the output, and no breakpoint may stop the run.
+            repeated = experiment.run(run.plan, watch=recorder.watch)
         recording = recorder.recording()
     except Exception:  # The failure is still reported, only without the code.
         return None
