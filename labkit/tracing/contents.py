@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import sys
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import lru_cache
 from types import FunctionType, MemberDescriptorType, SimpleNamespace
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar, cast
 
 import msgspec
 
@@ -23,6 +23,7 @@ from labkit.message import Message
 from labkit.node import Node
 
 Shape = Literal["mapping", "sequence", "set", "object"]
+_Result = TypeVar("_Result")
 
 ATOMS = frozenset({type(None), bool, int, float, str, bytes})
 MISSING: Any = object()  # stands for the value of a key that a container does not have
@@ -37,6 +38,11 @@ _SHAPES_BY_BASE: dict[type, Shape] = {
     set: "set",
     frozenset: "set",
 }
+
+
+def _cached_by_class(function: Callable[[type], _Result]) -> Callable[[type], _Result]:
+    # The bound lets go of the classes of cells that have been run again.
+    return lru_cache(maxsize=1024)(function)
 
 
 class ByIdentity:
@@ -54,13 +60,13 @@ class ByIdentity:
         return type(other) is ByIdentity and other.key is self.key
 
 
-@lru_cache(maxsize=1024)
+@_cached_by_class
 def base_of(kind: type) -> Any:
     """Return the built-in container class from which a class derives, or None."""
     return next((base for base in _SHAPES_BY_BASE if issubclass(kind, base)), None)
 
 
-@lru_cache(maxsize=1024)
+@_cached_by_class
 def shape_of(kind: type) -> Shape | None:
     """Return how the values of a class hold other values, or None if they are not looked into."""
     if base := base_of(kind):
@@ -75,7 +81,7 @@ def shape_of(kind: type) -> Shape | None:
     return "object"
 
 
-@lru_cache(maxsize=1024)
+@_cached_by_class
 def _is_frozen(kind: type) -> bool:
     if issubclass(kind, msgspec.Struct):
         return kind.__struct_config__.frozen
@@ -92,7 +98,7 @@ def is_mutable(value: Any) -> bool:
     return not _is_frozen(kind) or any(map(is_mutable, items_of(value).values()))
 
 
-@lru_cache(maxsize=1024)
+@_cached_by_class
 def _slots(kind: type) -> dict[str, MemberDescriptorType]:
     if issubclass(kind, Node):  # A node's slots belong to the engine.
         return {}
@@ -200,7 +206,7 @@ def is_same(old: Any, new: Any, depth: int = 0) -> bool:
     if kind in ATOMS:
         return bool(old == new)
     if kind is Timer:  # Replacing a timer is the usual way to restart it.
-        return bool(old.name == new.name)
+        return cast(Timer, old).name == cast(Timer, new).name
     if shape_of(kind) is None:
         return False
 

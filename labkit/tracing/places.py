@@ -28,6 +28,7 @@ class Place:
         children: The places of the mutable items.
         writers: The step that last changed, added or removed each item, the latest last.
         shifter: The last step that moved items of a list to other indices.
+        is_abandoned: Whether it has held too many containers to be followed any longer.
     """
 
     def __init__(self, name: str, attribute: str, shape: Shape, creator: int | None):
@@ -43,6 +44,7 @@ class Place:
         self.children: dict[Any, Place] = {}
         self.writers: dict[Any, int] = {}
         self.shifter: int | None = None
+        self.is_abandoned = False
 
     def add_child(self, key: Any, shape: Shape, creator: int | None) -> None:
         """Create the place of a mutable item."""

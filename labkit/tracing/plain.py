@@ -62,7 +62,9 @@ class _NodeState:
     def apply(self, node_step: Step, step: RecordedStep, is_detailed: bool) -> None:
         """Give a step its changes."""
         step.need(self._last_writer, _PREVIOUS_CHANGE_DISTANCE)
-        writes = [(f"self.{name}", name, None, new) for name, new in node_step.changed.items()]
+        writes: list[tuple[str, str, str | None, Any]] = [
+            (f"self.{name}", name, None, new) for name, new in node_step.changed.items()
+        ]
         for key, new in node_step.written.items():
             writes.append((f"self.disk[{key!r}]", "disk", repr(key), new))
 

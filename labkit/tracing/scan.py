@@ -29,7 +29,7 @@ from labkit.tracing.texts import text_of
 # These keep the scan after one step at about a millisecond. Visiting a container takes as long as
 # comparing some tens of items.
 MAX_ITEMS_PER_CONTAINER = 2_000
-MAX_ITEMS_PER_NODE = 20_000
+MAX_ITEMS_PER_ROOT = 20_000
 ITEMS_PER_VISIT = 30
 MAX_DEPTH = 12
 # If a step changes more items of one container, that is shown as one change of the container.
@@ -50,24 +50,26 @@ class Scan:
 
     def __init__(self, step: int | None):
         self._step = step
-        self._room = MAX_ITEMS_PER_NODE
+        self._room = MAX_ITEMS_PER_ROOT
         self._ancestor_ids: list[int] = []
         self.changes: list[Change] = []
         self.places: dict[int, Place] = {}
         self.skipped: set[str] = set()
 
-    def visit(self, place: Place, container: Any) -> None:
-        """Update a place, and those within it, from the container that it holds now."""
+    def visit(self, root: Place, container: Any) -> None:
+        """Update the place of a node, a part or a disk, and all places within it."""
+        self._room = MAX_ITEMS_PER_ROOT
+        self._visit(root, container)
+
+    def _visit(self, place: Place, container: Any) -> None:
         if id(container) in self._ancestor_ids:  # The container holds itself.
             place.forget()
             return
         self.places.setdefault(id(container), place)
         size = size_of(container)
         is_too_deep = len(self._ancestor_ids) >= MAX_DEPTH
-        if size > min(MAX_ITEMS_PER_CONTAINER, self._room) or is_too_deep:
-            place.container = container
-            place.forget()
-            self.skipped.add(place.attribute)
+        if size > min(MAX_ITEMS_PER_CONTAINER, self._room) or is_too_deep or place.is_abandoned:
+            self._skip(place)
             return
 
         self._room -= size + ITEMS_PER_VISIT
@@ -79,14 +81,18 @@ class Scan:
         place.container = container
         place.flat = flat
 
-        if place.children:
+        if len(place.children) * ITEMS_PER_VISIT > MAX_ITEMS_PER_ROOT:
+            place.is_abandoned = True  # Finding this out again after every step would be slow.
+            self._skip(place)
+        elif place.children:
             self._ancestor_ids.append(id(container))
             for key, child in place.children.items():
-                if self._room < 0 and child.container is None:
-                    self.skipped.add(child.attribute)
-                else:
-                    self.visit(child, place.items[key])
+                self._visit(child, place.items[key])
             self._ancestor_ids.pop()
+
+    def _skip(self, place: Place) -> None:
+        place.forget()
+        self.skipped.add(place.attribute)
 
     def _adopt(self, place: Place, container: Any) -> None:
         """Begin to follow a container. Its parent reports it as one new value."""

@@ -208,17 +208,22 @@ def test_a_write_within_which_the_node_crashes_belongs_to_that_step():
 def test_huge_and_cyclic_state_is_cut_short_with_a_notice():
     def boot(self):
         self._huge = list(range(50_000))
+        self._many = [[] for _ in range(1_000)]
         self._cycle = []
         self._cycle.append(self._cycle)
         self.count = 0
 
     def change(self):
         self._huge[0] = -1
+        self.disk["count"] = 1
         self.count += self._huge[0]
 
     recording = record_run(in_steps(boot, change))
     boot_step, step = recording.steps
     assert all(len(change.after) <= 160 for change in boot_step.changes)
-    assert changes_of(step) == {"self.count": ("0", "-1")}
+    assert changes_of(step) == {"self.count": ("0", "-1"), "self.disk['count']": (None, "1")}
     assert writers_of(step) == {"self._huge": None, "self.count": 1}
-    assert recording.notices == ["self._huge is too large, so changes within it may be missing."]
+    assert recording.notices == [
+        f"self.{name} is too large, so changes within it may be missing."
+        for name in ("_huge", "_many")
+    ]
