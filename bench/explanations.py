@@ -123,11 +123,9 @@ def explained(lab: str, name: str) -> Explained:
         model_answer=suite.namespace(suite.solution),
     )
     steps = counterexample.recording.steps[: counterexample.picture["debugger"]["total"]]
-    # The wakeups that leave no event share the key of the step before them, which is taken.
-    numbers = {
-        (step.node, step.end_seq): step.number for step in reversed(steps) if step.kind != "fault"
+    misbehaving = {
+        step.number for step in steps if (step.node, step.kind, step.time, step.first_seq) in keys
     }
-    misbehaving = {numbers[key] for key in keys if key in numbers}
     return Explained(counterexample=counterexample, misbehaving=misbehaving, seconds=seconds)
 
 

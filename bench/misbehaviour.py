@@ -25,8 +25,8 @@ from labkit.engine.values import plain
 from labkit.explore import Experiment, Plan
 
 Namespace = dict[str, Any]
-# A step is identified by its node and by the number of events at its end.
-StepKey = tuple[str, int]
+# A step is identified by its node, kind, time and first event, as in `RecordedStep`.
+StepKey = tuple[str, str, float, int]
 
 _MAX_DEPTH = 5  # of the objects inside an attribute that are compared
 _CONSTANT_TYPES = (int, float, str, bool, tuple)
@@ -76,7 +76,9 @@ class _Observer:
     def begin_step(self, process, kind):
         if process.loop.now > self._end:
             raise _Finished
-        self._first_seq = len(self._trace)
+        # Unless it is a wakeup, the step's first event is in the trace already.
+        self._first_seq = len(self._trace) - (kind != "wakeup")
+        self._key = (process.id, kind, process.loop.now, self._first_seq)
         with _outside_the_simulation():
             self._before(self._index)
 
@@ -87,7 +89,7 @@ class _Observer:
             for name, value in getattr(process.node, "__dict__", {}).items()
             if name.startswith("_")
         }
-        outcome = Outcome((process.id, len(self._trace)), repr(events), attributes)
+        outcome = Outcome(self._key, repr(events), attributes)
         with _outside_the_simulation():
             self._after(self._index, outcome, error)
         self._index += 1

@@ -10,7 +10,8 @@ cited key, and the last step of each path through the code at the nodes concerne
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable, Iterator
+from collections import Counter
+from collections.abc import Container, Hashable, Iterable, Iterator
 from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import takewhile
@@ -18,7 +19,6 @@ from itertools import takewhile
 from labkit.check.invariants import Violation
 from labkit.check.steps import Envelope, read_steps
 from labkit.engine.trace import Trace
-from labkit.engine.violation import Evidence
 from labkit.explore.causes import LOSSES, first_seq, incoming_message, is_overdue
 from labkit.tracing import RecordedStep, Recording
 
@@ -33,6 +33,7 @@ MAX_KEY_DELIVERIES = 2
 # The faults that stop or separate nodes. They can matter through what they prevent, so they are
 # listed even if no step depends on them.
 _MAJOR_FAULTS = frozenset({"crash", "partition", "heal", "pause", "resume", "damage", "remove"})
+_WITHOUT_CODE = ("client", "fault")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -104,7 +105,7 @@ def explain(recording: Recording, trace: Trace, violation: Violation) -> Explana
     selection.add(faults, most=MAX_FAULTS)
     selection.add(_with_new_paths(run, causes, selection), most=MAX_CAUSES)
     selection.add(_with_new_paths(run, _key_deliveries(run), selection), most=MAX_KEY_DELIVERIES)
-    selection.add(_with_new_paths(run, _last_of_each_path(run), selection))
+    selection.add(_last_of_each_path(run, selection))
     for leftovers in (evidence, faults, causes):
         selection.add(leftovers)
 
@@ -209,17 +210,17 @@ def _evidence(run: _FailingRun) -> Iterator[_Choice]:
 
     for evidence, step in cited:
         if evidence.is_message:
-            yield from _fate(run, evidence, step)
+            yield from _fate(run, step, [evidence.seq])
         if step.kind == "client":
             yield from _rest_of_call(run, step)
     if not cited and run.steps and run.steps[-1].kind == "client":
         yield from _rest_of_call(run, run.steps[-1])
 
 
-def _fate(run: _FailingRun, evidence: Evidence, sender: RecordedStep) -> Iterator[_Choice]:
-    """Yield the step in which a cited message first arrives, or is lost."""
+def _fate(run: _FailingRun, sender: RecordedStep, seqs: Container[int]) -> Iterator[_Choice]:
+    """Yield the step in which a message that one of these events sent arrives, or is lost."""
     for seq, message in run.messages.items():
-        if message.seq == evidence.seq and (step := run.step_at(seq)):
+        if message.seq in seqs and (step := run.step_at(seq)):
             outcome = "is lost" if step.kind == "fault" else "arrives"
             reason = f"The {message.kind} of step {sender.number} {outcome}"
             yield _Choice(step, reason, sender.number)
@@ -231,19 +232,16 @@ def _rest_of_call(run: _FailingRun, step: RecordedStep) -> Iterator[_Choice]:
     earlier_steps = [run.step(number) for number in step.needs]
     requests = [earlier for earlier in earlier_steps if earlier.node == step.node]
     request = requests[0] if requests else step
-    if step.cause is not None and run.step(step.cause) is not request:
+    answer = None
+    if step.cause is not None and step.cause != request.number:
+        answer = run.step(step.cause)
+    if answer is not None:
         reason = f"Sends the reply that {step.node} receives in step {step.number}"
-        yield _Choice(run.step(step.cause), reason, step.number)
+        yield _Choice(answer, reason, step.number)
     if request is not step:
         yield _Choice(request, f"Begins the call that ends in step {step.number}", step.number)
-
-    for later_step in run.steps[request.number :]:
-        if later_step.cause == request.number and later_step.kind != "client":
-            outcome = "is lost" if later_step.kind == "fault" else "arrives"
-            if run.message_of(later_step) is not None:
-                reason = f"The request of step {request.number} {outcome}"
-                yield _Choice(later_step, reason, request.number)
-                return
+    if answer is None:
+        yield from _fate(run, request, range(request.first_seq, request.end_seq))
 
 
 # --- What the evidence depends on
@@ -291,6 +289,8 @@ def _describe_dependence(step: RecordedStep, dependent: RecordedStep) -> str:
         return f"Sets the timer that fires in {later}"
     if dependent.kind == "wakeup":
         return f"Runs the coroutine that goes on in {later}"
+    if dependent.kind == "message":
+        return f"Sends the message that {later} receives"
     return f"Leads to {later}"
 
 
@@ -337,13 +337,29 @@ def _key_deliveries(run: _FailingRun) -> Iterator[_Choice]:
                 break
 
 
-def _last_of_each_path(run: _FailingRun) -> Iterator[_Choice]:
-    """Yield the last step of each path through the code at the nodes concerned, latest first."""
-    nodes = _concerned_nodes(run)
-    last_steps = {(step.node, run.path_of(step)): step for step in run.steps if step.node in nodes}
-    for step in sorted(last_steps.values(), key=lambda step: -step.number):
-        if step.kind == "fault":
-            continue
+def _last_of_each_path(run: _FailingRun, selection: _Selection) -> Iterator[_Choice]:
+    """Yield the last step of each path through the code that no selected step has taken.
+
+    Rare paths come first: code that runs all the time would have failed sooner. A path counts at
+    the nodes concerned if they take it, and otherwise at the nodes of the selected steps.
+    """
+    selected_steps = [choice.step for choice in selection.choices.values()]
+    concerned_nodes = _concerned_nodes(run)
+    nodes = concerned_nodes.union(step.node for step in selected_steps)
+    steps = [step for step in run.steps if step.node in nodes and step.kind not in _WITHOUT_CODE]
+    steps.sort(key=lambda step: step.node in concerned_nodes)
+    paths = list(map(run.path_of, steps))
+    counts = Counter(paths)
+    last_steps = dict(zip(paths, steps, strict=True))
+    for step in selected_steps:
+        last_steps.pop(run.path_of(step), None)
+
+    def rank(path: Hashable) -> tuple[bool, int, int]:
+        step = last_steps[path]
+        return not step.lines, counts[path], -step.number
+
+    for path in sorted(last_steps, key=rank):
+        step = last_steps[path]
         if step.lines:
             yield _Choice(step, f"The last time that {step.node} runs exactly these lines")
         else:
