@@ -25,9 +25,11 @@ from labkit.tracing import Line, RecordedStep, Recording
 
 Document = dict[str, Any]
 
-# The size of the compressed document. In base64 it takes a third more, and with the player and the
-# rest of the report a failure then adds less than 200 kB to a notebook.
-MAX_COMPRESSED_BYTES = 25_000
+# The size of the compressed document up to which steps are added. In base64 it takes a third more,
+# and with the player and the rest of the report a failure then adds about 200 kB to a notebook.
+TARGET_COMPRESSED_BYTES = 17_000
+# The listed steps and their source may take this much before values are left out of the picture.
+MAX_COMPRESSED_BYTES = 22_000
 # No more steps than this have ever fitted, and encoding a longer run to find that out takes time.
 MAX_SHOWN_STEPS = 1_500
 # A step that reads a large collection depends on every step that added to it.
@@ -103,13 +105,14 @@ def _largest_document(
     """Return a document with about as many of the ranked steps as fit."""
     least_count = len(smallest["debugger"]["steps"])
     least_size = _size(smallest)
+    target = min(TARGET_COMPRESSED_BYTES, MAX_COMPRESSED_BYTES)
     count = len(ranked)
-    while count > least_count:
+    while count > least_count and least_size < target:
         document = writer.document(ranked[:count], detail)
         size = _size(document)
-        if size <= MAX_COMPRESSED_BYTES:
+        if size <= target:
             return document
-        share = (MAX_COMPRESSED_BYTES - least_size) / (size - least_size)
+        share = (target - least_size) / (size - least_size)
         count = least_count + int((count - least_count) * share * _SIZE_MARGIN)
     return smallest
 

@@ -47,7 +47,7 @@ def test_a_malformed_lines_attribute_fails_every_part(lines):
 def test_a_counterexample_is_shrunk_and_exports_a_regression_test():
     unfenced = LOCK.wrong("lets-in-everybody")
     (part,) = LOCK.judge(unfenced, range(2), {"fence"}, shrinking=50_000).parts
-    assert part.counterexample.length < part.counterexample.original_length
+    assert len(part.counterexample.steps) < part.counterexample.original_length
     with pytest.raises(AssertionError, match=re.escape(part.counterexample.violation.message)):
         exec(part.counterexample.test, LOCK.namespace(unfenced))
     exec(part.counterexample.test, LOCK.namespace(LOCK.solution))  # without the bug it passes
