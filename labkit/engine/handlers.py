@@ -17,7 +17,8 @@ _handler_names_cache: WeakKeyDictionary[type, dict[type, str]] = WeakKeyDictiona
 
 def mark(method: Callable[..., Any], kinds: tuple[type, ...]) -> None:
     """Mark a method as the handler of these message classes."""
-    setattr(method, _MARK_ATTRIBUTE, kinds)
+    earlier_kinds = getattr(method, _MARK_ATTRIBUTE, ())  # Decorators may be stacked.
+    setattr(method, _MARK_ATTRIBUTE, (*earlier_kinds, *kinds))
 
 
 def own(program: type) -> dict[type, str]:

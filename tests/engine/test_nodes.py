@@ -344,3 +344,20 @@ def test_private_attributes_are_not_copied_at_every_step():
     cluster.run(5.05)
     assert len(made) == 50
     assert [event.data["size"] for event in cluster.trace.select("state")] == list(range(51))
+
+
+def test_a_handler_with_stacked_decorators_handles_all_their_messages():
+    class Listener(Node):
+        def start(self):
+            self.heard = set()
+            self.send(self.id, Ask(n=1))
+            self.send(self.id, Answer(2))
+
+        @on(Ask)
+        @on(Answer)
+        def listen(self, msg, sender):
+            self.heard.add(type(msg).__name__)
+
+    cluster = Cluster(Listener, size=1)
+    cluster.run(1.0)
+    assert cluster.nodes["n1"].heard == {"Ask", "Answer"}
