@@ -315,12 +315,8 @@ class StepReader:
         attributes = self._attributes
 
         step: Step | None = None  # the step being read
-        has_state = (
-            False  # whether its "state" event has been read, after which only timers are set
-        )
-        side_effects: list[
-            Event
-        ] = []  # the network and disk events to yield after the current step
+        has_state = False  # whether its "state" event has been read; then only timers are set
+        side_effects: list[Event] = []  # the network and disk events to yield after that step
 
         for first_seq, values in self._unread_chunks():
             # `values` is flat. This cuts it into one tuple for each event.

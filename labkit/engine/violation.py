@@ -109,7 +109,7 @@ class Violation:
         statement: What the property requires, as in `Rule`.
 
     Raises:
-        LabkitError: `evidence` is not a list of `Evidence`.
+        LabkitError: `evidence` is not a list of `Evidence`, or `attributes` is a single string.
 
     Example:
         >>> from labkit.check import Violation
@@ -138,6 +138,11 @@ class Violation:
             raise LabkitError(
                 f"the violation {self.message!r} has evidence={_shortened(repr(self.evidence))}. "
                 'Pass a flat list of citations, as in evidence=[cite(step, "n2 votes for n1")]'
+            )
+        if isinstance(self.attributes, str):
+            raise LabkitError(
+                f"the violation {self.message!r} has attributes={self.attributes!r}. Pass a list "
+                f"of names, as in attributes=[{self.attributes!r}]"
             )
         evidence = tuple(dict.fromkeys(self.evidence))[:MAX_EVIDENCE]
         attributes = [*(fact.attribute for fact in evidence if fact.attribute), *self.attributes]

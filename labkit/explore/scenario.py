@@ -384,6 +384,8 @@ class Scenario:
             UnmetExpectation: What was expected did not happen. Whoever judges the run catches it.
         """
         check_purpose(expecting, may_time_out)
+        if isinstance(waiting, str):
+            raise LabkitError(f"waiting={waiting!r}: pass a list, as in waiting=[{waiting!r}]")
         start = self.now
         value = self._run(timeout, until=condition)
         if value or expecting is None:

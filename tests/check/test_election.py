@@ -2,7 +2,7 @@
 
 import pytest
 
-from labkit import Trace
+from labkit import Cluster, Message, Node, Trace, on
 from labkit.check import no_errors
 from labkit.protocols.raft.invariants import (
     elected_by_majority,
@@ -61,6 +61,25 @@ def test_two_leaders_in_one_term_are_a_violation_and_in_two_terms_are_not():
         len(story.trace) - 1,
         ("n1", "n3"),
     )
+
+
+def test_two_leaders_are_reported_even_if_votes_have_other_fields_than_in_raft():
+    class Vote(Message):
+        term: int
+
+    class Usurper(Node):
+        def start(self):
+            self.role = "follower"
+            self.term = 1
+            self.broadcast(Vote(term=1))
+
+        @on(Vote)
+        def count(self, msg, sender):
+            self.role = "leader"
+
+    cluster = Cluster(Usurper, size=2)
+    cluster.run(1.0)
+    assert election_safety(cluster.trace).message.startswith("two leaders in term 1")
 
 
 def test_a_restarted_leader_of_the_same_term_is_still_one_leader():

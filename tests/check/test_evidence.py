@@ -19,7 +19,7 @@ from labkit.check import (
     no_errors,
 )
 from labkit.engine.violation import MAX_EVIDENCE, MAX_FACT_CHARACTERS
-from labkit.explore import Experiment, Plan, SystemModel, invariant
+from labkit.explore import Experiment, Plan, Scenario, SystemModel, invariant
 
 
 class Write(Message):
@@ -174,6 +174,14 @@ def test_evidence_is_bounded_and_survives_pickling():
 def test_evidence_must_be_a_list_of_citations(evidence):
     with pytest.raises(LabkitError, match="Pass a flat list of citations"):
         Violation("wrong", evidence=evidence)
+
+
+def test_a_single_name_is_refused_where_a_list_of_names_is_expected():
+    with pytest.raises(LabkitError, match=r"as in attributes=\['value'\]"):
+        Violation("wrong", attributes="value")
+    s = Scenario(Cluster(Register, size=1), "test")
+    with pytest.raises(LabkitError, match=r"as in waiting=\['n1'\]"):
+        s.wait_until(lambda: False, 0.1, expecting="n1 replies", waiting="n1")
 
 
 def stall(request: Message, cut: tuple[str, str] | None = None) -> list[str]:

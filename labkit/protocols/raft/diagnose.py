@@ -137,10 +137,8 @@ def unseated(past: Past, step: Step, leader: str) -> Cause:
             )
             appends = past.sent(leader, "AppendEntries", node)
             earlier_appends = [append for append in appends if append.seq < step.seq]
-            facts = [
-                cite(append, f"{leader} sends {node} a heartbeat for the last time")
-                for append in earlier_appends[-1:]
-            ]
+            text = f"{leader} sends {node} its last heartbeat before {step.time:.3f} s"
+            facts = [cite(append, text) for append in earlier_appends[-1:]]
             return Cause("no-heartbeats", hint, facts)
         arrivals = [
             arrival

@@ -39,15 +39,19 @@ SETTLING_TIME = 0.5
 # --- Elections
 
 
+def _is_of_term(message: Envelope, kind: str, term: Any) -> bool:
+    # A rule may need these names only for its evidence. A program need not have them, so they are
+    # read in ways that are not checked.
+    return message.kind == kind and message.fields.get("term") == term
+
+
 def _vote_arrivals(past: Past, candidate: str, term: Any) -> list[Step]:
     """Return the steps in which a candidate received a vote for a term."""
     return [
         step
         for step in past.steps(candidate)
-        if (vote := step.message)
-        and vote.kind == "Vote"
-        and vote["granted"]
-        and vote["term"] == term
+        if step.message and _is_of_term(step.message, "Vote", term)
+        if step.message.fields.get("granted")
     ]
 
 
@@ -99,7 +103,7 @@ def _cite_vote(past: Past, step: Step, term: Any, candidate: str) -> Evidence:
     """Cite a vote that `step` has shown. A leader has voted for itself when it asked for votes."""
     if candidate != step.node:
         return cite(step, f"{step.node} votes for {candidate} in term {term}", attribute="term")
-    requests = [sent for sent in past.sent(step.node, "RequestVote") if sent["term"] == term]
+    requests = [sent for sent in past.sent(step.node) if _is_of_term(sent, "RequestVote", term)]
     candidacy = requests[0].step if requests else None
     text = f"{step.node} stands for election in term {term}, which is a vote for itself"
     return cite(candidacy or step, text, attribute="term")
