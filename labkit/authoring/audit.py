@@ -254,10 +254,11 @@ def lacks_evidence(suite: MutationSuite, part: str, violation: Violation) -> boo
 
 def reference_passes(suite: MutationSuite, part: str, counterexample: Counterexample) -> bool:
     """Return whether the reference answer passes the run of a part's counterexample."""
+    judged_part = suite.part(part)
     try:
-        if isinstance(suite.part(part), Part):
+        if isinstance(judged_part, Part):
             # The generated test would go on to a whole search. This is how `check` repeats the run.
-            experiment = suite.part(part).experiment(suite.build(suite.solution))
+            experiment = judged_part.experiment(suite.build(suite.solution))
             plan = SavedPlan.of(counterexample.run.plan).restored(experiment)
             return experiment.run(plan).violation is None
         exec(counterexample.as_test(), suite.namespace(suite.solution))

@@ -45,7 +45,7 @@ def judge_again(
         return part.judge(judge, seeds)
 
     experiment = part.experiment(judge.build)
-    accounts = []
+    accounts: list[str] = []
     for failure in failures:
         outline = failure.outline
         try:

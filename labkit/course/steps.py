@@ -342,7 +342,7 @@ def _simulate(
     with noticing() as muted:
         result = judge_again(part, judge, check.seeds, failures)
     failures[:] = updated(failures, result, is_whole=True)
-    remarks = (result.retried,) if result.retried else ()
+    remarks: tuple[str, ...] = (result.retried,) if result.retried else ()
 
     counterexample = result.counterexample
     if counterexample is not None:

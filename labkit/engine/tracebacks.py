@@ -89,7 +89,7 @@ def compile_cell(label: str, source: str) -> CodeType:
     """
     linecache.cache[label] = (len(source), None, source.splitlines(keepends=True), label)
     flags = 0
-    module = compile(source, label, "exec", ast.PyCF_ONLY_AST, dont_inherit=True)
+    module = ast.parse(source, label)
     for statement in list(module.body):
         match statement:
             case ast.ImportFrom(module="__future__", names=[ast.alias(name="annotations")]):
@@ -142,7 +142,7 @@ def definition_of(culprit: Any) -> Place | None:
     code = getattr(culprit, "cr_code", None) or getattr(function, "__code__", None)
     if not isinstance(code, CodeType) or is_hidden(code.co_filename):
         return None
-    linecache.lazycache(code.co_filename, getattr(function, "__globals__", None))
+    linecache.lazycache(code.co_filename, getattr(function, "__globals__", {}))
 
     # The code of a decorated function begins at its first decorator.
     def_lines = [

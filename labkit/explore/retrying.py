@@ -206,11 +206,13 @@ def retry_similar(
     families = _families(experiment, plan, similar, () if outline is None else outline.moves)
     total = sum(family.count for family in families)
     similar_made = 0
+
+    def show_progress(done_in_family: int) -> None:
+        progress(similar_made + done_in_family, total)
+
     for family in families:
         plans = map(family.plan, range(plan.variation, plan.variation + family.count))
-        failing_run, count = _first_failure(
-            experiment, plans, lambda done, before=similar_made: progress(before + done, total)
-        )
+        failing_run, count = _first_failure(experiment, plans, show_progress)
         similar_made += count
         if failing_run is not None:
             account += f" But a similar run fails, with {family.description}."
@@ -329,7 +331,7 @@ def _actions(trace: Trace, end: float) -> tuple[tuple[float, str], ...]:
     Attributes, notes and the setting of timers are left out. They change with harmless edits, and
     matter only once they lead to one of these actions.
     """
-    actions = []
+    actions: list[tuple[float, str]] = []
     for event in trace.select(*_ACTION_KINDS):
         if event.time > end or len(actions) == MAX_OUTLINE_LENGTH:
             break
