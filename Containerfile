@@ -6,6 +6,8 @@ FROM docker.io/library/python:3.12-slim
 
 COPY pyproject.toml hatch_build.py README.md LICENSE /source/
 COPY labkit /source/labkit
+# Feedback pages include this guide.
+COPY docs/when-a-check-fails.md /source/docs/
 RUN pip install --no-cache-dir /source && rm -r /source
 
 # The course is mounted here, so that neither its answers nor its key become part of the image.

@@ -20,12 +20,13 @@ OMITTED = {"mutants", "cheats", "passed", "__pycache__"}
 class StockCourse(BuildHookInterface):
     """The build hook that adds the course.
 
-    An editable installation reads the clone itself, and the container image has no course.
+    An editable installation reads the clone itself. The container image has no course, and gets
+    only the guide that feedback pages include.
     """
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         root = Path(self.root)
-        if version == "editable" or not (root / "course.toml").is_file():
+        if version == "editable":
             return
         for path in sorted(
             path for pattern in CONTENTS for path in root.glob(pattern) if path.is_file()

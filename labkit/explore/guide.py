@@ -6,6 +6,7 @@ import os
 from pathlib import Path
 
 from labkit.catalog import CourseError, stock_folder
+from labkit.catalog.stock import PACKAGED
 from labkit.display import markup
 
 TITLE = "When a check fails"
@@ -62,6 +63,8 @@ def _nearby_page() -> Path | None:
 
 
 def _installed_page() -> Path | None:
+    if (PACKAGED / PAGE).is_file():  # The container image has the page, but no course.
+        return PACKAGED / PAGE
     try:
         return stock_folder() / PAGE
     except CourseError:

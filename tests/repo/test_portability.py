@@ -34,4 +34,5 @@ def test_the_container_gets_the_files_of_the_package_and_nothing_of_the_course()
         for line in (REPOSITORY / ".dockerignore").read_text().splitlines()
         if line.startswith("!")
     }
-    assert copied == sent == {"pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "labkit"}
+    package = {"pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "labkit"}
+    assert copied == sent == package | {"docs/when-a-check-fails.md"}
