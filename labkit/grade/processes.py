@@ -177,7 +177,7 @@ class Child:
         self.events = 0
         self.messages: dict[str, wire.Declaration] = {}
         self.looped = False
-        self._cell_names = [name for name, _ in cells]
+        self._quotable_cells = [name for name, _ in cells if not name.startswith(EARLIER)]
         self._bytes_in_run = 0
         self._cpu_charged = 0.0
         self._process_numbers = itertools.count(1)
@@ -288,13 +288,15 @@ class Child:
             self.command(wire.Command("ask"))
 
     def confine_stack(self, stack: Sequence[Place]) -> list[Place]:
-        """Return a node's stack without the names of any files but the submission's cells.
+        """Return a node's stack without the names of any files but its own and given cells.
 
         The referee quotes source lines from the files that a stack names. A forged stack could
-        otherwise make it copy any of its own files into the feedback.
+        otherwise make it copy any of its own files, or the answer to an earlier lab, into the
+        feedback.
         """
         return [
-            place if place.file in self._cell_names else place._replace(file="") for place in stack
+            place if place.file in self._quotable_cells else place._replace(file="")
+            for place in stack
         ]
 
     def keep_printed(self, text: str) -> None:

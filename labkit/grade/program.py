@@ -116,7 +116,7 @@ def _declaration(message_class: type[Message]) -> wire.Declaration:
 def load_failure(error: BaseException, program: wire.Program) -> wire.Loaded:
     """Describe an error in loading the cells: one line, and a traceback restricted to the cells."""
     message = "".join(traceback.format_exception_only(error))
-    cell_names = {name for name, _ in program.cells}
+    cell_names = {name for name, _ in program.cells if not name.startswith(EARLIER)}
     frames = traceback.extract_tb(error.__traceback__)
     cell_frames = [frame for frame in frames if frame.filename in cell_names]
     text = "".join(traceback.format_list(cell_frames)) + message

@@ -40,6 +40,9 @@ MAX_RECORDING_BYTES = 16 << 20
 # An honest recording has no longer text, and no more notices.
 MAX_TEXT_LENGTH = 4_000
 MAX_NOTICES = 20
+# An honest counterexample has a few hundred thousand characters at most. Each is stored in the
+# gradebook and embedded in a page.
+MAX_COUNTEREXAMPLE_LENGTH = 2_000_000
 
 _decode_traced = msgspec.json.Decoder(Traced).decode
 
@@ -87,7 +90,9 @@ def _traced(
             if reply.digest != run.trace.digest() or not is_valid(reply.recording, run.trace):
                 return counterexample
             traced = replace(counterexample, recording=with_sources(reply.recording, program))
-            traced.to_json()  # This works out the picture now, while a failure does no harm.
+            # This works out the picture now, while a failure does no harm.
+            if len(traced.to_json()) > MAX_COUNTEREXAMPLE_LENGTH:
+                return counterexample
             return traced
     except (Exception, BudgetSpent):
         return counterexample

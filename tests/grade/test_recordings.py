@@ -7,9 +7,11 @@ import pytest
 
 from labkit import Cluster
 from labkit.course.program import Program
+from labkit.engine.tracebacks import Place
 from labkit.explore import Counterexample
-from labkit.grade import grader, pages
+from labkit.grade import grader, pages, recordings
 from labkit.grade.grades import Job
+from labkit.grade.processes import Child
 from labkit.grade.program import EARLIER
 from labkit.grade.recordings import is_valid, with_sources
 from labkit.grade.sandbox import probe
@@ -57,6 +59,21 @@ def test_sabotage_of_tracing_leaves_the_mark_and_the_plain_report(sabotage):
     result, debugger = graded(f"if sys.gettrace(): {sabotage}")
     assert (result.verdict.status, result.verdict.score, result.verdict.notes) == ("wrong", 0, [])
     assert debugger["steps"] and not debugger["paths"]
+
+
+@pytest.mark.usefixtures("echo_course")
+def test_a_recording_that_makes_the_report_too_long_is_left_out(monkeypatch):
+    monkeypatch.setattr(recordings, "MAX_COUNTEREXAMPLE_LENGTH", 100)
+    _, debugger = graded("pass")
+    assert debugger["steps"] and not debugger["paths"]
+
+
+def test_a_stack_quotes_neither_a_file_nor_the_answer_to_an_earlier_lab():
+    earlier = f"{EARLIER}raft"
+    cells = [(earlier, "answer = 1"), ("cell 2", "own = 1")]
+    stack = [Place(file, 1, "f") for file in (earlier, __file__, "cell 2")]
+    with Child(cells, (), probe(), given=[earlier]) as child:
+        assert [place.code for place in child.confine_stack(stack)] == ["", "", "own = 1"]
 
 
 def recorded_cluster():
