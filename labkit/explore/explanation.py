@@ -278,12 +278,13 @@ def _describe_dependence(step: RecordedStep, dependent: RecordedStep) -> str:
     later = f"step {dependent.number}"
     for read in dependent.reads:
         if read.writer == step.number:
-            return f"Changes `{read.name}`, which {later} reads"
+            verb = "may read" if read.is_uncertain else "reads"
+            return f"Changes `{read.name}`, which {later} {verb}"
     if step.kind == "fault":
         return f"Affects {later}"
     if dependent.cause != step.number:
         if dependent.lines:
-            return f"Changes something that {later} reads"
+            return f"Changes something that {later} may read"
         return f"Comes before {later} at {step.node}"
     if dependent.kind == "timer":
         return f"Sets the timer that fires in {later}"

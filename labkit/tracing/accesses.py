@@ -22,7 +22,7 @@ Position = tuple[int, bool]
 _KEYED_METHODS = frozenset({"get", "setdefault", "pop"})
 # Methods that only write. What they do does not depend on what was there.
 _WRITING_METHODS = frozenset(
-    {"add", "discard", "append", "appendleft", "extend", "update", "clear", "sync"}
+    {"add", "discard", "append", "appendleft", "extend", "update", "clear", "put_nowait", "sync"}
 )
 _COMPREHENSIONS = (ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
 _UNKNOWN_KEY = ast.Slice()  # No key can be evaluated from a slice.
@@ -47,11 +47,13 @@ class Access(NamedTuple):
         variable: The variable's name.
         hops: The attributes and keys that follow it.
         use: What is read of the value that they lead to.
+        is_conditional: Whether its line can run without it, as `b` in `a and b`.
     """
 
     variable: str
     hops: tuple[Hop, ...]
     use: Use
+    is_conditional: bool = False
 
 
 @lru_cache(maxsize=64)
@@ -83,6 +85,7 @@ def accesses_by_line(source: str) -> dict[Position, list[Access]]:
                 for clause in ancestor.generators:
                     inner_names |= _names_in(clause.target)
         if variable.id not in inner_names and (access := _access(variable, parents, inner_names)):
+            access = access._replace(is_conditional=_is_conditional(variable, parents))
             accesses.setdefault((line, is_in_lambda), []).append(access)
     return accesses
 
@@ -91,6 +94,31 @@ def _ancestors(node: ast.AST, parents: dict[ast.AST, ast.AST]) -> Iterator[ast.A
     while not isinstance(node, ast.stmt) and node in parents:
         node = parents[node]
         yield node
+
+
+def _is_conditional(variable: ast.Name, parents: dict[ast.AST, ast.AST]) -> bool:
+    """Return whether a variable may be skipped although its statement, or its lambda, runs."""
+    path: list[ast.AST] = [variable]
+    for ancestor in _ancestors(variable, parents):
+        if isinstance(ancestor, ast.Lambda):
+            return False
+        if not any(operand in path for operand in _certain_operands(ancestor)):
+            return True
+        path.append(ancestor)
+    return False
+
+
+def _certain_operands(node: ast.AST) -> list[ast.AST]:
+    """Return the parts of an expression or statement that are evaluated whenever it is."""
+    match node:
+        case ast.BoolOp(values=[first, *_]) | ast.IfExp(test=first) | ast.Assert(test=first):
+            return [first]
+        case ast.Compare(left=left, comparators=[right, *_]):
+            return [left, right]
+        case ast.ListComp() | ast.SetComp() | ast.DictComp() | ast.GeneratorExp():
+            return [node.generators[0].iter]
+        case _:
+            return list(ast.iter_child_nodes(node))
 
 
 def _names_in(expression: ast.expr) -> set[str]:

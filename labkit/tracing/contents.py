@@ -7,6 +7,7 @@ their `__dict__` and slots.
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -30,11 +31,30 @@ MISSING: Any = object()  # stands for the value of a key that a container does n
 
 # Values that differ only below this depth count as different. That also ends every cycle.
 _MAX_COMPARED_DEPTH = 8
+
+
+class _QueueBase:
+    """Reads an `asyncio.Queue` as the built-in base class of any other sequence would."""
+
+    @staticmethod
+    def __iter__(queue: Any) -> Iterator[Any]:
+        return elements_of(attributes_of(queue).get("_queue", ()))
+
+    @staticmethod
+    def __len__(queue: Any) -> int:
+        return size_of(attributes_of(queue).get("_queue", ()))
+
+    @staticmethod
+    def __getitem__(queue: Any, index: int) -> Any:
+        return item_of(attributes_of(queue)["_queue"], index)
+
+
 _SHAPES_BY_BASE: dict[type, Shape] = {
     dict: "mapping",
     list: "sequence",
     tuple: "sequence",
     deque: "sequence",
+    _QueueBase: "sequence",
     set: "set",
     frozenset: "set",
 }
@@ -45,24 +65,38 @@ def _cached_by_class(function: Callable[[type], _Result]) -> Callable[[type], _R
     return lru_cache(maxsize=1024)(function)
 
 
-class ByIdentity:
+class KeyProxy:
     """Stands in for a key whose hash or equality the program defines."""
 
-    __slots__ = ("key",)
+    __slots__ = ("identity", "key")
 
     def __init__(self, key: Any):
         self.key = key
+        self.identity = _identity_of(key)
 
     def __hash__(self) -> int:
-        return id(self.key)
+        return hash(self.identity)
 
     def __eq__(self, other: object) -> bool:
-        return type(other) is ByIdentity and other.key is self.key
+        return type(other) is KeyProxy and other.identity == self.identity
+
+
+def _identity_of(key: Any) -> Any:
+    """Return what tells a key from others: the fields of a frozen dataclass, or else its `id`."""
+    kind: type = type(key)
+    if is_plain_key(key):
+        return key
+    compares_fields = getattr(getattr(kind, "__dataclass_params__", None), "eq", False)
+    if kind is tuple or (compares_fields and _is_frozen(kind)):
+        return (kind, *map(_identity_of, items_of(key).values()))
+    return (KeyProxy, id(key))
 
 
 @_cached_by_class
 def base_of(kind: type) -> Any:
     """Return the built-in container class from which a class derives, or None."""
+    if kind in (asyncio.Queue, asyncio.LifoQueue, asyncio.PriorityQueue):
+        return _QueueBase
     return next((base for base in _SHAPES_BY_BASE if issubclass(kind, base)), None)
 
 
@@ -162,7 +196,7 @@ def items_of(container: Any) -> dict[Any, Any]:
 
     keys = list(elements_of(container))
     if not ATOMS.issuperset(map(type, keys)):
-        keys = [key if is_plain_key(key) else ByIdentity(key) for key in keys]
+        keys = [key if is_plain_key(key) else KeyProxy(key) for key in keys]
     if shape == "set":
         return dict.fromkeys(keys, True)
     return dict(zip(keys, dict.values(container), strict=True))

@@ -31,8 +31,8 @@ _DISK_TYPES = (Disk, CorruptDisk)
 class Reads:
     """Collects the reads of one step, and adds their writers to its `needs`.
 
-    What the step has written itself is not a read. An expression counts as soon as its line begins,
-    even if `and` or `or` then skips it.
+    What the step has written itself is not a read. An expression counts as soon as its line begins.
+    If `and`, `or` or a condition may then skip it, the read is marked as uncertain.
 
     Attributes:
         found: The reads so far, by place and key.
@@ -41,10 +41,12 @@ class Reads:
     def __init__(self, step: RecordedStep, memory: Memory):
         self._step = step
         self._memory = memory
+        self._is_conditional = False  # of the access that is being followed
         self.found: dict[tuple[Place, Any], Read] = {}
 
     def follow(self, access: Access, variables: Mapping[str, Any]) -> None:
         """Record what an expression reads, given the local variables of its function."""
+        self._is_conditional = access.is_conditional
         container: Any = variables.get(access.variable)
         hops = access.hops
         disk = None
@@ -71,7 +73,7 @@ class Reads:
             if not _selects_one_item(hop, key, place):
                 self._read_whole(place, container)
                 return
-            if (place, key) in self.found and key not in place.children:
+            if self._is_known(place, key) and key not in place.children:
                 return
             if place.shape == "sequence" and key < 0:
                 self._need(place.last_writer, place.attribute)
@@ -99,32 +101,39 @@ class Reads:
 
     def _read_item(self, place: Place, key: Any, value: Any) -> None:
         is_method_or_property = place.shape == "object" and value is MISSING
-        if is_method_or_property or (place, key) in self.found:
+        if is_method_or_property or self._is_known(place, key):
             return
         writer = place.writer_of(key)
-        self.found[place, key] = Read(
-            name=place.name_of(key), value=place.item_text(value) or "(missing)", writer=writer
-        )
+        text = place.item_text(value) or "(missing)"
+        self.found[place, key] = self._read(place.name_of(key), text, writer)
         self._need(writer, place.attribute_of(key))
         self._need(place.shifter, place.attribute)
 
     def _read_size(self, place: Place, container: Any) -> None:
-        if (place, _SIZE) in self.found:
+        if self._is_known(place, _SIZE):
             return
         size = str(size_of(container))
         writer = place.last_writer
-        self.found[place, _SIZE] = Read(name=f"len({place.name})", value=size, writer=writer)
+        self.found[place, _SIZE] = self._read(f"len({place.name})", size, writer)
         self._need(writer, place.attribute)
 
     def _read_whole(self, place: Place, container: Any) -> None:
-        if (place, _WHOLE) in self.found:
+        if self._is_known(place, _WHOLE):
             return
         writer = place.last_writer
-        self.found[place, _WHOLE] = Read(name=place.name, value=text_of(container), writer=writer)
+        self.found[place, _WHOLE] = self._read(place.name, text_of(container), writer)
         self._need(writer, place.attribute)
         item_writers = islice(reversed(place.writers.values()), MAX_ITEM_WRITERS)
         for item_writer in (*item_writers, place.creator):
             self._step.need(item_writer, ITEM_DISTANCE)
+
+    def _is_known(self, place: Place, key: Any) -> bool:
+        """Return whether a read has been found before, with at least as much certainty."""
+        read = self.found.get((place, key))
+        return read is not None and (self._is_conditional or not read.is_uncertain)
+
+    def _read(self, name: str, value: str, writer: int | None) -> Read:
+        return Read(name=name, value=value, writer=writer, is_uncertain=self._is_conditional)
 
     def _need(self, writer: int | None, attribute: str) -> None:
         if writer is None:

@@ -12,11 +12,12 @@ from labkit.engine.observation import NodeStepKind, first_seq_of_step
 from labkit.engine.process import Process
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
+from labkit.tracing.inbox import Inbox
 from labkit.tracing.lines import Files, LineTracer
 from labkit.tracing.memory import Memory
 from labkit.tracing.output import MAX_PRINTED_PER_STEP, Output
 from labkit.tracing.reads import ITEM_DISTANCE, Reads
-from labkit.tracing.recording import RecordedStep, Recording
+from labkit.tracing.recording import Read, RecordedStep, Recording
 from labkit.tracing.scan import Scan
 from labkit.tracing.sources import HIDDEN_CODE_NOTICE
 from labkit.tracing.step_list import MAX_DETAILED_EVENTS, StepList
@@ -72,6 +73,8 @@ class Recorder:
         self._output = Output()
         self._files = Files()
         self._memories: dict[str, Memory] = {}
+        self._inboxes: dict[str, Inbox] = {}
+        self._running_number = 0  # of the step that has begun, traced or not
         self._interrupted_steps: dict[str, RecordedStep] = {}  # by node, until its next boot
         self._traced: _TracedStep | None = None
         self._line_reserve = LINE_RESERVE
@@ -116,6 +119,9 @@ class Recorder:
         # Under a schedule each node has a time of its own, and the trace has that of the run.
         time = self._trace.now if self._trace is not self._cluster_trace else process.loop.now
         step = self._steps.begin(process.id, kind, first_seq, time)
+        self._running_number = step.number
+        if kind == "boot":
+            self._inboxes[process.id] = Inbox(process)
         if first_seq not in self._detailed:
             return
 
@@ -137,6 +143,7 @@ class Recorder:
         traced = self._traced
         self._traced = None
         if traced is None:
+            self._inboxes[process.id].update(self._running_number)
             self._steps.end(len(self._trace))
             return
 
@@ -145,6 +152,7 @@ class Recorder:
         self._extend_cpu_limit(process.loop, len(self._trace) - traced.step.first_seq)
         self._steps.end(len(self._trace))
         self._add_lines(traced, error)
+        self._add_reads(traced, self._inboxes[process.id].update(self._running_number))
         self._add_changes(traced.step)
         if not process.alive:
             self._interrupted_steps[process.id] = traced.step
@@ -152,7 +160,7 @@ class Recorder:
     # --- the details of a step
 
     def _add_lines(self, traced: _TracedStep, error: BaseException | None) -> None:
-        step, tracer, reads = traced
+        step, tracer, _ = traced
         step.lines = tracer.lines(error)
         if step.kind == "wakeup":
             step.cause = tracer.resumed
@@ -160,8 +168,13 @@ class Recorder:
         if tracer.was_cut:
             self._notice("A step that runs very many lines shows only the first of them.")
 
-        step.reads = tuple(reads.found.values())[:MAX_READS_PER_STEP]
-        if len(reads.found) > MAX_READS_PER_STEP:
+    def _add_reads(self, traced: _TracedStep, received: list[Read]) -> None:
+        step, _, reads = traced
+        for read in received:
+            step.need(read.writer)
+        all_reads = (*reads.found.values(), *received)
+        step.reads = all_reads[:MAX_READS_PER_STEP]
+        if len(all_reads) > MAX_READS_PER_STEP:
             self._notice(f"Only a step's first {MAX_READS_PER_STEP} reads are listed.")
         reads.found.clear()  # A suspended coroutine keeps the tracer, and so this, alive.
 

@@ -71,11 +71,14 @@ class Read(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         name: As in `Change`.
         value: The value when the step first read it.
         writer: The step that had last changed it, if any.
+        is_uncertain: Whether the step may have skipped it. Python reports that a line runs, but not
+            whether it gets as far as `b` in `a and b`.
     """
 
     name: str
     value: str
     writer: int | None = None
+    is_uncertain: bool = False
 
 
 class Sent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -110,7 +113,9 @@ class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
         lines: The lines that ran, each once, in the order in which they first did.
         printed: What it printed or logged.
         reads: The values that its lines refer to, in order, except those that it wrote itself.
-        changes: What it changed. Writing the value that was there is no change.
+            Then the messages that it took from the inbox, if they had been waiting there.
+        changes: What it changed in the node's own attributes and on its disk. Writing the value
+            that was there is no change.
         sent: The messages that it sent.
         error: The exception that ended it, if one did. The last of `lines` raised it.
         needs: Maps each earlier step that it directly depends on to a distance. The distance is 1

@@ -11,7 +11,7 @@ from labkit.engine.records import TEXT_TYPES
 from labkit.engine.timers import Timer
 from labkit.tracing.contents import (
     ATOMS,
-    ByIdentity,
+    KeyProxy,
     attributes_of,
     elements_of,
     shape_of,
@@ -50,7 +50,7 @@ def _text(value: Any, room: int) -> str:
     kind: type = type(value)
     if kind in ATOMS:
         return _atom_text(value)
-    if kind is ByIdentity:
+    if kind is KeyProxy:
         return _text(value.key, room)
     if room <= 0:  # Every level of nesting uses up room, so this also ends a cycle.
         return "…"
@@ -82,6 +82,8 @@ def _atom_text(value: Any) -> str:
 def _opaque_text(value: Any) -> str:
     kind: type = type(value)
     if issubclass(kind, Enum):
+        if value._name_ is None:  # A flag with no bits has no name.
+            return f"{kind.__name__}({text_of(value._value_)})"
         return f"{kind.__name__}.{value._name_}"
     if kind is Timer:
         return f"<Timer {value.name}>"

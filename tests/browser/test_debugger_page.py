@@ -4,9 +4,9 @@ from typing import Any
 
 import pytest
 from playwright.sync_api import FrameLocator, Page, expect
-from tests.harness.axe import violations
 
 from labkit.view import Replay
+from tests.harness.axe import violations
 from tests.harness.browser import click_flight
 from tests.view.debugged_run import MARKUP, debugged_run
 
@@ -26,7 +26,7 @@ def test_a_value_leads_back_to_the_line_that_wrote_it(page: Page):
     player = open_report(page, debugged_run())
     voter = player.locator("[data-of=n1]").first
     expect_step(player, 5)
-    expect(player.locator(".lk-step")).to_contain_text("It changed no value and sent no message")
+    expect(player.locator(".lk-step")).to_contain_text("no attribute of the node and sent no")
     expect(player.locator(".labkit-view")).not_to_contain_text("n1 refuses for good")
     expect(voter).to_contain_text("voted_for = 'n2'")
 

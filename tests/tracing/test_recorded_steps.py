@@ -257,3 +257,27 @@ def test_a_coroutine_is_followed_after_its_helper_has_caught_a_timeout():
     timeout = recording.steps[-1]
     assert "self.goes_on = self.is_served" in code_of(recording, timeout)
     assert "self.is_served" in [read.name for read in timeout.reads]
+
+
+def test_receiving_a_message_that_was_waiting_leads_to_its_arrival():
+    class Busy(Node):
+        async def start(self):
+            if self.id == "n1":
+                for number in range(3):
+                    self.send("n2", Ping(number))
+                    await self.sleep(0.2)
+            else:
+                for _ in range(3):
+                    await self.receive()
+                    await self.sleep(1.0)
+
+    steps = [step for step in record_run(Busy, size=2).steps if step.node == "n2"]
+    _, first, second, third, *wakeups = steps
+    assert first.reads == ()
+    assert [[read.writer for read in step.reads] for step in wakeups] == [
+        [second.number],
+        [third.number],
+        [],
+    ]
+    assert wakeups[0].reads[0].value == "Ping(n=1) from n1"
+    assert second.number in wakeups[0].needs

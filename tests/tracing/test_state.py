@@ -1,5 +1,6 @@
 """Reads and changes of memory and disk, and the steps that wrote them."""
 
+import asyncio
 import heapq
 from dataclasses import dataclass
 
@@ -227,3 +228,46 @@ def test_huge_and_cyclic_state_is_cut_short_with_a_notice():
         f"self.{name} is too large, so changes within it may be missing."
         for name in ("_huge", "_many")
     ]
+
+
+def test_a_read_that_its_line_may_skip_is_marked_until_another_line_makes_it():
+    def boot(self):
+        self.a = self.b = self.c = self.d = self.e = 0
+        self.items = []
+
+    def read(self):
+        self.note(self.a and self.b and self.c)
+        self.note([self.d for _ in self.items] if self.c else None)
+        self.note([self.d for _ in range(self.e)])
+
+    _, step = record_run(in_steps(boot, read)).steps
+    certain = {read.name for read in step.reads if not read.is_uncertain}
+    assert certain == {"self.a", "self.c", "self.e"}
+    assert writers_of(step).keys() - certain == {"self.b", "self.d", "self.items"}
+
+
+def test_the_items_of_an_asyncio_queue_are_followed():
+    def boot(self):
+        self._jobs = asyncio.Queue()
+
+    steps = in_steps(
+        boot, lambda self: self._jobs.put_nowait(7), lambda self: self.note(self._jobs.get_nowait())
+    )
+    _, put, get = record_run(steps).steps
+    assert changes_of(put) == {"self._jobs[0]": (None, "7")}
+    assert writers_of(get) == {"self._jobs": put.number}
+
+
+def test_an_equal_frozen_dataclass_is_the_same_key():
+    @dataclass(frozen=True)
+    class Ballot:
+        number: int
+
+    def boot(self):
+        self._seen = {Ballot(1)}
+
+    def rebuild(self):
+        self._seen = {Ballot(1), Ballot(2)}
+
+    _, step = record_run(in_steps(boot, rebuild)).steps
+    assert changes_of(step) == {"Ballot(number=2) in self._seen": ("False", "True")}

@@ -22,7 +22,7 @@ const STEP = {
   path: 0,
   cause: 0,
   printed: "",
-  reads: [{ name: "", value: "", writer: 0 }],
+  reads: [{ name: "", value: "", writer: 0, is_uncertain: false }],
   changes: [{ name: "", attribute: "", before: "", after: "", previous: 0 }],
   sent: [{ text: "", receiver: "", received: 0, dropped: "" }],
   error: "",
@@ -229,7 +229,8 @@ export class StepRecord {
     }
     for (const number of step.needs) {
       const read = step.reads.find(({ writer }) => writer === number);
-      const reason = read ? `Sets ${read.name}, which step ${step.number} reads` : "";
+      const verb = read?.is_uncertain ? "may read" : "reads";
+      const reason = read ? `Sets ${read.name}, which step ${step.number} ${verb}` : "";
       dependences.push([number, reason]);
     }
     return dependences;

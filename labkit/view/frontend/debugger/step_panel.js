@@ -24,6 +24,8 @@ const CAUSE_WORDS = new Map([
   ["timer", "set in"],
   ["wakeup", "waiting since"],
 ]);
+const NOT_FOLLOWED =
+  "Globals, class attributes and asyncio's events, locks and futures are not followed.";
 
 export class StepPanel {
   /** Identifies what was last drawn. */
@@ -116,7 +118,10 @@ export class StepPanel {
     const { changes, sent, printed, reads, error } = step;
     const didNothing = CAUSE_WORDS.has(step.kind) && !changes.length && !sent.length;
     // Without tracing, only the public attributes are known.
-    const observed = step.path === null ? "public attribute" : "value";
+    const observed = step.path === null ? "public attribute" : "attribute";
+    const nothing = `It changed no ${observed} of the node and sent no message. ${NOT_FOLLOWED}`;
+    const certainReads = reads.filter((read) => !read.is_uncertain);
+    const uncertainReads = reads.filter((read) => read.is_uncertain);
     const facts = this.record.factsOf(step);
     const reason = this.record.reasons.get(step.number);
     const isViolating = step === this.record.violatingStep;
@@ -130,13 +135,13 @@ export class StepPanel {
       section("Evidence", facts.map((fact) => this._factRow(fact, step))),
       reason && !facts.length ? note(reason) : null,
       step.kind === "client" && this._clientNote(step),
-      didNothing &&
-        html("p", { class: "lk-nothing" }, `It changed no ${observed} and sent no message.`),
+      didNothing && html("p", { class: "lk-nothing" }, nothing),
       section("Printed", printed ? [html("pre", {}, printed)] : []),
       section("Changed in memory", memoryChanges.map((change) => this._changeRow(change))),
       section("Changed on disk", diskChanges.map((change) => this._changeRow(change))),
       section("Sent", sent.map((message) => this._sentRow(message))),
-      section("Read", reads.map((read) => this._readRow(read))),
+      section("Read", certainReads.map((read) => this._readRow(read))),
+      section("Read, unless skipped", uncertainReads.map((read) => this._readRow(read))),
       section(
         "Other evidence",
         otherFacts.map((
