@@ -5,6 +5,7 @@ import hashlib
 import os
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 import labkit
@@ -205,10 +206,20 @@ def _evidence(exercise: Exercise, program: Program, outcome: Outcome) -> Evidenc
     )
     if result := outcome.result:
         evidence.slip = result.slip
-        evidence.counterexamples = {
-            part.name: part.counterexample.to_json() for part in result.parts if part.counterexample
-        }
+        evidence.counterexamples = _stored_counterexamples(result)
     return evidence
+
+
+def _stored_counterexamples(result: ExerciseResult) -> dict[str, str]:
+    """Return the JSON text of each part's counterexample, by the part's name."""
+    texts = {}
+    for part in result.parts:
+        if part.counterexample is not None:
+            # Only now is the run explained and drawn. If that fails, the mark must stand, and the
+            # feedback page shows the part's message alone.
+            with suppress(Exception):
+                texts[part.name] = part.counterexample.to_json()
+    return texts
 
 
 def run(

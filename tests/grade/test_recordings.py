@@ -76,6 +76,19 @@ def test_a_stack_quotes_neither_a_file_nor_the_answer_to_an_earlier_lab():
         assert [place.code for place in child.confine_stack(stack)] == ["", "", "own = 1"]
 
 
+@pytest.mark.usefixtures("echo_course")
+def test_a_run_that_cannot_be_explained_keeps_its_mark_and_its_message(monkeypatch):
+    def overflow(*arguments):
+        raise RecursionError
+
+    monkeypatch.setattr("labkit.explore.counterexample.account_of", overflow)
+    job = Job("echo", echo.notebook(echo.wrong("n == 1")), echo.SEEDS.secret("echo"))
+    result = grader.grade(job, probe(), echo.SHORT)
+    assert (result.verdict.status, result.evidence.counterexamples) == ("wrong", {})
+    _, page = echo.with_page(result)
+    assert "<iframe" not in page
+
+
 def recorded_cluster():
     cluster = Cluster(in_steps(lambda self: None, lambda self: None), size=1)
     recorder = Recorder()
