@@ -495,6 +495,20 @@ def test_a_wrong_step_is_told_what_happened(notebook, step, code, expected):
     assert "✓" not in card.html
 
 
+@pytest.mark.parametrize(
+    ("code", "suspect"),
+    [
+        (COUNT.format("words(text)", "sum(values)"), "`map` must yield"),
+        (COUNT.replace("set({})", "words(text)").format("1"), "What does `reduce` return?"),
+    ],
+)
+def test_a_wrong_word_count_blames_the_function_that_went_wrong(code, suspect):
+    card = check_step(find_step("count the words"), run_cells(WORDS, code))
+    violation = card.counterexample.violation
+    assert suspect in violation.hint
+    assert "reduces “the”" in violation.evidence[0].text
+
+
 @pytest.mark.parametrize("crashed", list(combinations(["n1", "n2", "n3", "n4", "n5"], 2)))
 def test_the_honest_phone_writes_and_reads_while_any_two_servers_are_down(crashed):
     names = run_cells((*GATE, "honest"))

@@ -13,7 +13,20 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Part, Past, Rule, Scenario, StepCheck, Violation, show
+from labkit.authoring import (
+    Evidence,
+    Part,
+    Past,
+    Rule,
+    Scenario,
+    Step,
+    StepCheck,
+    Violation,
+    cite,
+    cite_stall,
+    describe_value,
+    show,
+)
 from labkit.protocols.gfs import Files
 
 from .poem import POEM
@@ -78,12 +91,52 @@ def _job_result(past: Past) -> dict[str, Any] | None:
     return None
 
 
+def _map_outputs(past: Past, word: str) -> dict[Step, list[Any]]:
+    """Return the step that mapped each chunk, with the values that it yielded for a word."""
+    steps_by_chunk = {
+        str(step.message["handle"]): step
+        for step in past.steps()
+        if step.message and step.message.kind == "Map" and "mapped" in step.changed
+    }
+    return {
+        step: [value for part in step.after["mapped"][chunk] for value in part.get(word, [])]
+        for chunk, step in steps_by_chunk.items()
+    }
+
+
+def _cite_word(past: Past, word: str) -> list[Evidence]:
+    """Cite the step that reduced a word, and what the steps that mapped it have yielded."""
+    evidence = [
+        cite(result, f"{result.sender} reduces “{word}” to {describe_value(result['found'][word])}")
+        for result in past.sent(kind="Result", to="coordinator")
+        if word in result["found"]
+    ]
+    outputs = _map_outputs(past, word)
+    steps_with_word = [step for step, values in outputs.items() if values]
+    for step in steps_with_word or outputs:
+        values = describe_value(outputs[step]) if outputs[step] else "nothing"
+        evidence.append(cite(step, f"{step.node} maps a chunk, and yields {values} for “{word}”"))
+    return evidence
+
+
+def _explain_miscount(past: Past, word: str, expected_count: int) -> str:
+    """Return a hint at the function that has miscounted a word, if its values show which."""
+    values = [value for output in _map_outputs(past, word).values() for value in output]
+    if not all(type(value) is int for value in values):
+        return ""
+    if sum(values) == expected_count:
+        return "The values that `map` yields for it add up to that. What does `reduce` return?"
+    if len(values) != expected_count:
+        return "`map` must yield a pair each time that a word occurs: yield word, 1"
+    return ""
+
+
 @words_counted.on_end
 def _find_miscount(past: Past) -> Violation | None:
     word_counts = _job_result(past)
     if word_counts is None:
-        hint = "reduce gets a word and the list of its values, and returns a number"
-        return Violation("after five seconds there is still no result", hint=hint)
+        text = "after five seconds there is still no result"
+        return Violation(text, evidence=cite_stall(past, "coordinator"))
 
     expected = Counter(re.findall(r"[\w'-]+", POEM.lower()))
     for word, expected_count in expected.most_common():
@@ -93,15 +146,18 @@ def _find_miscount(past: Past) -> Violation | None:
                 if word in word_counts
                 else "your result omits it"
             )
-            hint = "map gets a piece of the text, and yields a pair for each word: yield word, 1"
             return Violation(
-                f"“{word}” occurs {expected_count} times in the poem, but {actual}", hint=hint
+                f"“{word}” occurs {expected_count} times in the poem, but {actual}",
+                hint=_explain_miscount(past, word, expected_count),
+                evidence=_cite_word(past, word),
             )
 
     extra_words = set(word_counts) - set(expected)
     if extra_words:
-        text = f"you counted {show(min(extra_words))}, which is not a word in the poem"
-        return Violation(text, hint="words(text) gives you the words")
+        word = min(extra_words)
+        text = f"you counted {show(word)}, which is not a word in the poem"
+        hint = "words(text) gives you the words"
+        return Violation(text, hint=hint, evidence=_cite_word(past, word))
     return None
 
 
