@@ -69,13 +69,17 @@ def _cite_commits(past: Past, server: str, request: Envelope) -> list[Evidence]:
     """Cite the steps in which a server first committed a request, and then a second copy of it."""
     facts: list[Evidence] = []
     for step in past.steps(server):
-        if "raft.commit_index" in step.changed and _times_committed(step.after, request) > len(
-            facts
-        ):
-            text = f"{server} commits request {request['number']} of {request['client']}"
-            if facts:
-                return [*facts, cite(step, f"{text} again")]
-            facts.append(cite(step, text, attribute="raft.commit_index"))
+        if "raft.commit_index" not in step.changed:
+            continue
+        copy_count = _times_committed(step.after, request)
+        if copy_count <= len(facts):
+            continue
+        text = f"{server} commits request {request['number']} of {request['client']}"
+        if copy_count > 1:
+            text += " again" if facts else f" {copy_count} times"
+        facts.append(cite(step, text, attribute="raft.commit_index"))
+        if copy_count > 1:
+            break
     return facts
 
 

@@ -275,8 +275,9 @@ def why_behind(past: Past, knowledge: Knowledge, node: str, update: Update) -> C
         return Cause("not-reflected")
     if not past.connected(origin, node):
         hint = (
-            f"{node} cannot reach {origin}, and no other replica has mentioned {update.element} to "
-            "it since. Does a replica pass on what it has learned from others?"
+            f"{node} cannot reach {origin}, and no replica that may know of that update has "
+            f"mentioned {update.element} to it. Does a replica pass on what it has learned from "
+            "others?"
         )
         return Cause("not-relayed", hint)
 
@@ -289,8 +290,8 @@ def why_behind(past: Past, knowledge: Knowledge, node: str, update: Update) -> C
         return Cause("not-spread")
     last_message = lost_messages[-1]
     hint = (
-        f"Every message to {node} that has mentioned {update.element} since then was lost. Who "
-        "sends the update again, how soon, and how often?"
+        f"Replicas that may know of that update have mentioned {update.element} to {node}, but no "
+        "such message has arrived. Who sends the update again, how soon, and how often?"
     )
     text = f"{last_message.sender}'s {last_message.kind} to {node} is lost"
     return Cause("not-repaired", hint, [cite(last_message, text)])

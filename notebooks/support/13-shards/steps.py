@@ -107,14 +107,12 @@ def _find_lost_item(past: Past, step: Step) -> Violation | None:
     lost_items = sorted(set(past.memory.get("basket", ())) - set(basket))
     if step.node == "new" and lost_items:
         hint = ""
-        if (
-            step.message
-            and step.message.kind == "Basket"
-            and len(past.received("new", "Basket")) > 1
-        ):
+        if basket and step.message in past.received("new", "Basket")[1:]:
             hint = "The basket has arrived a second time, and Ann has added to it since"
         evidence = [
-            cite(step, f"{describe_step(step)}, and then lacks it", attribute="basket"),
+            cite(
+                step, f"{describe_step(step)}, and loses item {lost_items[0]}", attribute="basket"
+            ),
             past.cite("new", "basket", "new last changed the basket", at=past.steps("new")[-2:][0]),
         ]
         return Violation(

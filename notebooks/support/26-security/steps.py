@@ -183,7 +183,12 @@ def _find_wrong_execution(past: Past, step: Step) -> Violation | None:
     if (sender, number) not in executed_at:
         executed_at[sender, number] = step.time
         return None
-    first_execution = past.steps(node, since=executed_at[sender, number])[0]
+    first_execution = next(
+        earlier
+        for earlier in past.steps(node, since=executed_at[sender, number])
+        if earlier.message
+        and (earlier.message["sender"], earlier.message["number"]) == (sender, number)
+    )
     evidence = [
         cite(step, f"{node} executes {name}, again"),
         cite(first_execution, f"{node} executes {name}"),
