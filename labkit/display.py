@@ -105,9 +105,9 @@ _RULES = [
     ),
     ('.labkit-result .scores span[class=""]', "border-color:#767676"),
     (".labkit-result .why", "margin:.25em 0"),
-    (".labkit-result[class][class] .evidence", "list-style:none;margin:.3em 0;padding:0"),
-    (".labkit-result .evidence li", "padding-left:5.4em;text-indent:-5.4em"),
-    (".labkit-result .evidence .step", "display:inline-block;width:5.4em;text-indent:0"),
+    (".labkit-result[class][class] .evidence", "display:table;margin:.3em 0;padding:0"),
+    (".labkit-result .evidence li", "display:table-row"),
+    (".labkit-result .evidence .step", "display:table-cell;padding-right:1em;white-space:nowrap"),
     (
         ".labkit-result :is(button[data-step],a)",
         (

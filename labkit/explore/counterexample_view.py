@@ -38,7 +38,7 @@ _STORY_TEMPLATE = """
             <td>{{ step.number }}</td><td>{{ step.node }}</td>
             <td>
               {{ step.text }}
-              {% if step.time is not none %}at {{ "%.3f"|format(step.time) }} s{% endif %}
+              {% if step.time is not none %} at {{ "%.3f"|format(step.time) }} s{% endif %}
               {% if reason %}<div class="why">{{ reason|safe }}</div>{% endif %}
             </td>
           </tr>
@@ -47,8 +47,8 @@ _STORY_TEMPLATE = """
     </div>
     {% if is_test_too_long %}
       <div class="why">
-        As a test, this run is too long to show. The counterexample's <code>as_test()</code> returns
-        it, as in <code>print(result.counterexample.as_test())</code>.
+        As a test, this run is too long to show. The counterexample's <code>as_test()</code> \
+returns it, as in <code>print(result.counterexample.as_test())</code>.
       </div>
     {% elif test %}
       <div class="why">As a test, to paste into a cell:</div><pre>{{ test }}</pre>
@@ -68,8 +68,7 @@ _EVIDENCE_TEMPLATE = """
               Step {{ step }}
             </button>
           {% endif %}
-        </span>
-        {{ text|safe }}
+        </span> {{ text|safe }}
       </li>
     {% endfor %}
   </ul>
