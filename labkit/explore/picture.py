@@ -26,10 +26,10 @@ from labkit.tracing import Line, RecordedStep, Recording
 Document = dict[str, Any]
 
 # The size of the compressed document up to which steps are added. In base64 it takes a third more,
-# and with the player and the rest of the report a failure then adds about 200 kB to a notebook.
-TARGET_COMPRESSED_BYTES = 17_000
+# and with the player and the rest of the report a failure then adds under 200 kB to a notebook.
+TARGET_COMPRESSED_BYTES = 25_000
 # The listed steps and their source may take this much before values are left out of the picture.
-MAX_COMPRESSED_BYTES = 22_000
+MAX_COMPRESSED_BYTES = 26_000
 # No more steps than this have ever fitted, and encoding a longer run to find that out takes time.
 MAX_SHOWN_STEPS = 1_500
 # A step that reads a large collection depends on every step that added to it.
@@ -38,6 +38,8 @@ MAX_NEEDS = 8
 _SIZE_MARGIN = 0.9
 # If not even the listed steps fit, a value or a message with more characters is not drawn.
 _MAX_VALUE_CHARACTERS = 1_000
+# What is drawn in its place. Null would say that the value is None, or that it was deleted.
+TOO_LARGE = "<too large to show>"
 
 _VALUE_EVENTS = ("state", "disk")
 _CLIENT_EVENTS = frozenset({"invoke", "ok", "info"})
@@ -312,12 +314,17 @@ def _without_overwritten_values(events: list[Event], own_seqs: set[int]) -> list
 
 
 def _without_large_values(event: Event) -> Event:
-    """Replace the large attributes or fields of an event by null, which stands for no value."""
+    """Replace the large attributes or fields of an event by `TOO_LARGE`."""
     data = plain(event.data)
-    if not isinstance(data, dict):
+    if event.kind == "damage":
+        return event._replace(data=data | {"disk": _small_values(data["disk"])})
+    if event.kind == "error" or not isinstance(data, dict):
         return event
-    small_values = {
-        name: value if len(json.dumps(value)) <= _MAX_VALUE_CHARACTERS else None
-        for name, value in data.items()
+    return event._replace(data=_small_values(data))
+
+
+def _small_values(values: dict[str, Any]) -> dict[str, Any]:
+    return {
+        name: value if len(json.dumps(value)) <= _MAX_VALUE_CHARACTERS else TOO_LARGE
+        for name, value in values.items()
     }
-    return event._replace(data=small_values)

@@ -33,9 +33,13 @@ def pack(text: str) -> str:
 
 
 @cache
-def packed_player() -> str:
-    """Return the style sheet and the script of a replay, packed as `loader.js` expects them."""
-    return pack(json.dumps([style(), script("replay.js")], ensure_ascii=False))
+def packed_player(name: str = "replay.js") -> str:
+    """Return the style sheet and the script of a replay, packed as `loader.js` expects them.
+
+    Args:
+        name: The script: "replay.js", or "report.js", which lacks the views that are charts.
+    """
+    return pack(json.dumps([style(), script(name)], ensure_ascii=False))
 
 
 @cache

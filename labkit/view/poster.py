@@ -51,8 +51,10 @@ _POSTER = """
   {% if mark and mark.kind == "violation" %}
     <p class="alarm"><b>Violated at {{ "%.3f" % mark.time }} s:</b> {{ mark.label }}</p>
   {% endif %}
-  <img alt="{{ title }}: {{ sentence }}" width="{{ width }}" \
+  {% if picture %}
+    <img alt="{{ title }}: {{ sentence }}" width="{{ width }}" \
       src="data:image/svg+xml;base64,{{ picture }}">
+  {% endif %}
   {{ table }}
   {{ note|safe }}
 </div>
@@ -124,12 +126,16 @@ class _Label(NamedTuple):
     attributes: str
 
 
-def poster(document: dict[str, Any], scene: Scene, note: str = "") -> str:
+def poster(
+    document: dict[str, Any], scene: Scene, note: str = "", *, with_image: bool = True
+) -> str:
     """Return a moment as HTML: a sentence, the picture and the table, followed by `note`.
 
-    The note is HTML, and is not escaped.
+    The note is HTML, and is not escaped. Unless `with_image` is true, the picture is left out.
     """
-    picture = base64.b64encode(poster_svg(document, scene).encode()).decode()
+    picture = ""
+    if with_image:
+        picture = base64.b64encode(poster_svg(document, scene).encode()).decode()
     html = markup(
         _POSTER,
         title=_title(document),

@@ -19,7 +19,11 @@ from labkit.view.layout import positions
 from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
 from labkit.view.verdicts import verdict_document, violation
-from labkit.view.views import COMPACT, DEBUGGER_HEIGHT, chosen, chosen_layout, height
+from labkit.view.views import CHARTS, COMPACT, DEBUGGER_HEIGHT, chosen, chosen_layout, height
+
+# A failure may add 200 kB to a saved notebook, of which its texts and style sheets take up to
+# 45 kB. If its page and its poster need more bytes than this, the poster does without its image.
+MAX_REPORT_BYTES = 155_000
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
@@ -192,6 +196,9 @@ class Replay:
         if self.layout == "compact":
             scene = replace(scene, mark=None)  # a report has the verdict above the replay
         page = self.html(still=False)
+        still = poster(self.document, scene, note)
+        if self._is_report() and len(f"{page}{still}".encode()) > MAX_REPORT_BYTES:
+            still = poster(self.document, scene, note, with_image=False)
         offer = take_over.Offer(self.subject, self.views, self.layout, self._focus)
         html = markup(
             _FRAGMENT,
@@ -202,7 +209,7 @@ class Replay:
             notice=NOTICE,
             small=self.layout != "full",
             height=self._height(),
-            poster=poster(self.document, scene, note),
+            poster=still,
             title=self._title(),
             page=page,
         )
@@ -214,13 +221,14 @@ class Replay:
         Args:
             still: Whether the page has a heading and a still picture. One in an iframe has neither.
         """
+        needs_charts = not self._is_report() or not CHARTS.isdisjoint(self.views)
         page = markup(
             _PAGE,
             title=self._title(),
             style=STYLE,
             poster=poster(self.document, self.moment) if still else None,
             packed_run=assets.pack(json.dumps(self._player_data(), separators=(",", ":"))),
-            packed_player=assets.packed_player(),
+            packed_player=assets.packed_player("replay.js" if needs_charts else "report.js"),
             loader=assets.script("loader.js"),
         )
         return str(page)
@@ -240,6 +248,10 @@ class Replay:
 
     def _title(self) -> str:
         return str(self.document.get("title") or "a cluster")
+
+    def _is_report(self) -> bool:
+        """Return whether this is the replay in the report of a failure."""
+        return self.layout == "compact" and "debugger" in self.document
 
     def _marks(self) -> list[dict[str, Any]]:
         return self.document.get("marks") or []

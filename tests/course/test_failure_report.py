@@ -9,6 +9,8 @@ from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_html, result_text
 from labkit.catalog import cells
 from labkit.explore.guide import PAGE, folded_guide_html, guide_html, guide_reference
+from labkit.explore.picture import MAX_COMPRESSED_BYTES
+from labkit.view import assets, replay
 from tests.harness.courses import notebook
 from tests.harness.suites import COURSE, lab_suite
 
@@ -26,6 +28,29 @@ def test_a_failure_adds_at_most_200_kb_to_the_saved_notebook(result: ExerciseRes
     saved = json.dumps(result._repr_mimebundle_(), ensure_ascii=False)
     assert "labkit-replay" in saved
     assert len(saved.encode()) <= MAX_BYTES_IN_NOTEBOOK
+
+
+def test_the_player_leaves_room_for_the_largest_document() -> None:
+    document_bytes = MAX_COMPRESSED_BYTES * 4 / 3  # in base64
+    assert len(assets.packed_player("report.js")) + document_bytes < replay.MAX_REPORT_BYTES
+
+
+def test_a_large_report_does_without_its_still_image(result: ExerciseResult, monkeypatch) -> None:
+    assert "<img" in result_html(result)
+    monkeypatch.setattr(replay, "MAX_REPORT_BYTES", 100_000)
+    assert "<img" not in result_html(result)
+
+
+@pytest.mark.parametrize(
+    ("options", "player"),
+    [
+        ({"layout": "compact"}, "report.js"),
+        ({"layout": "compact", "views": ["rates"]}, "replay.js"),
+        ({}, "replay.js"),
+    ],
+)
+def test_only_a_report_without_charts_has_the_small_player(result, options, player) -> None:
+    assert assets.packed_player(player) in result.counterexample.view(**options).html()
 
 
 def test_the_evidence_and_the_next_steps_come_before_the_replay(result: ExerciseResult) -> None:

@@ -214,6 +214,17 @@ def test_a_run_that_does_not_fit_keeps_its_listed_steps_and_says_so(program, mon
     assert_steps_are_drawn(found)
 
 
+def test_a_value_that_does_not_fit_is_not_drawn_as_none(monkeypatch):
+    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 5_500)
+    found = replace(counterexample(program=GreedyHoarder))
+    hoards = [node.attributes["hoard"] for node in found.view().moment.nodes]
+    assert hoards and set(hoards) == {picture.TOO_LARGE}
+
+
+def test_the_list_of_steps_has_a_space_before_each_time():
+    assert "starts at 0.000 s" in counterexample()._repr_mimebundle_()["text/html"]
+
+
 def judged(**options):
     """Return the counterexamples of two parts that fail for different causes."""
     judge = Judge(lambda **options: Cluster(Replica, **options), ["Replica"], **options)

@@ -11,9 +11,16 @@ rm -f "$output"/*.js "$output"/*.css
 
 # A bundle must still work after a host has joined its lines. Template literals are therefore off:
 # esbuild would use them to write "\n" as a real line break.
-"$esbuild" \
+bundle() {
+  "$esbuild" "$@" \
+    --bundle --minify --format=esm --charset=utf8 --supported:template-literal=false \
+    --banner:js="$banner" --banner:css="$banner" \
+    --log-level=warning --outdir="$output"
+}
+
+bundle \
   $source/widget.js $source/replay.js $source/loader.js $source/ask.js $source/history_editor.js \
-  $source/host.js $source/verdict.js $source/bridge.js $source/index.css $source/steering.css \
-  --bundle --minify --format=esm --charset=utf8 --supported:template-literal=false \
-  --banner:js="$banner" --banner:css="$banner" \
-  --log-level=warning --outdir="$output"
+  $source/host.js $source/verdict.js $source/bridge.js $source/index.css $source/steering.css
+
+# Every failure saves its player with the notebook, so that player comes without the charts.
+bundle report=$source/replay.js --drop-labels=CHARTS

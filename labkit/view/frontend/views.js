@@ -15,24 +15,25 @@ import { tableView } from "./views/table.js";
 
 /** @import { View } from "./types.d.ts" */
 
-const VIEWS_IN_MENU_ORDER = [
+const views = [
   ballotsView,
   clusterView,
   commitView,
-  convergenceView,
   electionsView,
-  gossipView,
   historyView,
-  loadView,
   logsView,
-  ratesView,
-  ringView,
   spacetimeView,
   tableView,
 ];
 
-/** @type {Map<string, View>} */
-export const VIEWS = new Map(VIEWS_IN_MENU_ORDER.map((view) => [view.name, view]));
+// bundle.sh leaves this statement out of a report's player. labkit/view/views.py lists them too.
+// deno-lint-ignore no-unused-labels
+CHARTS: views.push(convergenceView, gossipView, loadView, ratesView, ringView);
+
+views.sort((a, b) => (a.name < b.name ? -1 : 1));
+
+/** @type {Map<string, View>} In the order of the menu. */
+export const VIEWS = new Map(views.map((view) => [view.name, view]));
 
 /** The views that a player opens with if its list of views is empty. */
 export const FALLBACK_VIEWS = [clusterView.name];
