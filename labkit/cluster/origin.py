@@ -60,12 +60,12 @@ class Origin:
     def original_definitions(self) -> Iterator[None]:
         """Within this context, the names that `keep_definitions` kept have their old meaning."""
         replaced = []
-        for namespace, kept in self.definitions or ():
-            for name, old_value in kept.items():
-                if namespace.get(name, old_value) is not old_value:
-                    replaced.append((namespace, name, namespace[name]))
-                    namespace[name] = old_value
         try:
+            for namespace, kept in self.definitions or ():
+                for name, old_value in kept.items():
+                    if namespace.get(name, old_value) is not old_value:
+                        replaced.append((namespace, name, namespace[name]))
+                        namespace[name] = old_value
             yield
         finally:
             for namespace, name, new_value in replaced:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import linecache
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from types import FrameType
 from typing import Any
 
@@ -60,7 +60,9 @@ def stop_at(counterexample: Counterexample, number: int) -> None:
         print("n: next line, p EXPRESSION: print, c: continue, q: quit, h: help")
 
     stopper = _Stopper(recording, step, end=max(counterexample.violation.time, step.time))
-    with known_to_debugger(), suppress(_ViolationReached):
+    origin = counterexample.trace.origin
+    definitions = nullcontext() if origin is None else origin.original_definitions()
+    with definitions, known_to_debugger(), suppress(_ViolationReached):
         counterexample.rerun(watch=stopper.watch)  # type: ignore[call-arg]
     if not stopper.has_stopped:
         raise LabkitError(

@@ -147,6 +147,9 @@ class Session:
     def go_to(self, step: int) -> Session:
         """Return to the original run, just before the `step` with this number in the report.
 
+        Some steps happen together, and this goes to just before the first of them: a handler and a
+        fault in the middle of it, or the crash and the boot that restart a running node.
+
         Raises:
             LabkitError: There is no such step.
         """

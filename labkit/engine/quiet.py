@@ -228,7 +228,11 @@ def _log_to_stderr(logger: logging.Logger, record: logging.LogRecord) -> None:
         return
     handlers = logger.handlers or logging.root.handlers
     formatter = (handlers and handlers[0].formatter) or _DEFAULT_LOG_FORMAT
-    sys.stderr.write(f"{formatter.format(record)}\n")
+    try:
+        text = formatter.format(record)
+    except Exception as error:  # `logging` reports such a mistake too, and never raises it.
+        text = f"Logging error: cannot format {record.msg!r} with its arguments: {error}"
+    sys.stderr.write(f"{text}\n")
 
 
 _no_breakpoints = Patched(

@@ -14,6 +14,7 @@ from labkit.errors import LabkitError
 from labkit.explore import SystemModel, explore
 
 ALONE = SystemModel(clusters=1, asynchronous=True)
+LIMIT = 1
 
 
 def search(program, **options):
@@ -132,3 +133,24 @@ def test_quitting_pdb_ends_a_plain_run_and_crashes_no_node(type_in):
     finally:
         sys.settrace(tracer)
     assert not list(cluster.trace.select("error", "note"))
+
+
+def test_a_log_call_with_wrong_arguments_does_not_crash_its_node():
+    class Careless(Node):
+        def start(self):
+            logging.getLogger("careless").warning("started", self.id)
+
+    assert search(Careless, runs=2).counterexample is None
+
+
+def test_debug_stops_in_the_program_as_it_was_when_it_failed(type_in, capsys, monkeypatch):
+    class Limited(Node):
+        def start(self):
+            assert LIMIT > 1
+
+    report = search(Limited, runs=2)
+    monkeypatch.setitem(globals(), "LIMIT", 2)
+    type_in("p 'limit', LIMIT", "continue")
+    debug(report, step=1)
+    assert "('limit', 1)" in capsys.readouterr().out
+    assert LIMIT == 2
