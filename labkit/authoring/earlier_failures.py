@@ -10,9 +10,8 @@ import msgspec
 
 from labkit.authoring.parts import Judge, ModelCheckedPart, Part
 from labkit.authoring.result import PartResult
-from labkit.errors import LabkitError
-from labkit.explore.experiment import Plan, Run
-from labkit.explore.retrying import Outline, retry_similar, similar_runs
+from labkit.explore.experiment import Experiment, Plan, Run
+from labkit.explore.retrying import Outline, Retrial, retry_similar, similar_runs
 from labkit.explore.saved_plan import SavedPlan
 
 # A bug may hide behind a newer one, so a part remembers several failures. Each costs a search of
@@ -47,19 +46,7 @@ def judge_again(
     experiment = part.experiment(judge.build)
     accounts: list[str] = []
     for failure in failures:
-        outline = failure.outline
-        try:
-            plan = failure.plan.restored(experiment)
-        except LabkitError:  # The run from before shrinking needs nothing but its seed.
-            plan = Plan(failure.plan.seed, variation=failure.plan.variation)
-            outline = None
-        retrial = retry_similar(
-            experiment,
-            plan,
-            similar=0 if failure.is_settled else similar_runs(part.runs),
-            outline=outline,
-            progress=partial(judge.progress, part),
-        )
+        retrial = _retry(part, judge, experiment, failure)
         if retrial.failing_run is not None:
             assert retrial.violation is not None
             judge.alert(retrial.violation)
@@ -81,6 +68,22 @@ def judge_again(
             f"So did {result.runs:,} ordinary runs. That is evidence of a fix, but not proof."
         )
     return replace(result, retried=" ".join(accounts))
+
+
+def _retry(part: Part, judge: Judge, experiment: Experiment, failure: EarlierFailure) -> Retrial:
+    retry = partial(
+        retry_similar,
+        experiment,
+        similar=0 if failure.is_settled else similar_runs(part.runs),
+        progress=partial(judge.progress, part),
+    )
+    try:
+        return retry(failure.plan.restored(experiment), outline=failure.outline)
+    except Exception:
+        # The record is damaged, its requests no longer fit, or the scenario trips over faults that
+        # were timed for the old program. The run from before shrinking needs only its seed, and an
+        # error of the lab or the program is raised again there.
+        return retry(Plan(failure.plan.seed, variation=failure.plan.variation))
 
 
 def updated(

@@ -362,7 +362,7 @@ class Experiment:
                 ended = self._drive(cluster, plan, is_attacked)
             return self._judge(result(None, ended))
         except UnmetExpectation as unmet:
-            violation = unmet.earliest_violation(cluster.trace, self.rules)
+            violation = unmet.earliest_violation(cluster.trace, self._rules_for(plan))
             return result(self._broken_invariant(cluster.trace) or violation, ended="")
         except BudgetExceeded:
             violation = self._broken_invariant(cluster.trace) or safety_violation(
@@ -444,10 +444,13 @@ class Experiment:
             raise _workload_error(s, error) from error
         return ""
 
+    def _rules_for(self, plan: Plan) -> Sequence[Property]:
+        if plan.is_partial:
+            return tuple(filter(is_safety, self.rules))
+        return self.rules
+
     def _judge(self, run: Run) -> Run:
-        rules = self.rules
-        if run.plan.is_partial:
-            rules = tuple(filter(is_safety, rules))
+        rules = self._rules_for(run.plan)
         try:
             run.violation = earliest_violation(
                 run.trace, rules, strict=self.strict, is_whole=not run.plan.is_partial

@@ -32,6 +32,7 @@ from labkit.engine.values import plain
 from labkit.explore.experiment import Experiment, Plan, Run
 from labkit.explore.retiming import Move, moves_of, retimed
 from labkit.explore.runaway import ENDLESS
+from labkit.explore.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.schedule import Schedule
 from labkit.explore.search import collecting_garbage
 
@@ -189,9 +190,11 @@ def retry_similar(
     if isinstance(plan.schedule, Schedule):  # It leaves nothing to chance, so it has no variations.
         return Retrial(run if fails else None, 1, _account_of_repetition(fails, outline, ""))
 
-    # The unshrunk run is preferred, because it shrinks to the same steps as the last time.
+    # `check`, which has an outline, prefers the unshrunk run, because that shrinks to the same
+    # steps as the last time. A generated test shrinks nothing, and an endless run is slow.
+    is_reported_as_it_is = fails and (outline is None or run.ended == ENDLESS)
     runs_made = 1
-    if plan != original_plan and run.ended != ENDLESS:
+    if plan != original_plan and not is_reported_as_it_is:
         runs_made += 1
         original_run = experiment.run(original_plan)
         if original_run.violation is not None:
@@ -275,10 +278,25 @@ def _is_fair(run: Run, outline: Outline | None, divergence: str) -> bool:
     assert run.violation is not None
     plan = run.plan
     is_ordinary = plan == Plan(plan.seed, variation=plan.variation)
+    if _is_starved(run):
+        return False
     if outline is None or is_ordinary or plan.withholds:
         return True
     is_whole_outline = len(outline.actions) < MAX_OUTLINE_LENGTH
     return is_whole_outline and not divergence and run.violation.time <= outline.end
+
+
+def _is_starved(run: Run) -> bool:
+    """Return whether a run has used up its budget while most of its messages were withheld.
+
+    A correct program may do that: it keeps retrying, for longer than any fault of the model lasts.
+    """
+    violation = run.violation
+    assert violation is not None
+    if not run.plan.withholds or violation.property != BOUNDED_WORK:
+        return False
+    has_endless_step = run.trace[violation.seq].kind == "error"
+    return not has_endless_step
 
 
 def _first_failure(
@@ -291,7 +309,7 @@ def _first_failure(
     with collector_paused():
         for count, plan in enumerate(collecting_garbage(plans), 1):
             run = experiment.run(plan)
-            if run.violation is not None:
+            if run.violation is not None and not _is_starved(run):
                 return run, count
             progress(count)
     return None, count

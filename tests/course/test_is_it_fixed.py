@@ -5,8 +5,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from labkit.authoring.earlier_failures import EarlierFailure
 from labkit.catalog import Course
 from labkit.course.remembered import FAILURES_VARIABLE
+from labkit.explore.saved_plan import SavedPlan
 from tests.harness.courses import Notebook, notebook
 
 CHECKS = """
@@ -86,6 +88,16 @@ def test_a_failure_outlives_the_kernel_but_not_a_change_of_the_lab(course, sessi
     session.run(f"del {FAILURES_VARIABLE}")
     assert session.run("check('first')").score == 0
     (course.lab("first").folder / "checks.py").write_text(f"{CHECKS}\n# corrected\n")
+    assert session.run("check('first')").score == 10
+
+
+@pytest.mark.parametrize("faults", ["not JSON", '[[0.1, "crash", ["n9"], {}]]'])
+def test_a_damaged_failure_is_tried_with_its_seed_alone(session, faults):
+    seed = fail_with_a_rare_seed(session)
+    failures = session.run(FAILURES_VARIABLE)["first"].parts["roll"]
+    failures[0] = EarlierFailure(SavedPlan(seed=seed, faults=faults), failures[0].outline)
+    assert session.run("check('first')").parts[0].seed == seed
+    define(session, limit=0)
     assert session.run("check('first')").score == 10
 
 

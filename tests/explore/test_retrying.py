@@ -3,6 +3,7 @@
 import msgspec
 
 from labkit import Fault, Faults, Message, Node, on
+from labkit.check import Rule, Violation
 from labkit.explore import Crashes, Delays, Experiment, Plan, SystemModel, Timetable, retry
 from labkit.explore.retrying import Outline, retry_similar
 from labkit.explore.saved_plan import SavedPlan
@@ -121,3 +122,44 @@ def test_retry_goes_on_to_ordinary_runs_and_says_what_it_tried():
     retrial = retry(Experiment(Node, model=SystemModel(clusters=1)), Plan(0), runs=2)
     assert retrial.runs == 1 + 4 + 2
     assert retrial.account.endswith("So did 2 ordinary runs.")
+
+
+def test_retry_reports_the_shrunk_run_if_that_still_fails():
+    class Broken(Node):
+        def start(self):
+            raise ValueError
+
+    plan = Plan(0, schedule=Timetable(rest=None), script=Script(seconds=0.1))
+    assert retry(Experiment(Broken, model=MODEL), plan, runs=1).failing_run.plan == plan
+
+
+def test_a_program_is_not_blamed_for_retrying_while_its_messages_are_withheld():
+    class Persistent(Node):
+        def start(self):
+            self.timer = self.every(0.05, self.send, self.peers[0], Offer())
+
+        @on(Offer)
+        def offered(self, msg, sender):
+            self.timer.cancel()
+
+    model = SystemModel(clusters=2, asynchronous=True)
+    experiment = Experiment(Persistent, model=model, steps=100, as_written=True)
+    plan = Plan(0, schedule=Timetable(rest=None), script=Script(seconds=10))
+    assert experiment.run(plan).violation.property == "Bounded work"
+    assert retry_similar(experiment, plan, similar=1).violation is None
+
+
+def test_liveness_is_not_judged_if_withheld_messages_make_an_expectation_fail():
+    progress = Rule("Progress", "An offer arrives within a second.", kind="liveness")
+
+    @progress.on_step
+    def is_late(past, step):
+        return Violation("no offer has arrived") if step.time > 1 else None
+
+    def workload(s):
+        s.wait_until(lambda: False, 3.0, expecting="an offer arrives")
+
+    slow_trader = program(2.0, is_correct=True)
+    experiment = Experiment(slow_trader, workload, [progress], MODEL, as_written=True)
+    assert experiment.run(Plan(0)).violation.property == "Progress"
+    assert experiment.run(Plan(0, schedule=Timetable(rest=None))).violation is None

@@ -1,6 +1,7 @@
 """The lab raft-election: failures are small and reproducible, and `check` explains its errors."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -86,7 +87,8 @@ def test_results_are_deterministic_and_serializable():
     assert first.to_json() == second.to_json()
     json.dumps(first.to_json())
     bundle = first._repr_mimebundle_()
-    assert "0 of 10 points" in bundle["text/plain"]
+    assert "points" not in bundle["text/plain"].splitlines()[0], "chosen seeds give no score"
+    assert "0 of 10 points" in result_text(replace(first, is_scored=True))
     assert bundle["text/html"].count("<iframe") == 1, (
         "the first cause has a picture, the rest is folded"
     )
