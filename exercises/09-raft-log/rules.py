@@ -200,6 +200,18 @@ def _first_difference(log: list[Any], other: list[Any], limit: int) -> int:
     return limit
 
 
+def _replaced_during_crash(past: Past, node: str, index: int) -> bool:
+    """Return whether a server may have crashed just after it overwrote an entry on its disk.
+
+    The new log then shows only at its next boot.
+    """
+    memory: Acknowledged = past.memory
+    term, entries = memory.by_follower[node]
+    later_logs = [log for leader_term, log in memory.leader_logs.items() if leader_term > term]
+    has_rival = any(entry_at(log, index) != entry_at(entries, index) for log in later_logs)
+    return has_rival and diagnose.crashed_in_a_step(past, node)
+
+
 @acknowledgements.on_change("log", "role")
 def _acknowledged_entry_lost(past: Past, step: Step) -> Violation | None:
     memory: Acknowledged = past.memory
@@ -212,7 +224,8 @@ def _acknowledged_entry_lost(past: Past, step: Step) -> Violation | None:
         return None
 
     index = _first_difference(log, entries, limit=len(entries))
-    if step.cause != "boot" and step.after["term"] != term:
+    may_be_replaced = step.cause != "boot" or _replaced_during_crash(past, node, index)
+    if may_be_replaced and step.after["term"] != term:
         # A later leader has replaced the entries from this index on, which it may do.
         memory.by_follower[node] = (term, entries[: index - 1])
         return None
