@@ -47,7 +47,7 @@ _MESSAGE_EVENTS = frozenset({"send", "duplicate", "corrupt", "retime", "wait", "
 # A replay draws no pending timers, and a note belongs to its step.
 _STEP_EVENTS = frozenset({"timer", "note"})
 _UNDRAWN_EVENTS = frozenset({"set", "cancel"})
-_STEP_FIELDS = ("cause", "printed", "reads", "changes", "sent", "error")
+_STEP_FIELDS = ("cause", "printed", "reads", "changes", "sent", "timers", "error")
 
 
 class _Detail(Enum):

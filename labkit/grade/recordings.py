@@ -175,7 +175,7 @@ def _is_valid_step(step: RecordedStep, recording: Recording, trace: Trace) -> bo
 
 
 def _texts_of(step: RecordedStep) -> Iterator[str]:
-    yield from (step.text, step.printed, step.error)
+    yield from (step.text, step.printed, step.error, *step.timers)
     for record in (*step.reads, *step.changes, *step.sent):
         yield from (value for value in msgspec.structs.astuple(record) if isinstance(value, str))
 

@@ -14,12 +14,10 @@ from collections.abc import Callable, Iterator
 from enum import Enum
 from functools import lru_cache
 from types import FunctionType, MemberDescriptorType, SimpleNamespace
-from typing import Any, Literal, TypeVar, cast
+from typing import Any, Literal, TypeVar
 
 import msgspec
 
-from labkit.engine.futures import Later
-from labkit.engine.timers import Timer
 from labkit.message import Message
 from labkit.node import Node
 
@@ -105,7 +103,7 @@ def shape_of(kind: type) -> Shape | None:
     """Return how the values of a class hold other values, or None if they are not looked into."""
     if base := base_of(kind):
         return _SHAPES_BY_BASE[base]
-    if kind is SimpleNamespace or kind is Later or issubclass(kind, Message):
+    if kind is SimpleNamespace or issubclass(kind, Message):
         return "object"
     if issubclass(kind, Node | Enum | type | BaseException | int | float | str):
         return None
@@ -239,9 +237,7 @@ def is_same(old: Any, new: Any, depth: int = 0) -> bool:
         return False
     if kind in ATOMS:
         return bool(old == new)
-    if kind is Timer:  # Replacing a timer is the usual way to restart it.
-        return cast(Timer, old).name == cast(Timer, new).name
-    if shape_of(kind) is None:
+    if shape_of(kind) is None:  # Another timer or task is a change, even if it prints alike.
         return False
 
     old_items = items_of(old)

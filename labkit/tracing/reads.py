@@ -31,8 +31,9 @@ _DISK_TYPES = (Disk, CorruptDisk)
 class Reads:
     """Collects the reads of one step, and adds their writers to its `needs`.
 
-    What the step has written itself is not a read. An expression counts as soon as its line begins.
-    If `and`, `or` or a condition may then skip it, the read is marked as uncertain.
+    What the step has written itself is not a read, so a container that it has already changed in
+    part is shown as its writer left it. An expression counts as soon as its line begins. If `and`,
+    `or` or a condition may then skip it, the read is marked as uncertain.
 
     Attributes:
         found: The reads so far, by place and key.
@@ -43,6 +44,14 @@ class Reads:
         self._memory = memory
         self._is_conditional = False  # of the access that is being followed
         self.found: dict[tuple[Place, Any], Read] = {}
+
+    def distinct(self) -> list[Read]:
+        """Return one read for each name. A container may be found both as an item and whole."""
+        by_name: dict[str, Read] = {}
+        for read in self.found.values():
+            if read.name not in by_name or by_name[read.name].is_uncertain:
+                by_name[read.name] = read
+        return list(by_name.values())
 
     def follow(self, access: Access, variables: Mapping[str, Any]) -> None:
         """Record what an expression reads, given the local variables of its function."""
@@ -104,7 +113,7 @@ class Reads:
         if is_method_or_property or self._is_known(place, key):
             return
         writer = place.writer_of(key)
-        text = place.item_text(value) or "(missing)"
+        text = place.item_text(place.old_item(key)) or "(missing)"
         self.found[place, key] = self._read(place.name_of(key), text, writer)
         self._need(writer, place.attribute_of(key))
         self._need(place.shifter, place.attribute)
@@ -112,7 +121,7 @@ class Reads:
     def _read_size(self, place: Place, container: Any) -> None:
         if self._is_known(place, _SIZE):
             return
-        size = str(size_of(container))
+        size = str(size_of(container) if place.flat is None else len(place.items))
         writer = place.last_writer
         self.found[place, _SIZE] = self._read(f"len({place.name})", size, writer)
         self._need(writer, place.attribute)
@@ -121,7 +130,8 @@ class Reads:
         if self._is_known(place, _WHOLE):
             return
         writer = place.last_writer
-        self.found[place, _WHOLE] = self._read(place.name, text_of(container), writer)
+        value = container if place.flat is None else place.old_value()
+        self.found[place, _WHOLE] = self._read(place.name, text_of(value), writer)
         self._need(writer, place.attribute)
         item_writers = islice(reversed(place.writers.values()), MAX_ITEM_WRITERS)
         for item_writer in (*item_writers, place.creator):

@@ -172,7 +172,7 @@ class Recorder:
         step, _, reads = traced
         for read in received:
             step.need(read.writer)
-        all_reads = (*reads.found.values(), *received)
+        all_reads = (*reads.distinct(), *received)
         step.reads = all_reads[:MAX_READS_PER_STEP]
         if len(all_reads) > MAX_READS_PER_STEP:
             self._notice(f"Only a step's first {MAX_READS_PER_STEP} reads are listed.")

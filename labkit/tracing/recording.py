@@ -69,7 +69,7 @@ class Read(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     Attributes:
         name: As in `Change`.
-        value: The value when the step first read it.
+        value: The value as its writer left it.
         writer: The step that had last changed it, if any.
         is_uncertain: Whether the step may have skipped it. Python reports that a line runs, but not
             whether it gets as far as `b` in `a and b`.
@@ -117,6 +117,7 @@ class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
         changes: What it changed in the node's own attributes and on its disk. Writing the value
             that was there is no change.
         sent: The messages that it sent.
+        timers: What it did to timers, such as "cancels <Timer retry #2>".
         error: The exception that ended it, if one did. The last of `lines` raised it.
         needs: Maps each earlier step that it directly depends on to a distance. The distance is 1
             for its `cause` and for the writer of a value that it read, and more for a writer of one
@@ -136,6 +137,7 @@ class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
     reads: tuple[Read, ...] = ()
     changes: tuple[Change, ...] = ()
     sent: tuple[Sent, ...] = ()
+    timers: tuple[str, ...] = ()
     error: str = ""
     needs: dict[int, int] = {}
 

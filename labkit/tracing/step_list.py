@@ -12,7 +12,7 @@ from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.tracing.contents import is_same
 from labkit.tracing.recording import RecordedStep, Sent, StepKind
-from labkit.tracing.texts import class_name_of, text_of
+from labkit.tracing.texts import class_name_of, text_of, timer_text
 
 # Tracing this many events takes a few seconds. Most failing runs have a few thousand.
 MAX_DETAILED_EVENTS = 20_000
@@ -20,6 +20,7 @@ MAX_DETAILED_EVENTS = 20_000
 _DETAILED_EVENTS_AFTER_FOCUS = MAX_DETAILED_EVENTS // 4
 # Enough for a broadcast in any cluster that can be drawn. An endless loop sends far more.
 MAX_SENT_PER_STEP = 100
+MAX_TIMERS_PER_STEP = 100
 # The trace does not say which message a duplicate copies. It is sought among this many recent ones.
 _MAX_DUPLICATE_SEARCH = 2_000
 _MAX_ERROR_LENGTH = 1_000
@@ -77,6 +78,7 @@ class StepList:
         self._corrupted_texts: dict[int | None, str] = {}  # by id
         self._sent: dict[int, list[_Message]] = {}  # by step
         self._timer_setters: dict[tuple[str | None, int | None], int] = {}
+        self._timer_names: dict[str | None, dict[int | None, str]] = {}  # by node and id
         self._requests: dict[str | None, int] = {}  # each client's latest
         self._message_faults: dict[int | None, int] = {}  # the latest fault of a message, by id
         self._faults: dict[tuple[str, str | None, str | None], int] = {}  # by kind, node and peer
@@ -162,6 +164,7 @@ class StepList:
         else:
             step.text = _without_subject(describe(event), event)
             step.need(self.last_fault("crash", event.node))
+            self._timer_names.pop(event.node, None)  # Each boot numbers its timers anew.
 
     def _read_delivery(self, event: Event, step: RecordedStep) -> None:
         message = self._messages.get(event.id)
@@ -191,8 +194,23 @@ class StepList:
         elif event.kind == "error":
             step.error = str(event.data["error"])[:_MAX_ERROR_LENGTH]
         # A periodic timer is set again after its step, but its cause remains the step that made it.
-        elif event.kind == "set" and step is self._running_step:
+        elif event.kind in ("set", "cancel") and step is self._running_step:
+            self._read_timer(event, step)
+
+    def _read_timer(self, event: Event, step: RecordedStep) -> None:
+        names = self._timer_names.setdefault(event.node, {})
+        verb = "cancels"
+        if event.kind == "set":
+            verb = "resets" if event.id in names else "sets"
+            names[event.id] = event.data
             self._timer_setters[event.node, event.id] = step.number
+
+        if step.first_seq not in self._detailed or event.id not in names:
+            return
+        if len(step.timers) < MAX_TIMERS_PER_STEP:
+            step.timers += (f"{verb} {timer_text(names[event.id], event.id)}",)
+        else:
+            self.notices[f"Only a step's first {MAX_TIMERS_PER_STEP} timers are listed."] = None
 
     def _read_send(self, event: Event, step: RecordedStep) -> None:
         is_detailed = step.first_seq in self._detailed

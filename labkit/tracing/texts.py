@@ -7,6 +7,7 @@ from enum import Enum
 from types import FunctionType, MethodType
 from typing import Any, NamedTuple
 
+from labkit.engine.futures import Later
 from labkit.engine.records import TEXT_TYPES
 from labkit.engine.timers import Timer
 from labkit.tracing.contents import (
@@ -44,6 +45,11 @@ def text_of(value: Any) -> str:
 def class_name_of(message: Any) -> str:
     """Return the shortest text for a message of a trace, which may hold it as a dict."""
     return str(message.get("$", "a message")) if type(message) is dict else type(message).__name__
+
+
+def timer_text(name: str, id: int | None) -> str:
+    """Return the text for a timer. Its number tells it from others that call the same method."""
+    return f"<Timer {name} #{id}>"
 
 
 def _text(value: Any, room: int) -> str:
@@ -86,7 +92,9 @@ def _opaque_text(value: Any) -> str:
             return f"{kind.__name__}({text_of(value._value_)})"
         return f"{kind.__name__}.{value._name_}"
     if kind is Timer:
-        return f"<Timer {value.name}>"
+        return timer_text(value.name, value.id)
+    if kind is Later:
+        return f"Later(to={text_of(value.to)})"
     if kind is FunctionType or kind is MethodType:
         return f"<function {value.__name__}>"
     if kind in TEXT_TYPES or kind is range:

@@ -5,6 +5,7 @@ import heapq
 from dataclasses import dataclass
 
 from labkit import Fault, Node
+from labkit.engine.futures import Later
 from tests.tracing.recording import changes_of, in_steps, record_run, writers_of
 
 
@@ -271,3 +272,44 @@ def test_an_equal_frozen_dataclass_is_the_same_key():
 
     _, step = record_run(in_steps(boot, rebuild)).steps
     assert changes_of(step) == {"Ballot(number=2) in self._seen": ("False", "True")}
+
+
+def test_a_new_timer_is_a_change_and_a_step_lists_what_it_does_to_timers():
+    def boot(self):
+        self._lease = self.after(9, print)
+
+    def replace(self):
+        self._lease.cancel()
+        self._lease = self.after(9, print)
+
+    _, replacer, resetter = record_run(in_steps(boot, replace, lambda n: n._lease.reset())).steps
+    assert changes_of(replacer) == {"self._lease": ("<Timer print #3>", "<Timer print #4>")}
+    assert replacer.timers == ("cancels <Timer print #3>", "sets <Timer print #4>")
+    assert resetter.timers == ("resets <Timer print #4>",)
+    assert writers_of(resetter) == {"self._lease": 2}
+
+
+def test_a_new_deferred_reply_is_a_change_that_shows_no_internals():
+    def defer(self):
+        self._reply = Later(to="c1", call=7)
+
+    _, second = record_run(in_steps(defer, defer)).steps
+    assert changes_of(second) == {"self._reply": ("Later(to='c1')", "Later(to='c1')")}
+
+
+def test_a_read_is_listed_once_and_shows_the_value_that_its_writer_left():
+    def boot(self):
+        self._table = {"a": [0]}
+
+    def append_and_read(self):
+        self._table["a"].append(1)
+        if "a" in self._table:
+            self.note(str(self._table))
+            self.note(len(self._table["a"]))
+
+    _, reader = record_run(in_steps(boot, append_and_read)).steps
+    assert sorted((read.name, read.value, read.writer) for read in reader.reads) == [
+        ("len(self._table['a'])", "1", 1),
+        ("self._table", "{'a': [0]}", 1),
+        ("self._table['a']", "[0]", 1),
+    ]

@@ -25,6 +25,7 @@ const STEP = {
   reads: [{ name: "", value: "", writer: 0, is_uncertain: false }],
   changes: [{ name: "", attribute: "", before: "", after: "", previous: 0 }],
   sent: [{ text: "", receiver: "", received: 0, dropped: "" }],
+  timers: [""],
   error: "",
   needs: [0],
 };
@@ -151,6 +152,7 @@ export class StepRecord {
         `${step.node} ${step.text}`,
         step.printed,
         step.error,
+        step.timers,
         step.reads.map(({ name, value }) => `${name} = ${value}`),
         step.changes.map(({ name, before, after }) => [before, `${name} = ${after}`]),
         step.sent.map(({ text }) => text),

@@ -140,6 +140,7 @@ export class StepPanel {
       section("Changed in memory", memoryChanges.map((change) => this._changeRow(change))),
       section("Changed on disk", diskChanges.map((change) => this._changeRow(change))),
       section("Sent", sent.map((message) => this._sentRow(message))),
+      section("Timers", step.timers.map((text) => html("code", {}, text))),
       section("Read", certainReads.map((read) => this._readRow(read))),
       section("Read, unless skipped", uncertainReads.map((read) => this._readRow(read))),
       section(
