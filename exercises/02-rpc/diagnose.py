@@ -149,7 +149,8 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     for step in arrival_steps:
         for reply in step.sent:
             if reply.delivered:
-                evidence = [cite(reply, f"The server's {reply.kind} reaches {reply.receiver}")]
+                fact = f"The server sends {reply.receiver} a {reply.kind}, which arrives"
+                evidence = [cite(reply, fact)]
                 return Cause("reply-ignored", f"A reply did reach {reply.receiver}", evidence)
 
     last_attempt = sent[-1]

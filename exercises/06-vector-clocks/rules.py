@@ -249,7 +249,8 @@ def _wrong_comparison(call: Call) -> Violation | None:
         f"{call.node} compared {first} with {second} "
         f"and returned {answer!r} instead of {expected!r}"
     )
-    evidence = [cite(call, f"{call.node} is asked to compare {first} with {second}")]
+    fact = f"{call.client} asks {call.node} to compare {first} with {second}"
+    evidence = [cite(call, fact, at_request=True)]
     hint = RELATION_HINTS[expected]
     return Violation(text, [call.node], hint, diagnosis=expected, evidence=evidence, at=call)
 

@@ -266,9 +266,11 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
         "That value may already be chosen. "
         "Which of the accepted values, including its own, must a proposer adopt?"
     )
-    # A witness without a Promise is the proposer itself.
-    vote = promises.get(witness) or ballots.votes[slot, newest_vote][witness]
-    evidence = [_cite_accept(accept), _cite_vote(vote, slot, newest_vote)]
+    evidence = [_cite_accept(accept)]
+    # A witness without a Promise is the proposer itself. If numbers are negative, it may have no
+    # vote either, because 0 stands for none.
+    if vote := promises.get(witness) or ballots.votes[slot, newest_vote].get(witness):
+        evidence.append(_cite_vote(vote, slot, newest_vote))
     if earlier_accept := ballots.proposed.get((slot, newest_vote)):
         evidence.append(_cite_accept(earlier_accept))
     diagnosis = "older-value" if adopted_number else "ignores-accepted"
@@ -486,8 +488,8 @@ def _wrong_decision(past: Past, call: Call) -> Violation | None:
 def _cite_decision(call: Call) -> Evidence:
     assert call.reply is not None
     text = (
-        f"{call.client} proposes {_abbreviate(call.request['value'])} to {call.node}, and is told "
-        f"that {_abbreviate(call.reply['value'])} is chosen"
+        f"{call.client}, which proposed {_abbreviate(call.request['value'])} to {call.node}, is "
+        f"told that {_abbreviate(call.reply['value'])} is chosen"
     )
     return cite(call, text)
 
@@ -543,7 +545,8 @@ def _keeps_forgotten_slots(past: Past, call: Call) -> Violation | None:
                 f"but its {storage} holds {size:,} bytes ({limit:,} allowed)"
             )
             hint = f"The largest item is {largest_item!r}"
-            evidence = [cite(call, f"{node} is told to forget slot {call.request['slot']}")]
+            fact = f"{call.client} tells {node} to forget slot {call.request['slot']}"
+            evidence = [cite(call, fact, at_request=True)]
             if storage == "memory":
                 size_text = (
                     f"{node}'s `{largest_item}` takes {encoded_size(data[largest_item]):,} bytes"

@@ -542,7 +542,7 @@ def _check_recorded(past: Past, name: str) -> Violation | None:
     evidence = [fact for marker in markers for fact in _cite_marker(marker)][:2]
     hint = "" if evidence else f"No branch has sent {missing_branches[0]} a Marker for it"
     evidence += [
-        cite(call, f"{call.client} asks {call.node} for {name}")
+        cite(call, f"{call.client} asks {call.node} for {name}", at_request=True)
         for call in past.calls
         if call.kind == "Audit" and call.request["snapshot"] == name
     ]

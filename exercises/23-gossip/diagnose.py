@@ -176,7 +176,8 @@ def cite_read(read: Call, element: int) -> Evidence:
 def cite_request(update: Update) -> Evidence:
     """Cite the request for an update."""
     call = update.call
-    return cite(call, f"{call.client} sends {call.node} {call.kind}({update.element})")
+    text = f"{call.client} sends {call.node} {call.kind}({update.element})"
+    return cite(call, text, at_request=True)
 
 
 def cite_arrival(past: Past, knowledge: Knowledge, update: Update, node: str) -> list[Evidence]:

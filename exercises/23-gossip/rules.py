@@ -386,6 +386,6 @@ def _check_delay(statistic: str, delay: Delay, limit: float) -> Violation | None
     element = add.request["element"]
     evidence = [
         cite_read(read, element),
-        cite(add, f"{add.client} sends {add.node} Add({element})"),
+        cite(add, f"{add.client} sends {add.node} Add({element})", at_request=True),
     ]
     return Violation(text, [read.node, add.node], diagnosis=statistic, evidence=evidence, at=read)

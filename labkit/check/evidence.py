@@ -22,6 +22,7 @@ def cite(
     *,
     attribute: str = "",
     key: Hashable = None,
+    at_request: bool = False,
 ) -> Evidence:
     """Return one piece of evidence for a `Violation`. For a present value, use `Past.cite`.
 
@@ -31,6 +32,8 @@ def cite(
         text: The fact, as a sentence without a final period, such as "n2 votes for n1 in term 3".
         attribute: The public attribute that the fact is about, if any. The replay draws it.
         key: The key, index or element of that attribute, if the fact is about only one.
+        at_request: For a call, whether the fact is about its request. Otherwise the fact is shown
+            with the step in which the call ends, if it has ended, and must be true of that step.
 
     Raises:
         LabkitError: The subject is something else.
@@ -50,7 +53,7 @@ def cite(
             seq = subject.seq
         case Call():
             node = subject.client
-            seq = subject.seq if subject.end_seq is None else subject.end_seq
+            seq = subject.seq if at_request or subject.end_seq is None else subject.end_seq
         case Envelope():
             node = subject.sender
             seq = subject.seq
@@ -74,25 +77,26 @@ def describe_value(value: Any) -> str:
 
 
 def describe_step(step: Step) -> str:
-    """Say what begins a step, as in "n1 receives Vote(term=2) from n2"."""
+    """Say what begins a step, as in "n1 receives Vote(term=2) from n2". The node is the subject."""
     if step.message is not None:
         message = describe_value(step.message.message)
         return f"{step.node} receives {message} from {step.message.sender}"
     if step.cause == "boot":
         return f"{step.node} boots"
     if step.timer:
-        return f"{step.node}'s timer {step.timer} fires"
+        return f"{step.node} handles its timer {step.timer}"
     return f"{step.node} wakes up"
 
 
 def describe_call(call: Call) -> str:
-    """Say what a client has asked for, and what has come of it so far."""
-    asking = f"{call.client} sends {describe_value(call.request)} to {call.node}"
+    """Say how a client's call has ended, or else that it is pending, to go with `cite`."""
+    request = describe_value(call.request)
     if call.reply is not None:
-        return f"{asking}, and gets {describe_value(call.reply)}"
+        return f"{call.client} gets {describe_value(call.reply)} for its {request} to {call.node}"
     if call.ended is not None:
-        return f"{asking}, and gives up after {call.ended - call.time:.3g} s"
-    return f"{asking}, and is still waiting"
+        seconds = call.ended - call.time
+        return f"{call.client} gives up on its {request} to {call.node} after {seconds:.3g} s"
+    return f"{call.client} sends {request} to {call.node}, and is still waiting"
 
 
 class Cause(NamedTuple):

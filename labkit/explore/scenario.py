@@ -382,12 +382,16 @@ class Scenario:
 
         Raises:
             UnmetExpectation: What was expected did not happen. Whoever judges the run catches it.
+            UnknownNode: `waiting` names neither a node nor a client.
         """
         check_purpose(expecting, may_time_out)
         if isinstance(waiting, str):
             raise LabkitError(f"waiting={waiting!r}: pass a list, as in waiting=[{waiting!r}]")
         start = self.now
         value = self._run(timeout, until=condition)
+        for party in waiting:  # Only now, because a client may be created during the wait.
+            if party not in self.cluster.trace.nodes:
+                self.cluster.check_id(party, allow_clients=True)
         if value or expecting is None:
             return value
 

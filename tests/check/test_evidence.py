@@ -16,6 +16,8 @@ from labkit.check import (
     cite,
     cite_stall,
     clients_served,
+    describe_call,
+    describe_step,
     no_errors,
 )
 from labkit.engine.violation import MAX_EVIDENCE, MAX_FACT_CHARACTERS
@@ -249,3 +251,31 @@ def test_an_exception_is_cited_at_its_step():
     trace = Experiment(Fragile).run(Plan(seed=0)).trace
     (fact,) = no_errors(trace).evidence
     assert (fact.node, trace[fact.seq].kind) == ("n1", "error")
+
+
+def test_a_fact_about_a_call_goes_with_the_event_that_it_describes():
+    cluster = Cluster(Register, size=1)
+    cluster.client("c1").call("n1", Write(1))
+    (call,) = Past.of(cluster.trace).calls
+    assert describe_call(call) == "c1 gets Reply(value=None) for its Write(value=1) to n1"
+    assert cluster.trace[cite(call, describe_call(call)).seq].kind == "ok"
+    assert cluster.trace[cite(call, "c1 asks", at_request=True).seq].kind == "invoke"
+
+
+def test_the_node_is_the_subject_of_a_step_that_a_timer_begins():
+    class Ticker(Node):
+        def start(self):
+            self.after(0.1, self.tick)
+
+        def tick(self):
+            self.has_ticked = True
+
+    cluster = Cluster(Ticker, size=1)
+    cluster.run(1.0)
+    assert describe_step(Past.of(cluster.trace).steps("n1")[-1]) == "n1 handles its timer tick"
+
+
+def test_a_misspelt_waiting_party_is_refused():
+    s = Scenario(Cluster(Register, size=1), "test")
+    with pytest.raises(LabkitError, match="there is no node 'nl'"):
+        s.wait_until(lambda: True, 0.1, expecting="n1 replies", waiting=["nl"])
