@@ -233,20 +233,12 @@ def _debugging_tip(counterexample: Counterexample) -> str:
     if not isinstance(counterexample.run, Run):
         return ""
     tip = "`debug()` opens this run as a live cluster."
-    if step := _step_to_debug(counterexample):
-        tip += f" `debug(step={step})` stops in the code of step {step}."
+    # It names no step, because a learner would take that step for the faulty one.
+    if any("path" in step for step in _debugger(counterexample).get("steps", [])):
+        tip += " `debug(step=N)` stops in the code of any step N."
     if not hasattr(sys.modules["__main__"], "debug"):
         tip += " Import it from `labkit.debugger`."
     return tip
-
-
-def _step_to_debug(counterexample: Counterexample) -> int | None:
-    """Return the step of the most telling evidence that ran code, or the last such listed step."""
-    debugger = _debugger(counterexample)
-    steps_with_code = {step["number"] for step in debugger.get("steps", []) if "path" in step}
-    candidates = [item["step"] for item in debugger.get("evidence", [])]
-    candidates += [step["number"] for step in reversed(debugger.get("listed", []))]
-    return next((number for number in candidates if number in steps_with_code), None)
 
 
 def _remarks(counterexample: Counterexample, *, with_hint: bool) -> list[str]:

@@ -15,12 +15,16 @@ from collections.abc import Container, Hashable, Iterable, Iterator
 from dataclasses import dataclass
 from heapq import heappop, heappush
 from itertools import takewhile
+from typing import Any
 
 from labkit.check.invariants import Violation
 from labkit.check.steps import Envelope, read_steps
+from labkit.engine.state import Event
 from labkit.engine.trace import Trace
+from labkit.engine.values import plain
 from labkit.explore.causes import LOSSES, first_seq, incoming_message, is_overdue
 from labkit.tracing import RecordedStep, Recording
+from labkit.tracing.texts import class_name_of
 
 # A reader can go through this many steps in a few minutes.
 MAX_LISTED_STEPS = 20
@@ -29,6 +33,8 @@ MAX_EVIDENCE_STEPS = 9
 MAX_FAULTS = 3
 MAX_CAUSES = 5
 MAX_KEY_DELIVERIES = 2
+# A reason should fit on one line of the replay's list.
+_MAX_NAMES_IN_REASON = 3
 
 # The faults that stop or separate nodes. They can matter through what they prevent, so they are
 # listed even if no step depends on them.
@@ -180,6 +186,13 @@ class _FailingRun:
         """Return the message that arrives or is lost in a step."""
         return None if step.kind == "wakeup" else self.messages.get(step.first_seq)
 
+    def events_of(self, step: RecordedStep) -> list[Event]:
+        """Return the events of a step's node, with those that a slow disk has held back."""
+        late_events = self.recording.late_events
+        late_seqs = [seq for seq, number in late_events.items() if number == step.number]
+        events = [self.trace[seq] for seq in (*range(step.first_seq, step.end_seq), *late_seqs)]
+        return [event for event in events if event.node == step.node]
+
     def is_restart(self, step: RecordedStep) -> bool:
         return step.kind == "boot" and (self.trace[step.first_seq].id or 0) > 1
 
@@ -279,12 +292,16 @@ def _describe_dependence(step: RecordedStep, dependent: RecordedStep) -> str:
     for read in dependent.reads:
         if read.writer == step.number:
             verb = "may read" if read.is_uncertain else "reads"
-            return f"Changes `{read.name}`, which {later} {verb}"
+            if any(read.name in change.name for change in step.changes):
+                return f"Changes `{read.name}`, which {later} {verb}"
+            # It may only have created the container, in which the later step finds no such item.
+            return f"Leaves `{read.name}` as {later} {verb} it"
     if step.kind == "fault":
         return f"Affects {later}"
     if dependent.cause != step.number:
-        if dependent.lines:
-            return f"Changes something that {later} may read"
+        if dependent.lines and step.changes:
+            names = _list_briefly(f"`{change.name}`" for change in step.changes)
+            return f"Changes {names}, and {later} may depend on that"
         return f"Comes before {later} at {step.node}"
     if dependent.kind == "timer":
         return f"Sets the timer that fires in {later}"
@@ -332,10 +349,22 @@ def _key_deliveries(run: _FailingRun) -> Iterator[_Choice]:
         message = run.message_of(step)
         if message is None or step.node not in nodes:
             continue
-        for key in dict.fromkeys(keys):
-            if message.contains(key):
-                yield _Choice(step, f"The message contains {key!r}")
-                break
+        fields = plain(message.message)
+        if not isinstance(fields, dict):
+            continue
+        # A small number may be there by chance, so the reason lets the reader see in which field.
+        matches = [(name, key) for key in keys for name in fields if _holds(fields[name], key)]
+        for name, key in matches[:1]:
+            yield _Choice(step, f"The message has {key!r} in its field `{name}`")
+
+
+def _holds(data: Any, key: Any) -> bool:
+    """Return whether plain data is a key, or has it at any depth. False does not count as 0."""
+    if type(data) is type(key) and data == key:
+        return True
+    if isinstance(data, dict):
+        return any(_holds(item, key) for item in (*data, *data.values()))
+    return isinstance(data, list) and any(_holds(item, key) for item in data)
 
 
 def _last_of_each_path(run: _FailingRun, selection: _Selection) -> Iterator[_Choice]:
@@ -361,10 +390,30 @@ def _last_of_each_path(run: _FailingRun, selection: _Selection) -> Iterator[_Cho
 
     for path in sorted(last_steps, key=rank):
         step = last_steps[path]
-        if step.lines:
-            yield _Choice(step, f"The last time that {step.node} runs exactly these lines")
-        else:
-            yield _Choice(step, f"The last step of this sort at {step.node}")
+        yield _Choice(step, _describe_effects(run, step))
+
+
+def _describe_effects(run: _FailingRun, step: RecordedStep) -> str:
+    """Say what a step changes and sends, so that a reader notices if something is missing."""
+    events = run.events_of(step)
+    attributes = [change.attribute for change in step.changes]
+    if not step.lines:  # In a long run, an early step has no `changes`.
+        attributes += [name for event in events if event.kind == "state" for name in event.data]
+    kinds = [class_name_of(event.data) for event in events if event.kind == "send"]
+
+    if attributes:
+        changing = f"changes {_list_briefly(f'`{name}`' for name in attributes)}"
+    elif any(event.kind == "disk" for event in events):
+        changing = "writes to its disk"
+    else:
+        changing = "changes no attribute" if step.lines else "changes no public attribute"
+    return f"{step.node} {changing} and sends {_list_briefly(kinds) or 'nothing'}"
+
+
+def _list_briefly(names: Iterable[str]) -> str:
+    distinct_names = list(dict.fromkeys(names))
+    ellipsis = ["…"] if len(distinct_names) > _MAX_NAMES_IN_REASON else []
+    return ", ".join(distinct_names[:_MAX_NAMES_IN_REASON] + ellipsis)
 
 
 def _with_new_paths(

@@ -20,12 +20,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import zip_longest
+from typing import Any, NamedTuple
 
 import msgspec
 
 from labkit.check.invariants import Violation
 from labkit.check.runner import collector_paused
-from labkit.engine.difference import abbreviate
+from labkit.engine.descriptions import brief
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -47,8 +48,25 @@ RETIMING_BUDGET = 40_000
 MAX_RETIMED_RUNS = 20
 # An outline is stored, so it is cut short. An edit nearly always shows long before that.
 MAX_OUTLINE_LENGTH = 2_000
+MAX_VALUE_CHARACTERS = 300
+# Of two values that differ, this many words are quoted on each side of the first difference.
+_CONTEXT_WORDS = 2
 
 _ACTION_KINDS = ("send", "deliver", "timer", "disk", "crash", "start")
+
+
+class _Action(NamedTuple):
+    """Something that a node did.
+
+    Attributes:
+        time: The virtual time.
+        text: A sentence without the values, such as "n1 sends `Vote(...)` to n2".
+        values: The text of each field that it sent, or of each item that it saved.
+    """
+
+    time: float
+    text: str
+    values: dict[str, str]
 
 
 class Outline(msgspec.Struct, frozen=True):
@@ -57,13 +75,13 @@ class Outline(msgspec.Struct, frozen=True):
     Attributes:
         rule: The name of the property that was violated.
         end: The virtual time of the violation.
-        actions: What the nodes did, each as its virtual time and a sentence.
+        actions: What the nodes did.
         moves: What was done to them, if the run can be retimed.
     """
 
     rule: str
     end: float
-    actions: tuple[tuple[float, str], ...]
+    actions: tuple[_Action, ...]
     moves: tuple[Move, ...]
 
     @classmethod
@@ -81,19 +99,8 @@ class Outline(msgspec.Struct, frozen=True):
     def divergence(self, trace: Trace) -> str:
         """Say where a trace first takes another course, or return "" if it does not."""
         for before, now in zip_longest(self.actions, _actions(trace, self.end)):
-            if before == now:
-                continue
-            if before is None:
-                return f"at {now[0]:.3f} s {now[1]}, which is new"
-            if now is None:
-                return f"at {before[0]:.3f} s {before[1]} in the old run, but no longer"
-            if before[1] == now[1]:
-                digits = 3 if f"{before[0]:.3f}" != f"{now[0]:.3f}" else 6
-                return f"{now[1]} at {now[0]:.{digits}f} s instead of {before[0]:.{digits}f} s"
-            return (
-                f"at {now[0]:.3f} s {now[1]}, whereas in the old run, at {before[0]:.3f} s, "
-                f"{before[1]}"
-            )
+            if before != now:
+                return _describe_difference(before, now)
         return ""
 
 
@@ -343,30 +350,81 @@ def _count(number: int, noun: str) -> str:
     return f"1 {noun}" if number == 1 else f"{number:,} {noun}s"
 
 
-def _actions(trace: Trace, end: float) -> tuple[tuple[float, str], ...]:
+def _actions(trace: Trace, end: float) -> tuple[_Action, ...]:
     """Return what the nodes did up to a virtual time.
 
     Attributes, notes and the setting of timers are left out. They change with harmless edits, and
     matter only once they lead to one of these actions.
     """
-    actions: list[tuple[float, str]] = []
+    actions: list[_Action] = []
     for event in trace.select(*_ACTION_KINDS):
         if event.time > end or len(actions) == MAX_OUTLINE_LENGTH:
             break
-        actions.append((event.time, _describe(event)))
+        actions.append(_action(event))
     return tuple(actions)
 
 
-def _describe(event: Event) -> str:
+def _action(event: Event) -> _Action:
+    data = plain(event.data) if event.kind in ("send", "disk") else {}
+    fields = data if isinstance(data, dict) else {"value": data}
+    values = {
+        str(name): brief(repr(value) if isinstance(value, str) else value, MAX_VALUE_CHARACTERS)
+        for name, value in fields.items()
+        if name != "$"
+    }
+    return _Action(event.time, _describe(event, fields), values)
+
+
+def _describe(event: Event, fields: dict[str, Any]) -> str:
     match event.kind:
         case "send":
-            return f"{event.node} sends `{abbreviate(plain(event.data))}` to {event.peer}"
+            arguments = "..." if len(fields) > 1 else ""
+            message = f"`{fields['$']}({arguments})`" if "$" in fields else "a message"
+            return f"{event.node} sends {message} to {event.peer}"
         case "deliver":
             return f"{event.node} receives a message from {event.peer}"
         case "timer":
             return f"{event.node}'s timer `{event.data}` fires"
         case "disk":
-            return f"{event.node} saves `{abbreviate(plain(event.data))}`"
+            return f"{event.node} writes to its disk"
         case "crash":
             return f"{event.node} crashes"
     return f"{event.node} starts"
+
+
+def _describe_difference(before: _Action | None, now: _Action | None) -> str:
+    if now is None:
+        assert before is not None
+        return f"at {before.time:.3f} s {before.text} in the old run, but no longer"
+    action = f"at {now.time:.3f} s {now.text}"
+    if before is None:
+        return f"{action}, which is new"
+    if before.text != now.text:
+        return f"{action}, whereas in the old run, at {before.time:.3f} s, {before.text}"
+
+    for name in now.values | before.values:
+        if name not in now.values:
+            return f"{action}, now without `{name}`"
+        if name not in before.values:
+            return f"{action}, now with `{name}`"
+        if now.values[name] != before.values[name]:
+            new, old = _excerpts(now.values[name], before.values[name])
+            return f"{action}, with `{new}` instead of `{old}` in `{name}`"
+    digits = 3 if f"{before.time:.3f}" != f"{now.time:.3f}" else 6
+    return f"{now.text} at {now.time:.{digits}f} s instead of {before.time:.{digits}f} s"
+
+
+def _excerpts(first: str, second: str) -> tuple[str, str]:
+    """Cut two different texts down to the words around their first difference."""
+    pairs = zip_longest(first.split(), second.split())
+    position = next(index for index, (one, other) in enumerate(pairs) if one != other)
+    start = max(0, position - _CONTEXT_WORDS)
+    end = position + _CONTEXT_WORDS + 1
+
+    def excerpt(text: str) -> str:
+        words = text.split()
+        opening = ["…"] if start else []
+        closing = ["…"] if end < len(words) else []
+        return " ".join(opening + words[start:end] + closing)
+
+    return excerpt(first), excerpt(second)

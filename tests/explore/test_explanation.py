@@ -12,7 +12,8 @@ from labkit.check import Rule, Violation, cite
 from labkit.engine.trace import Trace
 from labkit.explore import Experiment, Plan, SystemModel, picture
 from labkit.explore.counterexample import counterexample_of
-from labkit.explore.explanation import MAX_LISTED_STEPS
+from labkit.explore.counterexample_view import counterexample_html
+from labkit.explore.explanation import MAX_LISTED_STEPS, _holds
 
 
 class Put(Message):
@@ -136,7 +137,25 @@ def test_a_delivery_that_carries_the_cited_key_is_listed():
         return [cite(call, "c1 does not find tea", key="jam")]
 
     listed = reasons(counterexample(the_key))
-    assert listed["n2 receives Copy(key='jam') from n1"] == "The message contains 'jam'"
+    reason = listed["n2 receives Copy(key='jam') from n1"]
+    assert reason == "The message has 'jam' in its field `key`"
+
+
+def test_a_cited_zero_is_not_found_in_false():
+    assert _holds({"items": [0]}, 0)
+    assert not _holds({"items": [False]}, 0)
+
+
+def test_the_reason_for_a_path_says_what_the_step_changes_and_sends():
+    listed = reasons(counterexample())
+    ignored_copy = listed["n2 receives Copy(key='tea') from n1"]
+    assert ignored_copy == "n2 changes no attribute and sends nothing"
+    assert listed["n2 timer beat fires"] == "n2 changes no attribute and sends Beat"
+    assert listed["n2 receives Beat() from n1"] == "n2 changes `beats` and sends nothing"
+
+
+def test_the_debugging_tip_points_at_no_particular_step():
+    assert "debug(step=N)" in counterexample_html(counterexample())
 
 
 def test_the_writer_of_a_value_that_the_evidence_read_is_listed():
@@ -203,19 +222,19 @@ class GreedyHoarder(Hoarder):
 
 @pytest.mark.parametrize("program", [Replica, Hoarder, GreedyHoarder])
 def test_a_run_that_does_not_fit_keeps_its_listed_steps_and_says_so(program, monkeypatch):
-    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 5_500)
+    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 5_700)
     found = replace(counterexample(program=program))
     debugger = found.picture["debugger"]
     numbers = [step["number"] for step in debugger["steps"]]
     assert {step.number for step in found.steps} <= set(numbers)
     assert numbers == sorted(numbers) and len(numbers) < debugger["total"]
     assert any("has room for" in notice for notice in debugger["notices"])
-    assert picture._size(found.picture) <= 5_500
+    assert picture._size(found.picture) <= 5_700
     assert_steps_are_drawn(found)
 
 
 def test_a_value_that_does_not_fit_is_not_drawn_as_none(monkeypatch):
-    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 5_500)
+    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 5_700)
     found = replace(counterexample(program=GreedyHoarder))
     hoards = [node.attributes["hoard"] for node in found.view().moment.nodes]
     assert hoards and set(hoards) == {picture.TOO_LARGE}
@@ -254,3 +273,13 @@ def test_a_long_test_is_not_saved_with_the_report():
     found = replace(counterexample(), test="# a delivery\n" * 1_000)
     html = found._repr_mimebundle_()["text/html"]
     assert "# a delivery" not in html and "as_test()" in html
+
+
+def test_a_step_that_only_created_a_container_is_not_said_to_change_a_missing_item():
+    class Forgetful(Replica):
+        def start(self):
+            self.keys = {}
+
+    assert reasons(counterexample(program=Forgetful))["n2 starts"].startswith(
+        "Leaves `self.keys['tea']` as step"
+    )

@@ -163,3 +163,25 @@ def test_liveness_is_not_judged_if_withheld_messages_make_an_expectation_fail():
     experiment = Experiment(slow_trader, workload, [progress], MODEL, as_written=True)
     assert experiment.run(Plan(0)).violation.property == "Progress"
     assert experiment.run(Plan(0, schedule=Timetable(rest=None))).violation is None
+
+
+def test_another_course_is_described_by_the_words_that_differ():
+    class Order(Message):
+        number: int
+        text: str
+
+    def run_with(word):
+        class Sender(Node):
+            def start(self):
+                self.send("n2", Order(1, f"{'very ' * 20}{word} {'tea ' * 20}"))
+                assert self.id == "n1"
+
+        return Experiment(Sender, model=SystemModel(2)).run(Plan(0))
+
+    outline = Outline.of(run_with("hot"))
+    stored = msgspec.json.decode(msgspec.json.encode(outline), type=Outline)
+    assert stored.divergence(run_with("hot").trace) == ""
+    assert stored.divergence(run_with("cold").trace) == (
+        "at 0.000 s n1 sends `Order(...)` to n2, with `… very very cold tea tea …` instead of "
+        "`… very very hot tea tea …` in `text`"
+    )
