@@ -70,8 +70,13 @@ def test_a_mistake_lasts_until_it_is_withdrawn():
     assert [(one.since, one.until) for one in suspicions(run)] == [(2.0, 4.0), (5.0, 6.0)]
     assert mistakes(run) == 2 and accuracy(run).diagnosis == "impatient"
     assert withdrawn(2.5)(run) is None and withdrawn(1.5)(run).time == pytest.approx(3.5)
-    assert few_mistakes(2, "")(run) is None and few_mistakes(1, "", stalls=1)(run) is None
-    assert few_mistakes(1, "")(run).time == pytest.approx(5.0)
+
+    def no_hint(past, step, suspect):
+        return ""
+
+    assert few_mistakes(2, no_hint)(run) is None
+    assert few_mistakes(1, no_hint, stalls=1)(run) is None
+    assert few_mistakes(1, no_hint)(run).time == pytest.approx(5.0)
 
 
 def test_a_suspicion_that_outlasts_a_restart_is_no_mistake_but_must_end():

@@ -73,7 +73,7 @@ def test_a_missing_file_or_one_that_is_not_a_trace_is_refused(lines, tmp_path):
 
 def test_the_docs_list_every_event_kind_and_header_key():
     text = DOCS.read_text()
-    table = text[text.index("| kind | node |") :]
+    table = text[text.index("| kind | node |") : text.index("## The steps of a counterexample")]
     assert set(re.findall(r"^\| `(\w+)` \|", table, re.MULTILINE)) == set(KINDS) - {"write"}
     header = json.loads(re.search(r"^\{.*\}$", text, re.MULTILINE)[0])
     assert set(header) == set(Trace().header())

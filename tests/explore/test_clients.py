@@ -211,7 +211,7 @@ def test_client_requests_are_taken_from_a_fault_free_run_of_the_workload():
 def test_a_script_works_with_every_strategy():
     report = explore(Eager, ONE_WRITE, atomic, runs=200, workers=1, progress=False)
     assert not report
-    assert len(report.counterexample.steps) <= 6
+    assert report.counterexample.length <= 6
 
 
 def test_a_counterexample_with_clients_exports_a_failing_test():

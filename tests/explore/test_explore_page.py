@@ -32,7 +32,7 @@ def test_every_code_block_in_the_docs_gives_the_documented_result(shown):
     assert perfect
     assert harsh
     assert not report
-    assert len(report.counterexample.steps) <= 7
+    assert report.counterexample.length <= 7
     assert not exhaustive
     assert invariant
     assert invariant.runs > 500

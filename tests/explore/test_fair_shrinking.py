@@ -18,6 +18,7 @@ from labkit.explore import (
     invariant,
 )
 from labkit.explore.counterexample import counterexample_of
+from labkit.explore.retrying import retry
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Decide, Decided, Forgetful, TellsOnce, all_learn, decide
@@ -211,6 +212,8 @@ def test_the_corrected_program_passes_the_counterexample_and_its_test(case):
     with pytest.raises(AssertionError, match=counterexample.violation.property):
         test()
     names[experiment.program.__name__] = corrected
+    # For a rare bug, the test would go on to hundreds of ordinary runs.
+    names["retry"] = lambda experiment, plan, runs: retry(experiment, plan, runs=min(runs, 6))
     test()
 
 

@@ -69,7 +69,8 @@ def test_a_stale_read_is_shown_with_the_write_that_it_missed():
     report = explore(Store, drive, [one_copy], model=MODEL, runs=20, workers=1)
     counterexample = report.counterexample
     assert counterexample is not None and not report
-    assert [step.node for step in counterexample.steps] == ["n1", "c1", "n2", "c2"]
+    deliveries = [step for step in counterexample.steps if step.text.startswith("receives")]
+    assert [step.node for step in deliveries] == ["n1", "c1", "n2", "c2"]
     assert counterexample.violation.time == counterexample.trace[counterexample.violation.seq].time
     assert counterexample.trace[counterexample.violation.seq].kind == "ok"
 

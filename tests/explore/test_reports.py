@@ -173,7 +173,7 @@ def test_a_report_is_displayed_in_a_cell(report):
     )
 
 
-def test_the_view_stops_at_the_violation_and_omits_irrelevant_events(report):
+def test_the_view_stops_at_the_violation_and_has_every_step_of_a_short_run(report):
     counterexample = report.counterexample
     view = counterexample.view()
     events = view.document["events"]
@@ -184,7 +184,9 @@ def test_the_view_stops_at_the_violation_and_omits_irrelevant_events(report):
         id for kind, id in zip(events["kind"], events["id"], strict=True) if kind == "deliver"
     ]
     sent = [id for kind, id in zip(events["kind"], events["id"], strict=True) if kind == "send"]
-    assert sorted(delivered) == sorted(sent)
+    assert set(delivered) <= set(sent)
+    debugger = view.document["debugger"]
+    assert len(debugger["steps"]) == debugger["total"]
 
 
 def test_text_from_a_program_is_escaped(report):
