@@ -78,7 +78,7 @@ _VERDICT_TEMPLATE = """
 <div class="labkit-result"><style>{{ style|safe }}</style>{{ body|safe }}{{ script|safe }}</div>
 """
 
-_ADVICE = "Find the first step below that does not do what you meant."
+_ADVICE = "Work back from the violation to the first step that does not do what you meant."
 
 # More evidence would push the next thing to do off the screen. The replay lists the rest.
 MAX_SHOWN_EVIDENCE = 6

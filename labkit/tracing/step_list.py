@@ -250,7 +250,7 @@ class StepList:
         if event.kind == "duplicate" and (original := self._original_of(event)):
             self._messages[event.id] = original
         if event.kind in ("duplicate", "corrupt"):
-            step = self._add_for(event, "fault", describe(event))
+            step = self._add_for(event, "fault", _without_subject(describe(event), event))
         else:
             text = describe_in_transit(event, self._message_text(event))
             step = self._add_for(event, "fault", text)
@@ -308,6 +308,7 @@ def _set_cause(step: RecordedStep, cause: int | None) -> None:
 
 
 def _without_subject(sentence: str, event: Event) -> str:
+    sentence = sentence.removeprefix("the network ")
     return sentence.removeprefix(f"{event.node} ").removeprefix(f"{event.node}'s ")
 
 

@@ -5,6 +5,7 @@ import re
 import pytest
 from playwright.sync_api import Page, expect
 
+from labkit import Cluster, Node
 from labkit.view import Replay
 from tests.view.protocol_runs import commits
 from tests.view.runs import eventful_run
@@ -25,6 +26,22 @@ def cells(page: Page, node: str) -> list[str]:
 def test_votes_and_logs_are_not_mistaken_for_transactions(page: Page, tmp_path):
     show(page, tmp_path, eventful_run(), 0.5)
     expect(page.locator("[data-view=commit] .lk-empty")).to_contain_text("No transaction yet")
+
+
+class Proposer(Node):
+    def start(self):
+        self.votes = {1: [self.id]}
+        self.status = "ready"
+        self.promised = 1
+
+
+def test_a_log_of_slots_is_offered_neither_as_transactions_nor_as_ballots(page: Page, tmp_path):
+    cluster = Cluster(Proposer, size=3)
+    cluster.run(0.1)
+    page.goto(Replay(cluster).save(tmp_path / "run.html").as_uri())
+    expect(page.get_by_role("button", name="Every variable")).to_be_visible()
+    expect(page.get_by_role("button", name="Atomic commit")).to_have_count(0)
+    expect(page.get_by_role("button", name="Ballots")).to_have_count(0)
 
 
 def test_table_shows_decided_and_in_doubt_nodes_at_the_cursor(page: Page, tmp_path):

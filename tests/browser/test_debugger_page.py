@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import FrameLocator, Page, expect
 
 from labkit.view import Replay
+from labkit.view.director import story
 from tests.harness.axe import violations
 from tests.harness.browser import click_flight
 from tests.view.debugged_run import MARKUP, debugged_run
@@ -104,6 +105,40 @@ def test_a_long_run_has_only_the_rows_around_the_selected_step_on_the_page(page:
     expect_step(player, 101)
     expect(player.locator(".lk-step-row[aria-current=step] > i")).to_have_text("101")
     expect(player.locator(".lk-step-row")).to_have_count(100)
+
+
+def test_a_long_step_shows_its_sender_and_all_that_it_read(page: Page):
+    document = debugged_run()
+    last_step = document["debugger"]["steps"][-1]
+    last_step["text"] = f"receives Ask(numbers={list(range(50))}) from n2"
+    document["debugger"]["steps"][2]["reads"] = last_step["reads"] * 20
+    player = open_report(page, document)
+    overflow = "box => box.scrollWidth - box.clientWidth + box.scrollHeight - box.clientHeight"
+
+    row = player.locator(".lk-step-row[aria-current=step] > span")
+    expect(row).to_contain_text("49]) from n2")
+    assert row.evaluate(overflow) == 0
+
+    player.locator(".lk-step-row").first.click()
+    expect_step(player, 3)
+    page.frames[1].wait_for_function("() => innerHeight >= document.body.scrollHeight")
+    assert player.locator(".lk-step-effects").evaluate(overflow) == 0
+
+
+def test_a_view_that_opens_below_the_window_scrolls_into_it(page: Page):
+    page.set_viewport_size({"width": 900, "height": 500})
+    player = open_report(page, debugged_run())
+    player.get_by_role("button", name="Every variable").click()
+    expect(player.locator("[data-view=table]")).to_be_in_viewport(ratio=0.9)
+
+
+def test_nodes_with_and_without_lines_of_values_are_filled_alike(page: Page):
+    document = debugged_run()
+    fill = {"kind": "fill", "of": "voted_for", "has": "n2"}
+    document["story"] = story(document) | {"carries": {"n1": fill}}
+    player = open_report(page, document)
+    expect(player.locator("[data-of=n1]").first).to_contain_text("voted_for")
+    expect(player.locator(".lk-holding")).to_have_attribute("data-node", "n1")
 
 
 def test_a_programs_texts_are_never_markup(page: Page):

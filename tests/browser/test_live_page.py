@@ -30,6 +30,21 @@ def test_an_empty_view_says_what_to_do(empty_page: Page):
     expect(empty_page.locator(".lk-node").first).to_have_attribute("aria-label", "n1, not started")
 
 
+def test_a_debugging_session_shows_a_caption_only_at_the_step_that_it_is_about(page: Page):
+    document = eventful_run() | {"steered": "cell"}
+    events = document["events"]
+    crash_time = events["time"][events["kind"].index("crash")]
+    open_widget(page, document, known=document["now"], openAt=crash_time, stay=True)
+    expect(page.locator(".lk-words")).to_contain_text("crashes")
+    expect(page.locator(".lk-caption")).to_be_visible()
+
+    count = events["kind"].index("deliver", events["kind"].index("crash")) + 1
+    destination = {"type": "go", "run": 0, "count": count, "time": events["time"][count - 1]}
+    page.evaluate("go => view.model.emit({ ...go, runs: view.model.runs })", destination)
+    expect(page.locator(".lk-caption")).to_be_hidden()
+    expect(page.locator(".lk-label")).to_have_count(0)
+
+
 def test_playback_slows_smoothly_for_a_lagging_cluster_and_shows_a_notice(page: Page):
     open_widget(page, known=0.0, openAt=0.0, speed=1, slow=0.004)
     page.click(".lk-play")

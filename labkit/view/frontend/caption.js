@@ -60,6 +60,7 @@ export class CaptionPanel {
     const isViolation = caption?.kind === "violation";
     const outcome = isViolation ? null : film.outcomeAt(time);
     const keyMessage = isViolation || outcome ? -1 : this._keyMessage();
+    this.element.hidden = this.player.isAtStep && !outcome && !this._isAboutLastStep(caption);
 
     const key = [film.version, film.indexAt(time), keyMessage, isLagging, Boolean(outcome)].join();
     if (key === this._drawnKey && caption === this._drawnCaption) return;
@@ -136,6 +137,14 @@ export class CaptionPanel {
       .map((caption) => html("li", {}, formatPhrase(caption.words)));
     this.answerList.hidden = false;
     setChildren(this.answerList, html("li", { class: "lk-note" }, note), items);
+  }
+
+  /** @param {Caption | undefined} caption */
+  _isAboutLastStep(caption) {
+    const { trace, scene: { mark, step: [start, end] } } = this.player;
+    if (mark?.kind === "violation") return true;
+    const seq = caption && !isGap(caption) ? eventOfCaption(trace, caption) : -1;
+    return start <= seq && seq < end;
   }
 
   /**

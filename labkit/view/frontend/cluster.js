@@ -25,6 +25,8 @@ const MESSAGES_TO_JUDGE_LINKS = 40;
 const LINK_FAULTS = ["loss", "latency", "duplicate", "reorder", "corrupt", "clog", "bandwidth"];
 /** Messages have labels only if the nodes' centres are more than this many radii apart. */
 const MIN_SPACING_FOR_LABELS = 2.4;
+/** In the picture of a failure with at most this many nodes, even the smallest have names. */
+const MAX_NAMED_NODES = 20;
 /** The style sheet has this many colours for the sides of a partition. */
 const HULL_COLOUR_COUNT = 4;
 
@@ -124,7 +126,7 @@ export class Picture {
       this.layers.nodes.append(shape.body);
       this.layers.bubbles.append(shape.bubble.element);
     }
-    this.labels = new Labels(this.layers.labels);
+    this.labels = new Labels(this.layers.labels, this.valueLines);
     this.cutLine = svg("line", { class: "lk-cut-line" });
     this.cutText = svg("text", { class: "lk-cut-text" });
     this._listenToPointer();
@@ -154,19 +156,18 @@ export class Picture {
       this._layOut();
     }
 
-    /** @type {Map<number, string>} The labels of the messages that the story is about, by seq. */
-    const labelTexts = new Map();
-    for (const { seq } of scene.flights) {
-      const text = emphasis.film.labels.get(this.trace.id[seq]);
-      if (text !== undefined) labelTexts.set(seq, text);
-    }
-
+    const labelTexts = this._labelTexts(scene, emphasis);
     this._drawHulls(scene);
     this._drawNodes(scene, emphasis);
     this._drawClients(scene, emphasis);
     this._drawLinks(scene, emphasis, labelTexts);
     this._drawFlights(scene, emphasis, labelTexts);
     this._drawCauses(emphasis.causes);
+  }
+
+  /** Return whether the picture explains a failure, in a replay or in a debugging session. */
+  _isOfFailure() {
+    return Boolean(this.trace.debugger) || Object.keys(this.trace.drawnValues).length > 0;
   }
 
   /* --- Layout --- */
@@ -177,7 +178,7 @@ export class Picture {
     this._placedClientCount = trace.clients.length;
 
     const placement = placeNodes(trace.positions, this.size, trace.clients.length, {
-      hasValues: Boolean(trace.debugger),
+      hasValues: this._isOfFailure(),
     });
     this.radius = placement.radius;
     this.spacing = placement.spacing;
@@ -285,6 +286,29 @@ export class Picture {
   /* --- Drawing --- */
 
   /**
+   * Return the labels of the messages that the story is about, by seq. At a single step, these are
+   * only the messages that it sends.
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  _labelTexts({ flights, step: [stepStart] }, { film, isAtStep, causes }) {
+    const { trace } = this;
+    /** @param {number} send */
+    const linkOf = (send) => [trace.node[send], trace.peer[send]].sort().join();
+    const linksWithArrows = new Set(causes.map(({ send }) => linkOf(send)));
+
+    /** @type {Map<number, string>} */
+    const texts = new Map();
+    for (const { seq } of flights) {
+      // A label on top of an arrow would seem to name the arrow's message.
+      if (isAtStep && (seq < stepStart || linksWithArrows.has(linkOf(seq)))) continue;
+      const text = film.labels.get(trace.id[seq]);
+      if (text !== undefined) texts.set(seq, text);
+    }
+    return texts;
+  }
+
+  /**
    * Enclose each side of the partition.
    * @param {Scene} scene
    */
@@ -314,7 +338,8 @@ export class Picture {
    */
   _drawNodes(scene, emphasis) {
     const { film, selected } = emphasis;
-    const tallies = votesAt(emphasis.caption, scene.time);
+    // The votes belong to a caption, which need not be about the step that the reader looks at.
+    const tallies = votesAt(emphasis.isAtStep ? undefined : emphasis.caption, scene.time);
     /** @type {Map<string, string>} */
     const votedFor = new Map();
     for (const [candidate, tally] of tallies) {
@@ -325,18 +350,25 @@ export class Picture {
     const causeNodes = new Set(emphasis.causes.map((cause) => cause.node));
     // At a violation no node is coloured, so that the marked ones stand out.
     const isViolation = scene.mark?.kind === "violation";
+    // Lines of values replace the text that says what an automatic colour stands for.
+    const isOfFailure = this._isOfFailure();
+    const isColourExplained = Boolean(film.watched) || !isOfFailure;
+    const hasColours = !isViolation && isColourExplained;
 
     for (const node of scene.nodes) {
       const { id } = node;
       const shape = this.shapes.get(id);
       const hasSideLetter = this._hullsOverlap && node.group >= 0;
       const hasValueLines = this.valueLines.draw(id, scene.count);
+      // A fill needs no room, and would mislead if only the nodes without lines had it.
+      const hasCarry = !hasValueLines || film.carries[id]?.kind === "fill";
       shape.draw(node, {
         tally: tallies.get(id),
         votedFor: votedFor.get(id),
         voterCount: scene.counts.nodes,
-        carry: hasValueLines ? undefined : film.carries[id],
-        appearance: node.up && !isViolation ? appearanceOf(film, id, scene.time, node) : {},
+        carry: hasCarry ? film.carries[id] : undefined,
+        appearance: node.up && hasColours ? appearanceOf(film, id, scene.time, node) : {},
+        needsName: isOfFailure && scene.nodes.length <= MAX_NAMED_NODES,
         isCause: causeNodes.has(id),
         isSelected: selected?.type === "node" && selected.id === id,
         isPicked: emphasis.partitionSide.has(id),

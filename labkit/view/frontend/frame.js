@@ -8,7 +8,7 @@ import {
   setText,
   withCodeSpans,
 } from "./dom.js";
-import { watchSize } from "./page.js";
+import { heightKeeper, scrollToNew, watchSize } from "./page.js";
 import { ViewMenu } from "./view_menu.js";
 import { FALLBACK_VIEWS, VIEWS } from "./views.js";
 
@@ -119,29 +119,6 @@ class ViewBox {
     }
     this.resize({ force: true });
   }
-}
-
-/**
- * Return an observer that lets elements grow taller but not shorter, so that the content below them
- * does not jump during playback. An element may shrink again when its width changes.
- */
-function heightKeeper() {
-  /** @type {WeakMap<Element, {width: number, height: number}>} */
-  const minSizes = new WeakMap();
-  return new ResizeObserver((entries) => {
-    for (const entry of entries) {
-      const element = /** @type {HTMLElement} */ (entry.target);
-      const { inlineSize: width, blockSize: height } = entry.borderBoxSize[0];
-      const minSize = minSizes.get(element);
-      if (minSize && width !== minSize.width) {
-        element.style.minHeight = "";
-        minSizes.set(element, { width, height: 0 });
-      } else if (!minSize || height > minSize.height) {
-        element.style.minHeight = `${height}px`;
-        minSizes.set(element, { width, height });
-      }
-    }
-  });
 }
 
 /**
@@ -290,6 +267,7 @@ export class Frame {
     const otherNames = this.names.filter((other) => other !== name);
     this._show(this._boxes.has(name) ? otherNames : [...otherNames, name]);
     this.onchange?.(this.names);
+    if (this._boxes.has(name)) scrollToNew(this._boxes.get(name).element);
 
     // The focus is lost if it was in the view that has just been closed.
     const playerRoot = this.element.parentElement;

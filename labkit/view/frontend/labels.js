@@ -6,6 +6,7 @@ import { clip, textWidth } from "./words.js";
 
 /** @import { Geometry } from "./layout.js" */
 /** @import { Emphasis, Flight, Glyph, Point } from "./types.d.ts" */
+/** @import { ValueLines } from "./value_lines.js" */
 
 const MAX_TEXT_LENGTH = 26;
 /** A lost message's label stops at this fraction of the way, so that it does not seem to arrive. */
@@ -29,13 +30,17 @@ export class Labels {
   /** @type {Map<number, SVGGElement>} The visible labels, by the seq of the message's send. */
   _elements = new Map();
 
-  /** @param {SVGElement} layer */
-  constructor(layer) {
+  /**
+   * @param {SVGElement} layer
+   * @param {ValueLines} valueLines
+   */
+  constructor(layer, valueLines) {
     this.layer = layer;
+    this.valueLines = valueLines;
   }
 
   /**
-   * Show each label that covers neither a node nor another label.
+   * Show each label that covers no node, no line of values and no other label.
    * @param {Flight[]} flights
    * @param {Map<number, string>} texts By the seq of the send.
    * @param {Geometry} geometry
@@ -64,6 +69,7 @@ export class Labels {
       const box = placeLabel(flight, text, geometry, reducedMotion);
       if (!box) continue;
       if ([...centres.values()].some((centre) => coversNode(box, centre, radius))) continue;
+      if (this.valueLines.overlaps(box, (box.scale * LABEL_HEIGHT) / 2)) continue;
       if ([...boxes.values()].some((other) => boxesOverlap(box, other))) continue;
 
       sendersAndTexts.add(senderAndText);

@@ -22,6 +22,8 @@ const LETTER_ASPECT = 0.57;
 // Text that would be smaller than this, in pixels, is omitted.
 const MIN_NAME_FONT_SIZE = 7.5;
 const MIN_DETAIL_FONT_SIZE = 8.4;
+/** The size of a name that is needed, although it may not fit in its node. */
+const NEEDED_NAME_FONT_SIZE = 9.5;
 
 // The limits of a timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full
 // turn as one arc.
@@ -35,6 +37,7 @@ const MAX_ARC_TURNS = 0.9999;
  * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
  * @property {boolean} isMarked Whether the violation is about it.
  * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
+ * @property {boolean} needsName Whether its name is drawn even if it does not fit.
  * @property {string | undefined} pendingText Such as "crashing…".
  * @property {string} sideLetter Its side of the partition, if the sides' hulls overlap.
  * @property {Tally | undefined} tally Its votes, if it is collecting any.
@@ -203,7 +206,7 @@ export class NodeShape {
    * @param {NodeContext} context
    * @param {string} status
    */
-  _drawContents(node, { appearance, carry }, status) {
+  _drawContents(node, { appearance, carry, needsName }, status) {
     const { radius, width } = this;
     const watchedText = appearance.text ?? "";
     const fitsInside = watchedText.length <= MAX_LETTERS_INSIDE &&
@@ -217,7 +220,7 @@ export class NodeShape {
     if (node.up && node.label && node.label !== status && !isLabelReplaced) {
       details.push(node.label);
     }
-    this._drawTextInside(details, watchedText ? "" : node.short);
+    this._drawTextInside(details, watchedText ? "" : node.short, needsName);
 
     const fontSizeBelow = textBelow ? Math.max(10, fittingFontSize(textBelow, 14, width)) : 0;
     drawTextLine(this.textBelow, textBelow, { size: fontSizeBelow, y: radius + 14 });
@@ -235,8 +238,9 @@ export class NodeShape {
    * Draw the name, and below it the details that fit at a readable size.
    * @param {string[]} details At most two.
    * @param {string} fallback A shorter text, which is drawn if no detail fits.
+   * @param {boolean} needsName
    */
-  _drawTextInside(details, fallback) {
+  _drawTextInside(details, fallback, needsName) {
     const { radius } = this;
     /** @param {string} text */
     const detailSize = (text) => fittingFontSize(text, Math.min(13, radius * 0.31), radius * 1.66);
@@ -253,8 +257,9 @@ export class NodeShape {
     const lineHeight = radius * 0.36;
     const nameY = -lineHeight * nameShift;
     const nameSize = fittingFontSize(this.id, Math.min(20, radius * 0.46), radius * 1.72);
+    const sizeIfCramped = needsName ? NEEDED_NAME_FONT_SIZE : 0;
     drawTextLine(this.name, this.id, {
-      size: nameSize >= MIN_NAME_FONT_SIZE ? nameSize : 0,
+      size: nameSize >= MIN_NAME_FONT_SIZE ? nameSize : sizeIfCramped,
       y: nameY,
     });
 

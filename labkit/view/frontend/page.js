@@ -3,6 +3,9 @@ import { html } from "./dom.js";
 
 /** @import { Palette } from "./types.d.ts" */
 
+/** A host resizes an iframe within this time. A later change of size is the reader's. */
+const HOST_RESIZE_MILLISECONDS = 1000;
+
 /** The style sheet defines a variable --lk-<name> for each of these. */
 const COLOR_NAMES = [
   "text",
@@ -82,6 +85,41 @@ export function watchSize(element, onchange) {
   });
   observer.observe(element);
   return () => observer.disconnect();
+}
+
+/**
+ * Return an observer that lets elements grow taller but not shorter, so that the content below them
+ * does not jump during playback. An element may shrink again when its width changes.
+ */
+export function heightKeeper() {
+  /** @type {WeakMap<Element, {width: number, height: number}>} */
+  const minSizes = new WeakMap();
+  return new ResizeObserver((entries) => {
+    for (const entry of entries) {
+      const element = /** @type {HTMLElement} */ (entry.target);
+      const { inlineSize: width, blockSize: height } = entry.borderBoxSize[0];
+      const minSize = minSizes.get(element);
+      if (minSize && width !== minSize.width) {
+        element.style.minHeight = "";
+        minSizes.set(element, { width, height: 0 });
+      } else if (!minSize || height > minSize.height) {
+        element.style.minHeight = `${height}px`;
+        minSizes.set(element, { width, height });
+      }
+    }
+  });
+}
+
+/**
+ * Scroll to an element that has just been added, once it is drawn.
+ * @param {HTMLElement} element
+ */
+export function scrollToNew(element) {
+  const scroll = () => element.scrollIntoView({ block: "nearest" });
+  requestAnimationFrame(scroll);
+  // A replay's iframe has room for the element only when its host has resized it (host.js).
+  const signal = AbortSignal.timeout(HOST_RESIZE_MILLISECONDS);
+  globalThis.addEventListener("resize", scroll, { signal });
 }
 
 /**

@@ -39,6 +39,7 @@ const MAX_FRAME_SECONDS = 0.1;
  * @property {KernelPort | null} [port] The connection to a live cluster. A recording has none.
  * @property {RunTree | null} [session] The tree of runs to which this run belongs.
  * @property {number} [run] This run's number in that tree.
+ * @property {boolean} [isSteered] Whether it is the view of a debugging session.
  * @property {number | null} [speed] As for `setPace`.
  * @property {string[] | null} [views] The names of the views to open.
  * @property {(names: string[]) => void} [onviews] Called when the reader opens or closes a view.
@@ -78,6 +79,7 @@ export class Player extends Playback {
     this.root = root;
     this.session = options.session ?? null;
     this.runNumber = options.run ?? 0;
+    this.isSteered = options.isSteered ?? false;
     this.reducedMotion = matchMedia("(prefers-reduced-motion: reduce)").matches;
     this.bookmarks = new Bookmarks(this, options.bookmarks ?? [], options.onbookmarks);
 
@@ -121,6 +123,11 @@ export class Player extends Playback {
       }),
     ];
     this._resize();
+  }
+
+  /** Whether the reader is looking at a single step. What is shown must then be about that step. */
+  get isAtStep() {
+    return !this.playing && (this.isSteered || Boolean(this.debugger));
   }
 
   /** @returns {Handlers} */
@@ -176,6 +183,7 @@ export class Player extends Playback {
     const label = `${trace.title || "Cluster"}: the run, moment by moment. ${KEY_SUMMARY}`;
     root.dataset.layout = trace.layout;
     root.classList.toggle("lk-debugging", Boolean(this.debugger));
+    root.classList.toggle("lk-steered", this.isSteered);
     root.tabIndex = -1;
     setAttribute(root, "role", "group");
     setAttribute(root, "aria-label", label);
@@ -490,13 +498,14 @@ export class Player extends Playback {
   }
 
   _sceneAtCursor() {
-    // The outcome stays on the screen, so notes and the crosses of lost messages are cleared.
-    const rate = this.film.outcomeAt(this.time) ? 0 : this.rate;
+    // An outcome or a step stays on the screen, so earlier notes and lost messages are cleared.
+    const rate = this.isAtStep || this.film.outcomeAt(this.time) ? 0 : this.rate;
     return scene(this.trace, this.time, {
       count: this.count,
       fade: LOSS_FADE_SECONDS * rate,
       recent: this.playing ? CHANGE_HIGHLIGHT_SECONDS * rate : 0,
       noted: NOTE_SECONDS * rate,
+      isCaptioned: !this.debugger && !this.isAtStep,
     });
   }
 
@@ -509,6 +518,7 @@ export class Player extends Playback {
       partitionSide: this.partitionSide,
       reducedMotion: this.reducedMotion,
       playing: this.playing,
+      isAtStep: this.isAtStep,
       glyphs: this._currentGlyphs(),
       marked: findMarked(this.trace, this.scene),
       caption: film.captions[film.indexAt(this.time)],

@@ -50,10 +50,13 @@ export const NOTE_SECONDS = 1.3;
  * @param {number} [options.fade] The virtual seconds in which a lost message's cross fades.
  * @param {number} [options.recent] The virtual seconds for which a change stays highlighted.
  * @param {number} [options.noted] The virtual seconds for which a node's note stays visible.
+ * @param {boolean} [options.isCaptioned] Whether a caption is shown. If it is about a lost message,
+ *   that message stays visible.
  * @returns {Scene}
  */
 export function scene(trace, time, options = {}) {
   const { count = trace.countAt(time), fade = 0.02, recent = 0, noted = 0.3 } = options;
+  const { isCaptioned = true } = options;
   const world = trace.world(count);
   const step = trace.stepAt(count);
   const groups = partitionSides(trace, world);
@@ -66,7 +69,8 @@ export function scene(trace, time, options = {}) {
   const members = nodes.filter((node) => node.record.member);
   const leaders = nodes.filter((node) => node.look === "leader");
 
-  const allFlights = flightsAt(trace, world, time, count, fade);
+  const captionedLosses = isCaptioned ? lossesInCaption(trace, time) : new Set();
+  const allFlights = flightsAt(trace, world, { time, count, fadeSeconds: fade, captionedLosses });
   const flights = sampleFlights(allFlights);
 
   return {
@@ -237,12 +241,9 @@ export function flightEnd(trace, seq) {
  * Return the messages in flight, and the lost ones whose crosses have not faded yet.
  * @param {Trace} trace
  * @param {World} world
- * @param {number} time
- * @param {number} count
- * @param {number} fadeSeconds
+ * @param {{time: number, count: number, fadeSeconds: number, captionedLosses: Set<number>}} moment
  */
-function flightsAt(trace, world, time, count, fadeSeconds) {
-  const captionedLosses = lossesInCaption(trace, time);
+function flightsAt(trace, world, { time, count, fadeSeconds, captionedLosses }) {
   const sends = [...world.flying, ...captionedLosses];
   const oldestVisibleDrop = time - trace.longestFlight - fadeSeconds;
   for (let i = upperBound(trace.drops, count - 1) - 1; i >= 0; i -= 1) {

@@ -17,6 +17,7 @@ class SteeringPanel {
   violation = html("p", { class: "lk-steering-violation", hidden: true });
   lastStep = html("ul");
   options = html("ul", { class: "lk-options" });
+  optionsColumn = column("What happens next?", this.options);
   printed = html("pre", { tabindex: 0 });
   printedColumn = column("Printed", this.printed);
   note = html("p", { class: "lk-facts" });
@@ -45,7 +46,7 @@ class SteeringPanel {
       "div",
       { class: "lk-steering-columns" },
       column("The last step", this.lastStep),
-      column("What happens next? Click to choose", this.options),
+      this.optionsColumn,
       this.printedColumn,
     );
     this.printedColumn.hidden = true;
@@ -96,6 +97,9 @@ class SteeringPanel {
     });
     if (unlisted) items.push(html("li", {}, `and ${unlisted} more`));
     if (!items.length) items.push(html("li", {}, "Nothing, unless you inject a fault."));
+    // The list scrolls, so its heading says how long it is.
+    const hint = options.length > 1 ? `Click one of these ${options.length}` : "Click to choose";
+    setText(this.optionsColumn.firstChild, `What happens next? ${hint}`);
     setChildren(this.options, items);
     this.options.scrollTop = 0;
     if (hadFocus) this.options.querySelector("button")?.focus({ preventScroll: true });
@@ -147,6 +151,14 @@ export class SteeredSession extends Session {
     this._stopWatching();
     this.model.off("msg:custom", this._receiveSteering);
     super.close();
+  }
+
+  /**
+   * @param {number} run
+   * @override
+   */
+  _playerOptions(run) {
+    return { ...super._playerOptions(run), isSteered: true };
   }
 
   /** @override */

@@ -27,8 +27,10 @@ export class Timeline {
    * @param {Trace} trace
    * @param {(time: number) => void} seek
    */
-  constructor({ film, layout }, seek) {
+  constructor({ film, layout, debugger: debuggerDocument }, seek) {
     this.film = film;
+    /** Beside a debugger, a chapter's name would be taken for a description of the selected step. */
+    this._namesSteps = !debuggerDocument;
     /** The compact layout is for reports, which have the verdict above the player. */
     this._namesViolation = layout !== "compact";
     this.seek = seek;
@@ -180,6 +182,8 @@ export class Timeline {
     let heading = name;
     let subheading = formatSeconds(chapter.from, 2);
     if (firstCaption.kind === "violation" && !this._namesViolation) heading = "Violation";
+    const isOrdinary = !["fault", "violation"].includes(firstCaption.kind);
+    if (isOrdinary && !this._namesSteps) heading = `from ${formatSeconds(chapter.from)}`;
     if (isGap(firstCaption)) {
       // A gap is headed only by the first value of its phrase, which is usually its duration.
       heading = formatPhrase(["{}", chapter.name[1] ?? ""]);

@@ -561,6 +561,8 @@ export interface Emphasis {
   partitionSide: Set<string>;
   /** Whether the run is playing. */
   playing: boolean;
+  /** Whether the reader is looking at a single step, in a debugger or a debugging session. */
+  isAtStep: boolean;
   /** The caption at the cursor. */
   caption: Caption | undefined;
   /** The whole story. */

@@ -8,7 +8,8 @@ import { clip, textWidth } from "./words.js";
 
 // Sizes in pixels.
 const LINE_HEIGHT = 13;
-const LETTER_WIDTH = 5.9;
+/** The average in a wide font, such as DejaVu Sans. With less, neighbouring lines overprint. */
+const LETTER_WIDTH = 6.4;
 /** The height of a node's two lines. */
 const BLOCK_HEIGHT = 2 * LINE_HEIGHT;
 // The space between a node and its lines is left to the ring that marks it, and to a crown.
@@ -29,10 +30,24 @@ export class ValueLines {
   element = svg("g", { class: "lk-values" });
   /** @type {Map<string, Room & {texts: SVGTextElement[], stem: SVGElement}>} By node. */
   _blocks = new Map();
+  /** @type {Map<SVGTextElement, {x: number, y: number, halfWidth: number}>} The visible lines. */
+  _extents = new Map();
 
   /** @param {Trace} trace */
   constructor(trace) {
     this.trace = trace;
+  }
+
+  /**
+   * Return whether a box overlaps a visible line.
+   * @param {{x: number, y: number, halfWidth: number}} box
+   * @param {number} halfHeight
+   */
+  overlaps({ x, y, halfWidth }, halfHeight) {
+    return [...this._extents.values()].some((line) =>
+      Math.abs(line.x - x) < line.halfWidth + halfWidth &&
+      Math.abs(line.y - y) < LINE_HEIGHT / 2 + halfHeight
+    );
   }
 
   /** @param {Geometry} geometry */
@@ -65,6 +80,7 @@ export class ValueLines {
       }
     }
     this._blocks = new Map(ids.map((id, index) => [id, blocks[index]]));
+    this._extents.clear();
     this.element.replaceChildren(...blocks.flatMap(({ stem, texts }) => [stem, ...texts]));
   }
 
@@ -76,7 +92,7 @@ export class ValueLines {
    */
   draw(id, count) {
     if (!this._blocks.has(id)) return false;
-    const { x, left, right, texts, stem } = this._blocks.get(id);
+    const { x, top, left, right, texts, stem } = this._blocks.get(id);
     const changes = this.trace.drawnValues[id] ?? [];
     const letterCount = Math.floor((right - left - 2 * MARGIN) / LETTER_WIDTH);
     const [, lines = []] = changes[upperBound(changes, count, ([since]) => since) - 1] ?? [];
@@ -85,8 +101,12 @@ export class ValueLines {
     for (const [index, element] of texts.entries()) {
       const text = index < shownLines.length ? clip(shownLines[index], letterCount) : "";
       const halfWidth = (textWidth(text) * LETTER_WIDTH) / 2 + MARGIN;
+      const centreX = clamp(x, left + halfWidth, right - halfWidth);
+      const centreY = top + (index + 0.5) * LINE_HEIGHT;
       setText(element, text);
-      setAttribute(element, "x", clamp(x, left + halfWidth, right - halfWidth));
+      setAttribute(element, "x", centreX);
+      if (text) this._extents.set(element, { x: centreX, y: centreY, halfWidth });
+      else this._extents.delete(element);
     }
     stem.toggleAttribute("hidden", !shownLines.length);
     return shownLines.length > 0;

@@ -16,6 +16,10 @@ import { plural } from "../words.js";
 
 /** Only this many rows around the selected step are on the page, which keeps a long run fast. */
 const PAGE_LENGTH = 100;
+/** A row's text has at most this many characters, which fill about two lines. */
+const MAX_TEXT_LENGTH = 90;
+/** A longer text keeps this many of its last characters, because it ends with the sender. */
+const KEPT_END_LENGTH = 30;
 
 export class StepList {
   /** @type {Step[]} What is listed. */
@@ -213,7 +217,7 @@ export class StepList {
         onclick: () => this.owner.select(step),
       },
       html("i", {}, step.number),
-      html("span", {}, html("b", {}, step.node), " ", step.text),
+      html("span", {}, html("b", {}, step.node), " ", withoutMiddle(step.text ?? "")),
       reason
         ? html("small", {}, facts.length > 0 && html("em", {}, "Evidence "), withCodeSpans(reason))
         : null,
@@ -230,4 +234,10 @@ export class StepList {
     const lowestTop = offsetTop + offsetHeight + margin - rowHolder.clientHeight;
     rowHolder.scrollTop = clamp(rowHolder.scrollTop, lowestTop, offsetTop - margin);
   }
+}
+
+/** @param {string} text */
+function withoutMiddle(text) {
+  if (text.length <= MAX_TEXT_LENGTH) return text;
+  return `${text.slice(0, MAX_TEXT_LENGTH - KEPT_END_LENGTH)}…${text.slice(-KEPT_END_LENGTH)}`;
 }

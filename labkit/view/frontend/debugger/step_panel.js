@@ -10,6 +10,7 @@ import {
   withCodeSpans,
 } from "../dom.js";
 import { TIME_EPSILON } from "../numbers.js";
+import { heightKeeper } from "../page.js";
 import { describeStep, formatSeconds, repr, whyLost } from "../words.js";
 import { lastChange } from "./record.js";
 
@@ -53,6 +54,8 @@ export class StepPanel {
       html("header", {}, this.title, this.whyButton),
       this.columns,
     );
+    // If a short step shrank the page, the notebook could scroll, and move the buttons above.
+    heightKeeper().observe(this.element);
   }
 
   draw() {

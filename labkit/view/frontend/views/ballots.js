@@ -45,7 +45,13 @@ export const ballotsView = {
   title: "Ballots",
   buttonOrder: 5,
   whyEmpty(trace) {
-    if (gather(trace, Ballots).all.length) return null;
+    const { all, knowsAcceptances } = gather(trace, Ballots);
+    if (all.length && knowsAcceptances) return null;
+    if (all.length) {
+      // With only the promises, a ballot that has succeeded would be shown as preempted.
+      return "For a single decision only: no node has a public attribute `accepted_n`. " +
+        'If yours has another name, say which: `drawn = {"accepted": "my_number"}`.';
+    }
     return "No ballot yet: no node has a public attribute `promised` or `accepted_n` that is " +
       "set. Run the cluster for longer, or name your attribute: " +
       '`drawn = {"promised": "my_promise"}`.';
@@ -59,6 +65,8 @@ class Ballots {
   all = [];
   /** @type {{node: string, value: Value, seq: number}[]} When each node learned a chosen value. */
   learned = [];
+  /** Whether a node has an attribute for the ballot that it has accepted. */
+  knowsAcceptances = false;
   /** @type {Map<string, Ballot>} By the JSON of the number. */
   _byNumber = new Map();
   /** @type {Map<string, Values>} Each node's current attributes, by meaning. */
@@ -78,6 +86,7 @@ class Ballots {
     const isAcceptor = attributesAfter.promised !== undefined ||
       attributesAfter.accepted !== undefined;
     if (!isAcceptor) return;
+    if (attributesAfter.accepted !== undefined) this.knowsAcceptances = true;
 
     const hasChanged = (/** @type {string} */ meaning) =>
       JSON.stringify(attributesAfter[meaning]) !== JSON.stringify(attributesBefore[meaning]);

@@ -48,6 +48,8 @@ const PHASES = {
   none: { sign: "", text: "no record", cellClass: "lk-is-none" },
 };
 const FINAL_PHASES = new Set(["commit", "abort", "none"]);
+/** Other protocols use these words too, so they alone do not show that there are transactions. */
+const COMMON_WORDS = /^(ready|voted|end|done|no)$/i;
 
 /** A program for a single transaction keeps its phase in an attribute with one of these names. */
 const PHASE_ATTRIBUTES = new Set(["state", "status", "phase", "decision", "outcome", "vote"]);
@@ -101,7 +103,7 @@ export const commitView = {
   buttonOrder: 6,
   everyFrame: true,
   whyEmpty(trace) {
-    if (gather(trace, Transactions).all.length) return null;
+    if (gather(trace, Transactions).isCommitProtocol) return null;
     return "No transaction yet: no node has a public attribute that records yes, commit or abort " +
       'for a transaction, such as `log = {1: "yes"}` or `decision = {1: "commit"}`. ' +
       "Run the cluster for longer.";
@@ -115,6 +117,8 @@ class Transactions {
   all = [];
   /** @type {Set<string>} The nodes that have counted votes. */
   coordinators = new Set();
+  /** Whether a node has stored a word such as "abort". Votes prove nothing: Paxos has them too. */
+  isCommitProtocol = false;
   /** @type {Map<string, Transaction>} */
   _byId = new Map();
   /**
@@ -216,7 +220,8 @@ class Transactions {
    * @param {PhaseChange} change
    */
   _setPhase(node, id, change) {
-    const { seq, phase } = change;
+    const { seq, phase, word } = change;
+    if (word && !COMMON_WORDS.test(word)) this.isCommitProtocol = true;
     if (!this._byId.has(id)) {
       this.all.push({ id, seq, lastSeq: seq, changesByNode: new Map(), votes: [] });
       this._byId.set(id, this.all.at(-1));
