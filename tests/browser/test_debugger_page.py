@@ -1,5 +1,6 @@
 """The debugger in the replay of a failing run."""
 
+from copy import deepcopy
 from typing import Any
 
 import pytest
@@ -169,3 +170,11 @@ def test_a_replay_with_a_malformed_debugger_still_plays(page: Page):
     player = open_report(page, debugged_run() | {"debugger": {"steps": [7], "paths": "none"}})
     expect(player.locator(".lk-words")).to_have_text("Violated here")
     expect(player.locator(".lk-node")).to_have_count(2)
+
+
+def test_a_step_shows_what_it_did_to_timers(page: Page):
+    document = deepcopy(debugged_run())
+    for step in document["debugger"]["steps"]:
+        step["timers"] = ["cancels <Timer retry #2>"]
+    player = open_report(page, document)
+    expect(player.locator(".lk-step-effects")).to_contain_text("cancels <Timer retry #2>")

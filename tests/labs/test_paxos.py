@@ -2,8 +2,11 @@
 
 import pytest
 
+from labkit import Cluster, Message, Node
 from labkit.authoring.exercise import builder
+from labkit.check import Past
 from labkit.labs.paxos.checks import BROKEN, exercise, judge_schedule
+from labkit.labs.paxos.rules import Ballots, _unsafe_proposal
 
 INITIAL_STATE = ((0, 0, 0),) * 3, (((), 0, frozenset()),) * 3
 
@@ -89,3 +92,22 @@ def test_malformed_schedule_is_rejected_with_a_reason(answer, expected):
 def test_schedule_sends_each_listed_message_once():
     _, cluster = judge_schedule("crash", "ann asks alpha and beta")
     assert len(list(cluster.trace.select("send", node="ann"))) == 2
+
+
+def test_a_proposal_with_a_negative_number_is_cited_without_a_vote():
+    class Accept(Message):
+        slot: int
+        n: int
+        value: str
+
+    class Proposer(Node):
+        def start(self):
+            self.send(self.id, Accept(slot=1, n=-1, value="tea"))
+
+    cluster = Cluster(Proposer, size=1)
+    cluster.run(0.0)
+    past = Past.of(cluster.trace)
+    past.memory = Ballots()
+    past.memory.values[1][-2] = "tea"
+    (accept,) = past.sent()
+    assert len(_unsafe_proposal(past, accept).evidence) == 1
