@@ -5,6 +5,7 @@ import { clip, textWidth } from "./words.js";
 
 /** @import { Geometry } from "./layout.js" */
 /** @import { Trace } from "./trace.js" */
+/** @import { Point } from "./types.d.ts" */
 
 // Sizes in pixels.
 const LINE_HEIGHT = 13;
@@ -15,6 +16,7 @@ const BLOCK_HEIGHT = 2 * LINE_HEIGHT;
 // The space between a node and its lines is left to the ring that marks it, and to a crown.
 const GAP_BELOW = 10;
 const GAP_ABOVE = 15;
+const GAP_BESIDE = 12;
 /** The space beside the lines. */
 const MARGIN = 4;
 
@@ -23,7 +25,8 @@ const MIN_LETTERS = 12;
 
 /**
  * The space for one node's lines.
- * @typedef {{x: number, top: number, left: number, right: number}} Room `x` is the node's.
+ * @typedef {{x: number, top: number, left: number, right: number}} Room The lines are as near
+ *   to `x` as they can be.
  */
 
 export class ValueLines {
@@ -54,18 +57,11 @@ export class ValueLines {
   place({ size, centres, radius }) {
     const ids = this.trace.nodes.filter((id) => Object.hasOwn(this.trace.drawnValues, id));
     const blocks = ids.map((id) => {
-      const { x, y } = centres.get(id);
-      // The links are towards the middle, so the lines go outwards if there is room.
-      const topIfAbove = y - radius - GAP_ABOVE - BLOCK_HEIGHT;
-      const isAbove = topIfAbove > 0 && y < size.height / 2 - radius / 2;
-      const top = isAbove ? topIfAbove : y + radius + GAP_BELOW;
+      const { stemPath, ...room } = roomOf(centres.get(id), { size, centres, radius });
       const texts = [1, 2].map((line) =>
-        svg("text", { "data-of": id, y: top + line * LINE_HEIGHT - 2 })
+        svg("text", { "data-of": id, y: room.top + line * LINE_HEIGHT - 2 })
       );
-      // A stem shows whose lines they are, where they are also close to another node.
-      const stemTop = isAbove ? top + BLOCK_HEIGHT + 1 : y + radius;
-      const stem = svg("path", { d: `M${x} ${stemTop}v${(isAbove ? GAP_ABOVE : GAP_BELOW) - 1}` });
-      return { x, top, left: 0, right: size.width, texts, stem };
+      return { ...room, texts, stem: svg("path", { d: stemPath }) };
     });
 
     for (const block of blocks) {
@@ -111,6 +107,35 @@ export class ValueLines {
     stem.toggleAttribute("hidden", !shownLines.length);
     return shownLines.length > 0;
   }
+}
+
+/**
+ * Choose where a node's lines go, and the stem that shows whose lines they are.
+ * @param {Point} centre
+ * @param {Geometry} geometry
+ * @returns {Room & {stemPath: string}}
+ */
+function roomOf({ x, y }, { size, centres, radius }) {
+  // The links are towards the middle, so the lines go outwards if there is room.
+  const topIfAbove = y - radius - GAP_ABOVE - BLOCK_HEIGHT;
+  const isAbove = topIfAbove > 0 && y < size.height / 2 - radius / 2;
+  const top = isAbove ? topIfAbove : y + radius + GAP_BELOW;
+  const isTaken = [...centres.values()].some((other) =>
+    Math.abs(other.x - x) < radius && other.y + radius > top &&
+    other.y - radius < top + BLOCK_HEIGHT
+  );
+  if (!isTaken) {
+    const stemTop = isAbove ? top + BLOCK_HEIGHT + 1 : y + radius;
+    const stemPath = `M${x} ${stemTop}v${(isAbove ? GAP_ABOVE : GAP_BELOW) - 1}`;
+    return { x, top, left: 0, right: size.width, stemPath };
+  }
+
+  // In a column of nodes, lines above or below a node would seem to be its neighbour's.
+  const side = x < size.width / 2 ? 1 : -1;
+  const edge = x + side * (radius + GAP_BESIDE);
+  const [left, right] = side > 0 ? [edge, size.width] : [0, edge];
+  const stemPath = `M${x + side * radius} ${y}H${edge}`;
+  return { x: edge, top: y - LINE_HEIGHT, left, right, stemPath };
 }
 
 /**
