@@ -76,6 +76,15 @@ def plain(value: Any) -> Any:
     return _plain_object(value)
 
 
+def likely_key(name: str) -> str | int:
+    """Guess the key of a dict that `plain` has turned into this text: "36" was probably 36."""
+    try:
+        number = int(name)
+    except ValueError:
+        return name
+    return number if str(number) == name else name
+
+
 def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
     result = {}
     for key, item in value.items():

@@ -154,7 +154,7 @@ class Counterexample(Displayable):
         return self.rerun()
 
     def view(self, **options: Any) -> Replay:
-        """Return the animation of the run, paused at the violation.
+        """Return the animation of the run, paused at the violation or at its main evidence.
 
         Args:
             **options: As for `labkit.view.Replay`.

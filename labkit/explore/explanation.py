@@ -32,6 +32,7 @@ MAX_LISTED_STEPS = 20
 MAX_EVIDENCE_STEPS = 9
 MAX_FAULTS = 3
 MAX_CAUSES = 5
+MAX_KEY_WRITERS = 2
 MAX_KEY_DELIVERIES = 2
 # A reason should fit on one line of the replay's list.
 _MAX_NAMES_IN_REASON = 3
@@ -76,11 +77,13 @@ class Explanation:
         steps: The listed steps, in the order in which they happened.
         total: The number of steps in the run, up to the violation.
         mentioned: The numbers of the steps that the reasons name.
+        opening: The step to show first, if the last one is not to blame for the violation.
     """
 
     steps: tuple[ListedStep, ...]
     total: int
     mentioned: frozenset[int]
+    opening: int | None = None
 
 
 @dataclass(frozen=True)
@@ -109,7 +112,9 @@ def explain(recording: Recording, trace: Trace, violation: Violation) -> Explana
     faults = list(_faults(run, dependences))
     causes = [choice for choice in dependences if choice.step.changes]
     selection.add(faults, most=MAX_FAULTS)
-    selection.add(_with_new_paths(run, causes, selection), most=MAX_CAUSES)
+    key_writers = _key_writers(run, causes)[:MAX_KEY_WRITERS]
+    selection.add(key_writers)
+    selection.add(_with_new_paths(run, causes, selection), most=MAX_CAUSES - len(key_writers))
     selection.add(_with_new_paths(run, _key_deliveries(run), selection), most=MAX_KEY_DELIVERIES)
     selection.add(_last_of_each_path(run, selection))
     for leftovers in (evidence, faults, causes):
@@ -120,7 +125,17 @@ def explain(recording: Recording, trace: Trace, violation: Violation) -> Explana
         steps=tuple(_listed(run, choice) for choice in choices),
         total=len(run.steps),
         mentioned=frozenset(choice.mentioned for choice in choices if choice.mentioned),
+        opening=None if run.is_last_step_to_blame() else _opening(run, choices),
     )
+
+
+def _opening(run: _FailingRun, choices: list[_Choice]) -> int | None:
+    """Return the most telling cited step, if possible one with code, or else the last listed."""
+    cited_steps = run.cited_steps()
+    candidates = [step for step in cited_steps if step.lines] or cited_steps
+    if candidates:
+        return candidates[0].number
+    return choices[-1].step.number if choices else None
 
 
 def _listed(run: _FailingRun, choice: _Choice) -> ListedStep:
@@ -182,6 +197,20 @@ class _FailingRun:
             return None
         return step
 
+    def cited_steps(self) -> list[RecordedStep]:
+        """Return the steps of the evidence, the most telling first."""
+        return [step for fact in self.violation.evidence if (step := self.step_at(fact.seq))]
+
+    def is_last_step_to_blame(self) -> bool:
+        """Return whether the last step violates the rule, and does not just happen to be last."""
+        if self.is_overdue or self.violation.kind == "liveness":
+            return False
+        cited_numbers = {step.number for step in self.cited_steps()}
+        if not cited_numbers or len(self.steps) in cited_numbers:
+            return True
+        is_judged_at_end = self.violation.seq >= len(self.trace) - 1
+        return self.violation.kind == "safety" and not is_judged_at_end
+
     def message_of(self, step: RecordedStep) -> Envelope | None:
         """Return the message that arrives or is lost in a step."""
         return None if step.kind == "wakeup" else self.messages.get(step.first_seq)
@@ -218,7 +247,7 @@ def _evidence(run: _FailingRun) -> Iterator[_Choice]:
         if step := run.step_at(evidence.seq):
             cited.append((evidence, step))
             yield _Choice(step, evidence.text)
-    if run.steps and not run.is_overdue and (not cited or run.violation.kind == "safety"):
+    if run.steps and not run.is_overdue and (not cited or run.is_last_step_to_blame()):
         yield _Choice(run.steps[-1], "The violation shows after this step")
 
     for evidence, step in cited:
@@ -273,12 +302,33 @@ def _dependences(run: _FailingRun, cited_steps: list[RecordedStep]) -> Iterator[
             continue
         visited.add(step.number)
         if dependent:
-            yield _Choice(step, _describe_dependence(step, run.step(dependent)), dependent)
+            later_step = run.step(dependent)
+            reason = _describe_rot(step, later_step) or _describe_dependence(step, later_step)
+            yield _Choice(step, reason, dependent)
         elif not cited_steps:
             yield _Choice(step, f"The last step that changes something at {step.node}")
         for earlier, further in step.needs.items():
             if earlier not in visited:
                 heappush(heap, (distance + further, -earlier, step.number))
+
+
+def _key_writers(run: _FailingRun, causes: list[_Choice]) -> list[_Choice]:
+    """Return the causes that changed the item at a cited key, which a cited step then reads.
+
+    Other steps may take the same path for other keys, and must not be listed in their place.
+    """
+    keys = [fact.key for fact in run.violation.evidence if fact.key is not None]
+    # A rule sees the key 36 of a dict as "36".
+    key_texts = {*map(repr, keys), *map(str, keys)}
+    cited_reads = {(read.writer, read.name) for step in run.cited_steps() for read in step.reads}
+    return [
+        choice
+        for choice in causes
+        if any(
+            change.key in key_texts and (choice.step.number, change.name) in cited_reads
+            for change in choice.step.changes
+        )
+    ]
 
 
 def _last_changes(run: _FailingRun) -> list[RecordedStep]:
@@ -310,6 +360,16 @@ def _describe_dependence(step: RecordedStep, dependent: RecordedStep) -> str:
     if dependent.kind == "message":
         return f"Sends the message that {later} receives"
     return f"Leads to {later}"
+
+
+def _describe_rot(boot: RecordedStep, dependent: RecordedStep) -> str:
+    """Say which value rotted at a boot and is read by a later step, or return ""."""
+    rotten_names = {change.name for change in boot.changes if change.is_rot}
+    for read in dependent.reads:
+        if read.writer == boot.number and read.name in rotten_names:
+            verb = "may read" if read.is_uncertain else "reads"
+            return f"A disk fault corrupts `{read.name}`, which step {dependent.number} {verb}"
+    return ""
 
 
 def _faults(run: _FailingRun, dependences: list[_Choice]) -> Iterator[_Choice]:

@@ -15,11 +15,12 @@ from enum import Enum, auto
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from labkit.check.invariants import Violation
 from labkit.engine.state import Event
 from labkit.engine.trace import COLUMNS, Trace
-from labkit.engine.values import plain
+from labkit.engine.values import likely_key, plain
 from labkit.explore.explanation import Explanation
 from labkit.tracing import Line, RecordedStep, Recording
 
@@ -157,6 +158,16 @@ class _Writer:
         steps = recording.steps[: explanation.total]
         end_seq = max([violation.seq + 1, *(step.end_seq for step in steps)])
         self._events = [event for event in trace[:end_seq] if event.kind not in _UNDRAWN_EVENTS]
+        # A trace has every key of a dict as a string. Only the recording tells 36 from "36".
+        self._changed_keys = {
+            (change.attribute, change.key)
+            for step in steps
+            for change in step.changes
+            if change.key
+        }
+        self._quoted_attributes = sorted(
+            {attribute for attribute, key in self._changed_keys if _is_quoted_number(key)}
+        )
 
     def document(self, numbers: Iterable[int], detail: _Detail) -> Document:
         steps = [self._recording.steps[number - 1] for number in sorted(numbers)]
@@ -239,34 +250,55 @@ class _Writer:
         return {
             "sources": sources,
             "paths": [[[line.source, line.number] for line in lines] for lines in paths],
-            "steps": [_step_document(step, seqs, paths) for step in steps],
+            "steps": [_step_document(self._until_violation(step), seqs, paths) for step in steps],
             "total": self._explanation.total,
+            "opening": self._explanation.opening,
             "listed": [
                 {"number": step.number, "reason": step.reason} for step in self._explanation.steps
             ],
             "evidence": list(self._evidence()),
             "attributes": list(self._violation.attributes),
+            "quoted": self._quoted_attributes,
             "notices": [*self._recording.notices, *self._notices(len(steps), detail)],
         }
+
+    def _until_violation(self, step: RecordedStep) -> RecordedStep:
+        """Return a step without the arrivals of its messages that come after the violation."""
+        total = self._explanation.total
+        messages = tuple(
+            replace(sent, received=None) if (sent.received or 0) > total else sent
+            for sent in step.sent
+        )
+        return replace(step, sent=messages)
 
     def _evidence(self) -> Iterator[Document]:
         for evidence in self._violation.evidence:
             step = self._recording.step_at(evidence.seq)
             is_shown = step is not None and step.number <= self._explanation.total
+            key = evidence.key
+            if isinstance(key, str) and (evidence.attribute, key) in self._changed_keys:
+                key = likely_key(key)
             yield {
                 "text": evidence.text,
                 "step": step.number if step and is_shown else None,
                 "node": evidence.node,
                 "attribute": evidence.attribute,
-                "key": evidence.key,
+                "key": key,
             }
 
     def _notices(self, step_count: int, detail: _Detail) -> Iterator[str]:
         total = self._explanation.total
+        first, last = self._recording.detailed or (1, total)
+        if first > 1 or last < total:
+            yield f"The run is long, so only steps {first:,} to {min(last, total):,} have details."
         if step_count < total:
             yield f"This replay has room for {step_count:,} of the run's {total:,} steps."
         if detail is _Detail.SMALL_VALUES_AT_SHOWN_STEPS:
             yield "Very large values and messages are not drawn."
+
+
+def _is_quoted_number(key_text: str) -> bool:
+    return key_text.startswith("'") and isinstance(likely_key(key_text[1:-1]), int)
 
 
 def _step_document(

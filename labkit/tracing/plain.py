@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.trace import Trace
+from labkit.engine.values import likely_key
 from labkit.tracing.recording import Change, RecordedStep, Recording
 from labkit.tracing.step_list import StepList, detailed_events
 from labkit.tracing.texts import text_of
@@ -39,7 +40,9 @@ def recording_of(trace: Trace, focus: int | None = None) -> Recording:
         step = steps.begin(node_step.node, node_step.cause, node_step.first, node_step.time)  # type: ignore[arg-type]
         steps.end(_end_of(node_step, trace, next_start))
         states[node_step.node].apply(node_step, step, is_detailed=step.first_seq in detailed)
-    return Recording(steps=steps.finish(), notices=list(steps.notices))
+    return Recording(
+        steps=steps.finish(), notices=list(steps.notices), detailed=steps.detailed_numbers()
+    )
 
 
 def _end_of(step: Step, trace: Trace, next_start: int) -> int:
@@ -65,7 +68,8 @@ class _NodeState:
         writes: list[tuple[str, str, str | None, Any]] = [
             (f"self.{name}", name, None, new) for name, new in node_step.changed.items()
         ]
-        for key, new in node_step.written.items():
+        for written_name, new in node_step.written.items():
+            key = likely_key(written_name)
             writes.append((f"self.disk[{key!r}]", "disk", repr(key), new))
 
         changes = []

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from labkit.cluster import Cluster
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.observation import NodeStepKind, first_seq_of_step
@@ -102,6 +104,7 @@ class Recorder:
             steps=steps,
             sources=self._files.sources,
             notices=list(self._steps.notices),
+            detailed=self._steps.detailed_numbers(),
             late_events=self._steps.late_events,
         )
 
@@ -201,16 +204,23 @@ class Recorder:
             events = self._trace[interrupted.first_seq : interrupted.end_seq]
             written = {key for event in events if event.kind == "disk" for key in event.data}
             for key, value in recovered.items():
-                if not written.isdisjoint(plain({key: None})):
+                if _is_among(key, written):
                     last_seen[key] = value
             self._credit(interrupted, memory.scan_disk(interrupted.number, last_seen))
 
         # Rot is found during the boot. Any other loss or damage comes with an earlier fault.
+        rotten = {key for event in self._trace[boot.first_seq + 1 :] for key in event.data["disk"]}
+        before_rot = {key: value for key, value in recovered.items() if not _is_among(key, rotten)}
+        before_rot |= {key: value for key, value in last_seen.items() if _is_among(key, rotten)}
         faults = [self._steps.last_fault(kind, process.id) for kind in ("crash", "damage")]
-        has_rotted = len(self._trace) > boot.first_seq + 1
-        number = boot.number if has_rotted else max(filter(None, faults), default=boot.number)
-        culprit = self._steps.steps[number - 1]
-        scan = memory.scan_disk(number, recovered)
+        number = max(filter(None, faults), default=boot.number)
+        self._credit_damage(self._steps.steps[number - 1], memory.scan_disk(number, before_rot))
+        if rotten:
+            scan = memory.scan_disk(boot.number, recovered)
+            scan.changes = [replace(change, is_rot=True) for change in scan.changes]
+            self._credit_damage(boot, scan)
+
+    def _credit_damage(self, culprit: RecordedStep, scan: Scan) -> None:
         self._credit(culprit, scan)
         for change in scan.changes:
             culprit.need(change.previous)
@@ -234,3 +244,8 @@ class Recorder:
             self._instant = loop.now
             loop.step_cpu_limit = self._untraced_cpu_limit * _CPU_LIMIT_FACTOR
         loop.step_cpu_limit += _CPU_SECONDS_PER_EVENT * event_count
+
+
+def _is_among(key: object, trace_keys: set[str]) -> bool:
+    """Return whether a key of the disk is one of those that the trace names, as text."""
+    return not trace_keys.isdisjoint(plain({key: None}))

@@ -54,6 +54,7 @@ class Change(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
             crash.
         after: The new value, or None if it was deleted.
         previous: The step that had last changed it, if any.
+        is_rot: Whether a disk fault made this change, just before the code of a boot ran.
     """
 
     name: str
@@ -62,6 +63,7 @@ class Change(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     before: str | None = None
     after: str | None = None
     previous: int | None = None
+    is_rot: bool = False
 
 
 class Read(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -156,12 +158,14 @@ class Recording(msgspec.Struct, kw_only=True, omit_defaults=True):
         steps: All steps, in order: `steps[0]` has the number 1.
         sources: The code that their `lines` refer to.
         notices: Sentences that say what is missing and why, such as output that was cut short.
+        detailed: The first and the last step with details, if the run is too long for all.
         late_events: Maps each event that a slow disk has held back to the step that made it.
     """
 
     steps: list[RecordedStep]
     sources: list[Source] = []
     notices: list[str] = []
+    detailed: tuple[int, int] | None = None
     late_events: dict[int, int] = {}
 
     def step_at(self, seq: int) -> RecordedStep | None:

@@ -6,10 +6,12 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from labkit.engine.descriptions import describe, describe_in_transit
+from labkit.engine.descriptions import brief, describe, describe_in_transit
+from labkit.engine.links import without_scope
 from labkit.engine.observation import NodeStepKind
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
+from labkit.engine.values import likely_key
 from labkit.tracing.contents import is_same
 from labkit.tracing.recording import RecordedStep, Sent, StepKind
 from labkit.tracing.texts import class_name_of, text_of, timer_text
@@ -27,6 +29,14 @@ _MAX_ERROR_LENGTH = 1_000
 
 _EFFECTS = frozenset({"send", "set", "cancel", "disk", "state", "note", "error"})
 _FAULTS_OF_MESSAGES = frozenset({"drop", "duplicate", "corrupt", "retime"})
+# What each kind of damage does to a key of the disk.
+_DAMAGE_VERBS = {
+    "rotten": "corrupts the value of",
+    "torn": "leaves a half-written value at",
+    "lost": "loses the write of",
+    "misdirected": "puts another key's value at",
+    "wiped": "erases",
+}
 
 
 def detailed_events(event_count: int, focus: int | None = None) -> range:
@@ -101,15 +111,12 @@ class StepList:
         self._read_until(len(self._trace))
         for number, messages in self._sent.items():
             self.steps[number - 1].sent = tuple(map(_as_sent, messages))
-
-        detailed_steps = [step for step in self.steps if step.first_seq in self._detailed]
-        if detailed_steps and len(detailed_steps) < len(self.steps):
-            notice = (
-                f"The run is long, so only steps {detailed_steps[0].number:,} to "
-                f"{detailed_steps[-1].number:,} of {len(self.steps):,} have details."
-            )
-            self.notices[notice] = None
         return self.steps
+
+    def detailed_numbers(self) -> tuple[int, int] | None:
+        """Return the first and the last step with details, or None if all have them."""
+        numbers = [step.number for step in self.steps if step.first_seq in self._detailed]
+        return (numbers[0], numbers[-1]) if 0 < len(numbers) < len(self.steps) else None
 
     def last_fault(self, kind: str, node: str | None = None, peer: str | None = None) -> int | None:
         """Return the latest fault so far whose event has this kind, node and peer."""
@@ -286,6 +293,11 @@ class StepList:
 
     def _read_fault(self, event: Event) -> None:
         step = self._add_for(event, "fault", _without_subject(describe(event), event))
+        if event.kind == "damage":
+            step.text = _damage_text(event)
+        elif event.kind == "link":
+            step.node = "network"
+            step.text = _link_text(event)
         self._faults[event.kind, event.node, event.peer] = step.number
         running_step = self._running_step
         if event.kind == "crash" and running_step is not None and running_step.node == event.node:
@@ -310,6 +322,31 @@ def _set_cause(step: RecordedStep, cause: int | None) -> None:
 def _without_subject(sentence: str, event: Event) -> str:
     sentence = sentence.removeprefix("the network ")
     return sentence.removeprefix(f"{event.node} ").removeprefix(f"{event.node}'s ")
+
+
+def _damage_text(event: Event) -> str:
+    how = event.data["how"]
+    keys = ", ".join(repr(likely_key(name)) for name in event.data["disk"])
+    return f"has a disk fault, which {_DAMAGE_VERBS.get(how, 'damages')} {keys or 'nothing'}"
+
+
+def _link_text(event: Event) -> str:
+    """Say what the network does from now on, after a change of its links."""
+    settings = without_scope(event.data)
+    first = event.node or "any node"
+    second = event.peer or "any node"
+    ends = f"between {first} and {second}"
+    if event.data.get("one_way"):
+        ends = f"from {first} to {second}"
+    if event.data.get("clients") is False:
+        ends += " (not those of clients)"
+
+    if settings.keys() == {"cut"}:
+        return f"{'starts' if settings['cut'] else 'stops'} dropping all messages {ends}"
+    if settings.keys() == {"clog"}:
+        return f"{'starts' if settings['clog'] else 'stops'} holding back all messages {ends}"
+    values = ", ".join(f"{name}={brief(value)}" for name, value in settings.items())
+    return f"sets {values} for messages {ends}"
 
 
 def _as_sent(message: _Message) -> Sent:

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from labkit.engine.descriptions import brief
+from labkit.engine.values import likely_key
 from labkit.view.parts import inner, inner_state
 
 # More lines, or longer ones, would run into the next node.
@@ -46,6 +47,7 @@ class _Debugger(msgspec.Struct):
     """The parts of a document's "debugger" that decide what is drawn."""
 
     attributes: list[str] = []
+    quoted: list[str] = []
     evidence: list[_Fact] = []
     listed: list[_Step] = []
     steps: list[_Step] = []
@@ -64,7 +66,11 @@ def drawn_values(document: dict[str, Any]) -> DrawnValues:
         drawn = document.get("drawn", {}).get(node, {})
         names = _drawable(debugger.attributes, state, drawn)
         names = names or _drawable(changed_names, state, drawn)
-        lines = [_line(name, state[name], debugger.evidence) for name in names[:MAX_LINES]]
+        quoted_names = {inner(name, drawn.get("part")) for name in debugger.quoted}
+        lines = [
+            _line(name, state[name], debugger.evidence, is_quoted=name in quoted_names)
+            for name in names[:MAX_LINES]
+        ]
 
         changes = values.setdefault(node, [])
         if not changes or changes[-1][1] != lines:
@@ -120,39 +126,57 @@ def _states(document: dict[str, Any]) -> Iterator[tuple[int, str, dict[str, Any]
         yield count, node, states[node]
 
 
-def _line(name: str, value: Any, evidence: list[_Fact]) -> str:
-    """Describe an attribute. Of a collection that is too long, show the item that is cited."""
+def _line(name: str, value: Any, evidence: list[_Fact], is_quoted: bool) -> str:
+    """Describe an attribute. Of a collection that is too long, show the item that is cited.
+
+    JSON has turned every key into a string. "36" is shown as 36, unless the attribute `is_quoted`.
+    """
+    if not is_quoted:
+        value = _with_likely_keys(value)
     line = f"{name} = {_source(value)}"
     if len(line) > SAFE_LINE_LENGTH and isinstance(value, list | dict):
         facts = [fact for fact in evidence if fact.key is not None]
         facts.sort(key=lambda fact: fact.attribute != name)
-        item_lines = (_item_line(name, value, fact) for fact in facts)
+        item_lines = (_item_line(name, value, fact, is_quoted) for fact in facts)
         line = next(filter(None, item_lines), line)
     return brief(line, MAX_LINE_LENGTH)
 
 
-def _item_line(name: str, collection: list[Any] | dict[str, Any], fact: _Fact) -> str:
+def _with_likely_keys(value: Any) -> Any:
+    if not isinstance(value, dict):
+        return value
+    return {likely_key(str(name)): _with_likely_keys(item) for name, item in value.items()}
+
+
+def _item_line(
+    name: str, collection: list[Any] | dict[Any, Any], fact: _Fact, is_quoted: bool
+) -> str:
     """Describe the part of a collection that a fact's key stands for, or return ""."""
     key = fact.key
     is_about_collection = fact.attribute == name
     if isinstance(collection, dict):
-        # JSON has turned every key into a string.
-        if str(key) in collection:
-            return f"{name}[{key!r}] = {_source(collection[str(key)])}"
+        key = str(key) if is_quoted else likely_key(str(key))
+        if key in collection:
+            return f"{name}[{key!r}] = {_source(collection[key])}"
         items = [
-            f"{label}: {_source(item)}" for label, item in collection.items() if _has(item, key)
+            f"{label}: {_source(item)}"
+            for label, item in collection.items()
+            if _has(item, fact.key)
         ]
     else:
         # A set is stored as a list, so the key may be an element or an index.
         has_numbers = any(isinstance(item, int) for item in collection)
-        is_index = isinstance(key, int) and 0 <= key < len(collection) and not has_numbers
+        is_index = isinstance(key, int) and key >= 0 and bool(collection) and not has_numbers
         if is_about_collection and is_index:
+            if key >= len(collection):
+                return f"{name}[{key}] is missing"
             return f"{name}[{key}] = {_source(collection[key])}"
         items = [_source(item) for item in collection if _has(item, key)]
 
     if items:
         return f"{name} has {', '.join(items)}"
-    return f"{name} has no {_source(key)}" if is_about_collection else ""
+    # The key comes first, because a crowded picture cuts the end of a line.
+    return f"{_source(key)} not in {name}" if is_about_collection else ""
 
 
 def _has(value: Any, key: Any) -> bool:
@@ -160,7 +184,7 @@ def _has(value: Any, key: Any) -> bool:
     if value == key:
         return True
     if isinstance(value, dict):
-        return str(key) in value or _has(list(value.values()), key)
+        return str(key) in map(str, value) or _has(list(value.values()), key)
     return isinstance(value, list) and any(_has(item, key) for item in value)
 
 

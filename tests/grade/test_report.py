@@ -52,7 +52,7 @@ def test_a_page_escapes_everything_and_its_replay_plays(
         (mark,), _ = write_reports(book, current_course())
     page.goto((tmp_path / (mark.page if name == "feedback" else name)).as_uri())
     page.locator("iframe").first.scroll_into_view_if_needed()
-    page.frame_locator("iframe").first.get_by_text("Violated here").first.wait_for(timeout=15_000)
+    page.frame_locator("iframe").first.get_by_text("Why now?").first.wait_for(timeout=15_000)
     assert all(inside.title() != "owned" for inside in page.frames)
     assert page.locator("main img[onerror], main img[src=x]").count() == 0
     scripts = page.locator("main script").evaluate_all("all => all.map(one => one.outerHTML)")

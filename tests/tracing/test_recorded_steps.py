@@ -205,7 +205,7 @@ def test_only_the_chosen_steps_of_a_long_run_are_traced():
     assert [bool(step.lines) for step in recording.steps] == [False] * 7 + [True] * 2
     assert changes_of(recording.steps[7]) == {"self.ticks": ("6", "7")}
     assert recording.steps[7].cause == 1
-    assert recording.notices == ["The run is long, so only steps 8 to 9 of 9 have details."]
+    assert recording.detailed == (8, 9)
 
 
 def test_a_schedule_of_the_exhaustive_search_is_recorded():

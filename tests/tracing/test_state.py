@@ -313,3 +313,29 @@ def test_a_read_is_listed_once_and_shows_the_value_that_its_writer_left():
         ("self._table", "{'a': [0]}", 1),
         ("self._table['a']", "[0]", 1),
     ]
+
+
+def test_rot_is_told_apart_from_what_a_restart_writes():
+    def boot(self):
+        if 36 in self.disk:
+            self.disk["restarted"] = True
+        else:
+            self.disk[36] = "tea"
+
+    faults = [
+        Fault(1, "disk", "n1", rot=1.0, checksum=False),
+        Fault(2, "crash", "n1"),
+        Fault(3, "restart", "n1"),
+    ]
+    *_, restart, damage = record_run(in_steps(boot), faults=faults).steps
+    assert {change.name: change.is_rot for change in restart.changes} == {
+        "self.disk[36]": True,
+        "self.disk['restarted']": False,
+    }
+    assert damage.text == "has a disk fault, which corrupts the value of 36"
+
+
+def test_a_cut_link_is_described_in_words():
+    faults = [Fault(1, "link", "n1", "n2", cut=True, one_way=True)]
+    cut = record_run(Node, size=2, faults=faults).steps[-1]
+    assert f"{cut.node} {cut.text}" == "network starts dropping all messages from n1 to n2"

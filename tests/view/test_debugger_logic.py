@@ -106,7 +106,7 @@ def test_malformed_steps_are_dropped_or_repaired(tmp_path):
 @pytest.mark.parametrize(
     ("attribute", "key", "lines"),
     [
-        ("elements", 7, ["elements has no 7", "elements has 7"]),
+        ("elements", 7, ["7 not in elements", "elements has 7"]),
         ("owners", "seat17", ["owners['seat17'] = 'ann'"]),
         ("rounds", None, ["rounds = 0"]),
     ],
@@ -115,6 +115,39 @@ def test_a_node_shows_the_part_of_an_attribute_that_is_cited(attribute, key, lin
     evidence = [{"attribute": attribute, "key": key}]
     values = drawn_values(collector_run(attributes=[attribute], evidence=evidence))
     assert [line for _, (line,) in values["n1"]] == lines
+
+
+class Librarian(Node):
+    def start(self):
+        self.chunks = {35: "oats", 36: "tea"}
+        self.log = ["first", "second"]
+
+
+@pytest.mark.parametrize(
+    ("attribute", "key", "quoted", "line"),
+    [
+        ("chunks", "36", [], "chunks[36] = 'tea'"),
+        ("chunks", "36", ["chunks"], "chunks['36'] = 'tea'"),
+        ("chunks", "37", [], "37 not in chunks"),
+        ("chunks", None, [], "chunks = {35: 'oats', 36: 'tea'}"),
+        ("log", 2, [], "log[2] is missing"),
+    ],
+)
+def test_a_node_shows_keys_as_the_program_writes_them(attribute, key, quoted, line):
+    cluster = Cluster(Librarian, size=1)
+    cluster.start()
+    evidence = [{"attribute": attribute, "key": key}]
+    debugger = {"attributes": [attribute], "evidence": evidence, "quoted": quoted}
+    values = drawn_values(cluster.trace.document() | {"debugger": debugger})
+    assert values["n1"][-1][1] == [line]
+
+
+@needs_node
+def test_no_step_is_called_violating_if_the_run_opens_at_its_evidence(tmp_path):
+    document = debugged_run()
+    document["debugger"]["opening"] = 3
+    expression = "[record.violatingStep, record.openingStep.number]"
+    assert evaluate(expression, document, tmp_path) == [None, 3]
 
 
 def test_without_a_cited_attribute_a_node_shows_what_the_listed_steps_change():

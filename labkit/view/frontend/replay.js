@@ -115,7 +115,9 @@ class RecordedTree extends RunTree {
   goToOpeningMoment() {
     const { at } = this.recording;
     const linkedTime = TIME_IN_HASH.exec(location.hash)?.[1];
+    const { violation, openingStep } = this.player.debugger?.record ?? {};
     if (linkedTime) this.player.seek(Number(linkedTime));
+    else if (openingStep && at.seq === violation?.seq) this.player.debugger.select(openingStep);
     else if (at.seq !== null) this.player.goTo(at.seq);
     else this.player.seek(at.time);
   }

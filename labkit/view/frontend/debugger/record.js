@@ -23,7 +23,7 @@ const STEP = {
   cause: 0,
   printed: "",
   reads: [{ name: "", value: "", writer: 0, is_uncertain: false }],
-  changes: [{ name: "", attribute: "", before: "", after: "", previous: 0 }],
+  changes: [{ name: "", attribute: "", before: "", after: "", previous: 0, is_rot: false }],
   sent: [{ text: "", receiver: "", received: 0, dropped: "" }],
   timers: [""],
   error: "",
@@ -36,6 +36,7 @@ const DOCUMENT = {
   paths: [[[0]]],
   steps: [STEP],
   total: 0,
+  opening: 0,
   listed: [{ number: 0, reason: "" }],
   evidence: [FACT],
   notices: [""],
@@ -80,7 +81,7 @@ export class StepRecord {
 
   /** @param {Trace} trace */
   constructor(trace) {
-    const { sources, paths, steps, total, listed, evidence, notices } = conform(
+    const { sources, paths, steps, total, opening, listed, evidence, notices } = conform(
       trace.debugger,
       DOCUMENT,
     );
@@ -106,8 +107,10 @@ export class StepRecord {
     );
 
     this.violation = trace.marks.find(({ kind }) => kind === "violation");
-    /** The step that violates the rule, or the last one before a deadline passes. */
-    this.violatingStep = this.violation && this.stepOfEvent(this.violation.seq);
+    /** The step that violates the rule. No step is to blame for a missed deadline, for example. */
+    this.violatingStep = this.violation && !opening ? this.stepOfEvent(this.violation.seq) : null;
+    /** The step that stands for the violation: that one, or else the most telling evidence. */
+    this.openingStep = this.violatingStep ?? this.byNumber.get(opening);
   }
 
   /** @param {Step} step */
@@ -303,7 +306,7 @@ export function lastChange(trace, { node, attribute: fullName, key = null }, cou
     if (trace.node[seq] !== node) continue;
     const data = trace.data[seq];
     const isDiskWrite = attribute === "disk" && trace.kind[seq] === "disk";
-    if (isDiskWrite && typeof key === "string" && !(key in data)) continue;
+    if (isDiskWrite && key !== null && !(key in data)) continue;
     if (!isDiskWrite && !(trace.kind[seq] === "state" && attribute in data)) continue;
 
     lastSeq = seq;

@@ -102,7 +102,7 @@ export class StepList {
     }
     // The violation depends on all of its evidence, and not only on what its last step read.
     const effects = new Set([step]);
-    if (step === record.violatingStep) {
+    if (step === record.openingStep) {
       for (const other of record.keySteps) {
         if (record.factsOf(other).length) effects.add(other);
       }

@@ -9,7 +9,6 @@ import {
   setChildren,
   withCodeSpans,
 } from "../dom.js";
-import { TIME_EPSILON } from "../numbers.js";
 import { heightKeeper } from "../page.js";
 import { describeStep, formatSeconds, repr, whyLost } from "../words.js";
 import { lastChange } from "./record.js";
@@ -25,6 +24,7 @@ const CAUSE_WORDS = new Map([
   ["timer", "set in"],
   ["wakeup", "waiting since"],
 ]);
+const ROT_HEADING = "Corrupted by a disk fault, before this code ran";
 const NOT_FOLLOWED =
   "Globals, class attributes and asyncio's events, locks and futures are not followed.";
 
@@ -103,17 +103,11 @@ export class StepPanel {
       html("b", {}, `Step ${step.number}`),
       html("small", {}, position),
       " ",
-      step === this.record.violatingStep && [html("em", {}, this._violationWords(step)), " "],
+      step === this.record.violatingStep && [html("em", {}, "Violated here"), " "],
       html("span", {}, html("b", {}, step.node), " ", step.text),
       " ",
       this._link(step.cause, `${causeWords} step ${step.cause}`, "Go to that step"),
     );
-  }
-
-  /** @param {Step} step */
-  _violationWords(step) {
-    const { time } = this.record.violation;
-    return time > step.time + TIME_EPSILON ? `Violated at ${formatSeconds(time)}` : "Violated here";
   }
 
   /** @param {Step} step */
@@ -127,10 +121,11 @@ export class StepPanel {
     const uncertainReads = reads.filter((read) => read.is_uncertain);
     const facts = this.record.factsOf(step);
     const reason = this.record.reasons.get(step.number);
-    const isViolating = step === this.record.violatingStep;
-    const otherFacts = this.record.evidence.filter((fact) => isViolating && !facts.includes(fact));
+    const isOpening = step === this.record.openingStep;
+    const otherFacts = this.record.evidence.filter((fact) => isOpening && !facts.includes(fact));
 
-    const diskChanges = changes.filter(({ attribute }) => attribute === "disk");
+    const rot = changes.filter(({ is_rot }) => is_rot);
+    const diskChanges = changes.filter(({ attribute, is_rot }) => attribute === "disk" && !is_rot);
     const memoryChanges = changes.filter(({ attribute }) => attribute !== "disk");
     setChildren(
       this.effects,
@@ -140,6 +135,7 @@ export class StepPanel {
       step.kind === "client" && this._clientNote(step),
       didNothing && html("p", { class: "lk-nothing" }, nothing),
       section("Printed", printed ? [html("pre", {}, printed)] : []),
+      section(ROT_HEADING, rot.map((change) => this._changeRow(change))),
       section("Changed in memory", memoryChanges.map((change) => this._changeRow(change))),
       section("Changed on disk", diskChanges.map((change) => this._changeRow(change))),
       section("Sent", sent.map((message) => this._sentRow(message))),
@@ -198,6 +194,8 @@ export class StepPanel {
   /** @param {Step["reads"][number]} read */
   _readRow({ name, value, writer }) {
     const text = html("code", {}, `${name} = ${value}`);
+    // What a step writes itself is never a read, so this value rotted as the node restarted.
+    if (writer === this.owner.step.number) return [text, html("small", {}, " after a disk fault")];
     const content = [text, html("small", {}, ` from step ${writer}`)];
     const link = this._link(writer, content, "Go to the step that last changed it");
     return link ?? (writer ? content : text);
@@ -205,7 +203,7 @@ export class StepPanel {
 
   /** @param {Step["sent"][number]} message */
   _sentRow({ text, receiver, received, dropped }) {
-    let fate = "has not arrived";
+    let fate = `has not arrived by step ${this.record.total}`;
     if (received) fate = `arrives in step ${received}`;
     else if (dropped) fate = `lost: ${whyLost(dropped)}`;
     const content = [
