@@ -89,7 +89,8 @@ def test_an_exported_test_fails_until_the_bug_is_fixed(program):
         "no:hypothesispytest",
         str(test),
     ]
-    assert "from my_raft import Forgetful\n" in test.read_text() and "Script(" in test.read_text()
+    assert "from my_raft import Forgetful, drive\n" in test.read_text()
+    assert "Script(" in test.read_text()
     failed = subprocess.run(
         run, cwd=program.parent, capture_output=True, text=True, timeout=120, check=False
     )
