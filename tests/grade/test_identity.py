@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
-from labkit.authoring.result import ExerciseResult
+from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.course.program import Program
 from labkit.grade.grader import earlier_answers
 from labkit.grade.processes import Child
@@ -206,6 +206,10 @@ def told(result: ExerciseResult) -> dict[str, Any]:
     return said
 
 
+def failing_digest(part: PartResult) -> str | None:
+    return None if part.counterexample is None else part.counterexample.trace.digest()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("name", LABS)
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
@@ -223,9 +227,7 @@ def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
         near = suite.only(part).evaluate(suite.build(source), [seed], shrinking=4_000)
         assert told(far) == told(near)
         for mine, theirs in zip(near.parts, far.parts, strict=True):
-            assert (mine.counterexample and mine.counterexample.picture["events"]) == (
-                theirs.counterexample and theirs.counterexample.picture["events"]
-            )
+            assert failing_digest(mine) == failing_digest(theirs)
     assert far.score < far.max
 
 
