@@ -1,6 +1,7 @@
 """A run of sandboxed nodes has the same trace and verdict as that run in a notebook."""
 
 import inspect
+import json
 import linecache
 import re
 import sys
@@ -196,7 +197,10 @@ def told(result: ExerciseResult) -> dict[str, Any]:
     """All that a learner is told, except how the exported test imports and spells the clients'
     messages: the referee has only stand-ins for the student's message classes.
     """
-    said = result.to_json()
+    # An exception names its cell, which the test suite labels with a hash.
+    said: dict[str, Any] = json.loads(
+        re.sub(r"<cell \w+>", "solution", json.dumps(result.to_json()))
+    )
     for part in said["parts"]:
         if part["counterexample"]:
             body = part["counterexample"]["test"].partition("\n\n\n")[2]
