@@ -16,6 +16,7 @@ from labkit.authoring import (
     Step,
     Violation,
     cite,
+    cite_stall,
     key_value,
     requests_answered,
 )
@@ -209,7 +210,8 @@ def _incomplete_view(past: Past) -> Violation | None:
     time_phrase = f"after {FAILOVER:g} s without a fault"
     if view is None:
         text = f"there is no view {time_phrase}"
-        return Violation(text, [SERVICE], diagnosis="no-view", evidence=cite_last_ping(past))
+        evidence = cite_last_ping(past) or cite_stall(past, running[0], kind="Ping", to=SERVICE)
+        return Violation(text, [SERVICE], diagnosis="no-view", evidence=evidence)
 
     for id in view.members:
         if id in running and _has_survived(past, id, view):
