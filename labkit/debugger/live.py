@@ -23,7 +23,6 @@ from labkit.engine.trace import Trace
 from labkit.explore.counterexample import Counterexample
 from labkit.view import assets
 from labkit.view.cited import DrawnValues, drawn_values
-from labkit.view.director import Focus
 from labkit.view.fallback import Fallback
 from labkit.view.kernel import main_loop, shell
 from labkit.view.live import OUTCOME_DELAY, LiveView
@@ -301,8 +300,7 @@ def take_over(offer: Offer, count: int, time: float, loop: asyncio.AbstractEvent
         count = min(count, case.endless_step.first_seq)
     session = Session(case, case.rerun_to(count, time))
     _name_in_notebook(session)
-    # The replay's own captions and outcome describe its run, and may be false of another one.
-    focus = Focus(title=offer.focus.title, watch=offer.focus.watch)
+    focus = offer.focus.for_any_run()
     return SessionView(
         session, loop, opened_by="replay", views=offer.views, layout=offer.layout, focus=focus
     )

@@ -19,6 +19,16 @@ from labkit.view.director.caption import (
     SendRecord,
     labels_only,
 )
+from labkit.view.director.elements import (
+    Countdown,
+    Element,
+    Gauge,
+    Item,
+    Queue,
+    Records,
+    Tag,
+    Tally,
+)
 from labkit.view.director.focus import Focus, Label
 from labkit.view.director.narrator_set import narrators
 from labkit.view.director.stories import Director, story, transcript
@@ -31,14 +41,22 @@ __all__ = [
     "STEP",
     "Caption",
     "CaptionWarning",
+    "Countdown",
     "Director",
+    "Element",
     "Focus",
+    "Gauge",
+    "Item",
     "Label",
     "NarratedStep",
     "Narrator",
     "Phrase",
+    "Queue",
+    "Records",
     "RunState",
     "SendRecord",
+    "Tag",
+    "Tally",
     "duration",
     "join_names",
     "labels_only",

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
-from labkit.view.director.caption import NarratedStep
+from labkit.view.director.caption import NarratedStep, SendRecord
+from labkit.view.director.elements import Element, Tag
 from labkit.view.director.templates import join_names
 from labkit.view.parts import inner
 
 Label = str | tuple[str, str | None] | None  # a text, or a text and its colour
 Watch = Callable[[str, Mapping[str, Any]], Label]
+Draw = Callable[[str, Mapping[str, Any]], Sequence[Element] | None]
 Outcome = str | tuple[str, str]  # a headline, or a headline and a line of detail
 
 
@@ -29,6 +31,11 @@ class Focus:
             the same colour), a pair of a text and a colour, or None for the usual drawing.
             The colours are "green", "amber", "pink", "blue", "violet", "red" and None.
             A client's attributes are "requests" and "replies".
+        draw: A function of a node's or client's id and its public attributes. It returns the
+            elements to draw there, such as `Records` and a `Tally`, or None for the usual ones.
+        messages: A function of a message's `SendRecord`. It returns the `Tag` that the message
+            shows, or None.
+        groups: The nodes that share a frame, by the frame's title.
         says: The captions, which replace all others except those of faults and lost messages.
             A key is an attribute that changes, the class of a message that arrives, or a kind of
             step ("invoke", "ok", "crash", "drop", ...). A value is a format string, which may use
@@ -41,10 +48,27 @@ class Focus:
     """
 
     title: str | None = None
+    draw: Draw | None = None
+    messages: Callable[[SendRecord], Tag | None] | None = None
+    groups: Mapping[str, Sequence[str]] | None = None
     watch: str | Watch | None = None
     says: Mapping[str, str | Callable[[NarratedStep], str | None]] = field(default_factory=dict)
     start: float = 0.0
     end: float = math.inf
+
+    def for_any_run(self) -> Focus:
+        """Return the options that stay true if the run takes another course.
+
+        Those are functions of the state. The captions and the outcome describe one run.
+        """
+        return Focus(
+            title=self.title,
+            watch=self.watch,
+            draw=self.draw,
+            messages=self.messages,
+            groups=self.groups,
+        )
+
     outcome: Outcome | Callable[[Any], Outcome] | None = None
 
     def check(self, trace: Trace) -> None:

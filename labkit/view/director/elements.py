@@ -1,0 +1,174 @@
+"""The elements from which a picture draws its subject: records, queues, votes, levels and timers.
+
+`Focus.draw` and `Narrator.draw` return them for a node, and `Focus.messages` returns a `Tag` for a
+message. They say what to show. The player decides where it goes and how large it is.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import KW_ONLY, dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    """One of the items of `Records` or of a `Queue`.
+
+    Attributes:
+        text: What is written on it. A queue's items are too small for text.
+        colour: One of the colours of docs/captions.md, or None.
+        tentative: Whether it may still be undone. It then has a dashed outline.
+        since: The virtual time at which it began to wait in a queue.
+        retry: Whether it repeats an earlier request.
+
+    Example:
+        >>> Item("hotel: held", tentative=True).text
+        'hotel: held'
+    """
+
+    text: str = ""
+    colour: str | None = None
+    tentative: bool = False
+    since: float | None = None
+    retry: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Records:
+    """Boxes with text: a log, a ledger, registers. If not all fit, the first ones are counted.
+
+    Attributes:
+        items: The records, oldest first. A string stands for an `Item` with that text.
+        title: What they are.
+        stacked: Whether each has a line of its own. Otherwise they stand side by side.
+        durable: Whether they stay, dimmed, while the node is down.
+
+    Example:
+        >>> ledger = Records([Item("seat 1: Ann", colour="green"), "seat 2: Bob"], title="ledger")
+        >>> len(ledger.items)
+        2
+    """
+
+    items: Sequence[Item | str]
+    title: str = ""
+    _: KW_ONLY
+    stacked: bool = False
+    durable: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Queue:
+    """A grid that fills with a mark for each waiting item, and states how many there are.
+
+    Attributes:
+        items: What is waiting, the next to be served first.
+        title: What the queue is called.
+        patience: An item looks stale once it has waited this many virtual seconds.
+        durable: Whether it stays, dimmed, while the node is down.
+
+    Example:
+        >>> Queue([Item(since=12.5), Item(since=13.0, retry=True)], patience=1.0).title
+        'queue'
+    """
+
+    items: Sequence[Item]
+    title: str = "queue"
+    _: KW_ONLY
+    patience: float | None = None
+    durable: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Tally:
+    """Slots that fill with the names of voters, and a mark at the quorum.
+
+    Attributes:
+        voters: Who has voted so far.
+        needed: The size of a quorum.
+        out_of: How many may vote.
+        title: What the votes are for.
+        durable: Whether it stays, dimmed, while the node is down.
+
+    Example:
+        >>> Tally(["n1", "n3"], needed=3, out_of=5, title="votes for A").needed
+        3
+    """
+
+    voters: Collection[str]
+    needed: int
+    out_of: int
+    title: str = "votes"
+    _: KW_ONLY
+    durable: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Gauge:
+    """A bar with its number.
+
+    Attributes:
+        value: The number.
+        maximum: The value at which the bar is full.
+        title: What it measures.
+        threshold: A value that is marked on the bar.
+        colour: One of the colours of docs/captions.md, or None.
+        durable: Whether it stays, dimmed, while the node is down.
+
+    Example:
+        >>> Gauge(2.5, maximum=10, title="retry budget", threshold=1).value
+        2.5
+    """
+
+    value: float
+    maximum: float
+    title: str = ""
+    _: KW_ONLY
+    threshold: float | None = None
+    colour: str | None = None
+    durable: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Countdown:
+    """A bar that drains with the clock: from `start` to `end`, or else as one of the node's timers.
+
+    Attributes:
+        title: What runs out.
+        start: The virtual time at which the bar is full.
+        end: The virtual time at which it is empty.
+        timer: The name of the timer's method. The default is the node's next timer.
+        durable: Whether it stays, dimmed, while the node is down.
+
+    Example:
+        >>> Countdown("lease", start=3.0, end=5.0).end
+        5.0
+    """
+
+    title: str
+    start: float | None = None
+    end: float | None = None
+    _: KW_ONLY
+    timer: str | None = None
+    durable: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Tag:
+    """What a message shows while it is in flight.
+
+    Attributes:
+        text: What is written on it. Without a text, it is a large mark.
+        colour: One of the colours of docs/captions.md, or None.
+        retry: Whether it repeats an earlier request.
+
+    Example:
+        >>> Tag("pay Mallory", colour="violet").text
+        'pay Mallory'
+    """
+
+    text: str = ""
+    colour: str | None = None
+    retry: bool = False
+
+
+Element = Records | Queue | Tally | Gauge | Countdown
