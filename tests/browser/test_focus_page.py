@@ -20,9 +20,9 @@ PLAY = """async () => {
   do {
     now += 50;
     for (const callback of due.splice(0)) callback(now);
-    const greenNodes = document.querySelectorAll('[data-colour=green]');
-    const green = [...greenNodes].map(node => node.dataset.node);
-    frames.push([document.querySelector('.lk-words').textContent, green]);
+    const tintedNodes = document.querySelectorAll('[data-colour=tint1]');
+    const tinted = [...tintedNodes].map(node => node.dataset.node);
+    frames.push([document.querySelector('.lk-words').textContent, tinted]);
   } while (play.ariaLabel === 'Pause' && frames.length < 1000);
   return frames;
 }"""
@@ -37,8 +37,8 @@ def test_a_caption_appears_only_once_its_node_has_changed_colour(page: Page, tmp
     page.wait_for_selector(".lk-words")
     drawn(page)
     frames = page.evaluate(PLAY)
-    heard = [(words, green) for words, green in frames if " receives " in words]
-    assert heard and all(words.split()[0] in green for words, green in heard)
+    heard = [(words, tinted) for words, tinted in frames if " receives " in words]
+    assert heard and all(words.split()[0] in tinted for words, tinted in heard)
     assert frames[-1] == [
         "In the end, “heard” is True at n1, n3, n4 and n5.",
         ["n1", "n3", "n4", "n5"],

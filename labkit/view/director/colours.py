@@ -11,12 +11,14 @@ from labkit.view.director.caption import NarratedStep, RunState
 from labkit.view.director.focus import Watch
 from labkit.view.director.templates import Phrase, short
 
-# Red means that something is wrong, so it is never chosen automatically.
-AUTOMATIC_COLOURS = ("green", "amber", "pink", "blue", "violet")
-COLOURS = (*AUTOMATIC_COLOURS, "red")
+# Each of these has one meaning, which docs/views.md states, so only an author may choose it.
+MEANINGFUL_COLOURS = ("blue", "green", "amber", "red", "violet")
+# These only tell values apart.
+TINTS = ("tint1", "tint2", "tint3", "tint4")
+COLOURS = (*MEANINGFUL_COLOURS, *TINTS)
 # A bool or str attribute is coloured by its value. We remember its initial value, and one more for
 # each colour.
-MAX_COLOURED_VALUES = 1 + len(AUTOMATIC_COLOURS)
+MAX_COLOURED_VALUES = 1 + len(TINTS)
 # For any other attribute, two values are enough to know that it has changed.
 MAX_OTHER_VALUES = 2
 # The summary of a run lists at most this many values besides the most common one.
@@ -162,7 +164,7 @@ class WatchLabels:
         if text in colour_by_text:
             return colour_by_text[text]
         _, current_colour = self._current_label(node)
-        for colour in (current_colour, *AUTOMATIC_COLOURS):
+        for colour in (current_colour, *TINTS):
             if colour and colour not in colour_by_text.values():
                 return colour
         return None

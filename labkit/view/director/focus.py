@@ -29,7 +29,8 @@ class Focus:
         watch: What labels and colours the nodes: the name of a public attribute, or a function of
             a node's id and its public attributes. The function returns a text (equal texts get
             the same colour), a pair of a text and a colour, or None for the usual drawing.
-            The colours are "green", "amber", "pink", "blue", "violet", "red" and None.
+            The colours are "blue" (in charge), "green" (settled), "amber" (pending), "red" (wrong),
+            "violet" (an adversary), "tint1" to "tint4" (no meaning) and None.
             A client's attributes are "requests" and "replies".
         draw: A function of a node's or client's id and its public attributes. It returns the
             elements to draw there, such as `Records` and a `Tally`, or None for the usual ones.

@@ -7,7 +7,8 @@ import { TIME_EPSILON, upperBound } from "./numbers.js";
 /** @import { Film } from "./film.js" */
 /** @import { SceneNode } from "./types.d.ts" */
 
-const COLOURS = ["green", "amber", "pink", "blue", "violet"];
+/** The colours without a meaning, which only tell values apart. */
+const TINTS = ["tint1", "tint2", "tint3", "tint4"];
 
 /**
  * @typedef {object} Appearance
@@ -44,10 +45,10 @@ export function appearanceOf({ watched, carries }, id, time, node) {
  * @param {unknown[]} knownValues The attribute's values, starting with the initial one.
  */
 function colourOf(value, knownValues) {
-  if (typeof value === "boolean") return value ? COLOURS[0] : null;
+  if (typeof value === "boolean") return value ? TINTS[0] : null;
   if (value === undefined || JSON.stringify(value) === JSON.stringify(knownValues[0])) return null;
   if (typeof value === "string" && knownValues.includes(value)) {
-    return COLOURS[knownValues.indexOf(value) - 1];
+    return TINTS[knownValues.indexOf(value) - 1];
   }
-  return COLOURS[0];
+  return TINTS[0];
 }

@@ -5,7 +5,7 @@ import { plural } from "./words.js";
 export const CHARACTER_WIDTH = 6.1;
 
 /** How many colours the classes `lk-hue-0`, `lk-hue-1`, ... provide. */
-export const HUE_COUNT = 6;
+export const HUE_COUNT = 5;
 
 /**
  * Join the parts that are present, as in `joinPresent(" · ", [name, isDown && "crashed"])`.

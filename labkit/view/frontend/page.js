@@ -15,9 +15,11 @@ const COLOR_NAMES = [
   "bars",
   "blue",
   "green",
-  "pink",
-  "sky",
   "amber",
+  "tint1",
+  "tint2",
+  "tint3",
+  "tint4",
   "ink",
   "fault",
 ];

@@ -12,7 +12,7 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Label, NarratedStep, join_names
 
-COLOURS = {"left": "green", "right": "amber", "middle": "pink"}
+COLOURS = {"left": "tint1", "right": "tint2", "middle": "tint3"}
 
 
 def stuck(cluster: Cluster) -> Replay:

@@ -99,7 +99,7 @@ def _leader_label(node: str, state: Mapping[str, Any]) -> Label:
     if leader is None:
         return "electing", "amber"
     text = "leader" if leader == node else f"follows {leader}"
-    return text, "green" if leader == "n5" else "pink"
+    return text, "tint1" if leader == "n5" else "tint2"
 
 
 def _caption_election(step: NarratedStep) -> str | None:

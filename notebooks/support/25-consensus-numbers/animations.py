@@ -44,7 +44,7 @@ def disagree(run: Execution) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "result" in state:
-            return f"decides {state['result']}", "pink" if state["result"] else "green"
+            return f"decides {state['result']}", "tint2" if state["result"] else "tint1"
         if node == "memory":
             return None
         process = int(node.removeprefix("p"))
