@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 # The keys of a node class's attribute `drawn`. Each names something that a view can display.
 DRAWN = (
     "label", "badge", "role", "term", "vote", "log", "commit", "discarded", "applied", "promised",
-    "accepted", "value", "tried", "chosen", "part", "waiting", "active", "rumour", "replica",
+    "accepted", "value", "tried", "chosen", "part", "waiting", "active",
     "tokens", "keys", "space",
 )  # fmt: skip
 

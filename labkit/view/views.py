@@ -33,9 +33,7 @@ VIEW_HEIGHTS = {
     "ballots": ViewHeight(base=138, per_node=33, maximum=570),
     "cluster": ViewHeight(base=500),
     "commit": ViewHeight(base=218, per_node=59, maximum=900),
-    "convergence": ViewHeight(base=270, per_node=14, maximum=530),
     "elections": ViewHeight(base=138, per_node=33, maximum=570),
-    "gossip": ViewHeight(base=390, per_node=4, maximum=590),
     "history": ViewHeight(base=120, per_client=40, maximum=600),
     "load": ViewHeight(base=100, per_node=29, maximum=570),
     "logs": ViewHeight(base=110, per_node=33, maximum=540),
@@ -52,9 +50,9 @@ CONTROLS_HEIGHT = 140  # the header, the timeline and the row of buttons togethe
 CAPTION_HEIGHT = 115  # the caption, when there is no cluster picture for it to stand beside
 LEGEND_HEIGHT = 26  # the legend of message symbols, which is hidden if only the cluster is shown
 
-# The views that the player of a failure's report lacks, which makes it a sixth smaller. Several of
+# The views that the player of a failure's report lacks, which makes it smaller. Several of
 # them count messages, and would mislead where a long run has only some of its messages.
-CHARTS = frozenset({"convergence", "gossip", "load", "rates", "ring"})
+CHARTS = frozenset({"load", "rates", "ring"})
 
 # The height of the whole page, in pixels, for each of the small layouts.
 COMPACT = {"compact": 400, "minimal": 320}

@@ -24,8 +24,6 @@ VIEWS = [
     (protocol_runs.commits, ["commit"], ("Home", "End")),
     (data_runs.ring_run, ["ring"], ("End",)),
     (data_runs.load_run, ["load"], ("End",)),
-    (data_runs.gossip_run, ["gossip"], ("End",)),
-    (data_runs.counter_run, ["convergence"], ("End",)),
     (data_runs.lossy_run, ["rates", "history"], ("End",)),
 ]
 

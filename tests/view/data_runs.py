@@ -1,4 +1,4 @@
-"""Recorded runs of small programs for the chart views: ring, load, gossip and convergence."""
+"""Recorded runs of small programs for the chart views: ring, load and rates."""
 
 import zlib
 from functools import cache
@@ -169,91 +169,6 @@ def load_run(kind: type[Node] = Server, servers: int = 4) -> dict:
     cluster.run(0.1)
     cluster.slow(ids[2], None)
     cluster.run(1.2)
-    return cluster.trace.document()
-
-
-class Rumour(Message):
-    facts: list[str]
-
-
-class Gossip(Node):
-    """Push gossip (Demers and others 1987): every round, tell everything to two nodes drawn at
-    random.
-    """
-
-    FANOUT = 2
-    ROUND = 0.1
-
-    def start(self):
-        self.rumours = set()
-        self.every(self.ROUND, self.tell)
-        if self.id == "n1":
-            self.after(0.15, self.hear, "fire")
-        if self.id == "n4":
-            self.after(0.55, self.hear, "flood")
-
-    def hear(self, fact):
-        self.rumours.add(fact)
-
-    def tell(self):
-        for peer in self.random.sample(self.peers, min(self.FANOUT, len(self.peers))):
-            if self.rumours:
-                self.send(peer, Rumour(facts=sorted(self.rumours)))
-
-    @on(Rumour)
-    def rumour(self, msg, sender):
-        self.rumours |= set(msg.facts)
-
-
-@cache
-def gossip_run(size: int = 12, seconds: float = 1.6) -> dict:
-    """Two rumours in a cluster; one node crashes and forgets both."""
-    cluster = Cluster(Gossip, size=size, seed=2, title="Gossip")
-    cluster.run(seconds * 0.75)
-    cluster.crash("n3")
-    cluster.run(seconds * 0.25)
-    return cluster.trace.document()
-
-
-class Counts(Message):
-    counts: dict[str, int]
-
-
-class GrowOnlyCounter(Node):
-    """A G-counter (Shapiro and others 2011): one count a replica, merged by the maximum."""
-
-    def start(self):
-        self._counts = {}
-        self.value = 0
-        self.every(0.1, self.tell)
-        self.every(0.25, self.increment)
-
-    def increment(self):
-        if self.now < 1.6 and self.random.random() < 0.7:
-            self.merge({self.id: self._counts.get(self.id, 0) + 1})
-
-    def merge(self, counts):
-        for id, count in counts.items():
-            self._counts[id] = max(count, self._counts.get(id, 0))
-        self.value = sum(self._counts.values())
-
-    def tell(self):
-        self.send(self.random.choice(self.peers), Counts(counts=self._counts))
-
-    @on(Counts)
-    def told(self, msg, sender):
-        self.merge(msg.counts)
-
-
-@cache
-def counter_run(size: int = 5) -> dict:
-    """Replicas of a counter: a partition keeps two apart, and after it heals all agree."""
-    cluster = Cluster(GrowOnlyCounter, size=size, seed=6, title="A grow-only counter")
-    cluster.run(0.6)
-    cluster.partition(list(cluster.ids[:2]), list(cluster.ids[2:]))
-    cluster.run(0.9)
-    cluster.heal()
-    cluster.run(1.5)
     return cluster.trace.document()
 
 

@@ -14,7 +14,7 @@ from labkit.errors import LabkitError
 from labkit.labs.failure_detector.display import suspicions
 from labkit.protocols.failure_detector import FixedTimeout
 from labkit.view import figures
-from tests.view.data_runs import gossip_run
+from tests.view.data_runs import ring_run
 
 matplotlib.use("Agg")
 DOCS = Path(__file__).parents[2] / "docs" / "figures.md"
@@ -73,4 +73,4 @@ def test_suspicions_are_drawn_in_the_suspects_lane_and_marked_true_or_false():
 
 def test_the_suspicions_figure_refuses_nodes_without_a_failure_detector():
     with pytest.raises(LabkitError, match="no node has the attribute suspects"):
-        suspicions(gossip_run())
+        suspicions(ring_run())

@@ -2,7 +2,7 @@
 
 /** @import { Glyph } from "./types.d.ts" */
 
-export const SHAPES = [
+const SHAPES = [
   "circle",
   "diamond",
   "triangle",

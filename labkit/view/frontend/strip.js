@@ -149,7 +149,7 @@ export class Strip {
 }
 
 /** The time axis below one or more strips. */
-export class StripAxis {
+class StripAxis {
   element = html("div", { class: "lk-strip-axis", "aria-hidden": "true" });
   _drawnKey = "";
 

@@ -2,9 +2,7 @@
 import { ballotsView } from "./views/ballots.js";
 import { clusterView } from "./views/cluster.js";
 import { commitView } from "./views/commit.js";
-import { convergenceView } from "./views/convergence.js";
 import { electionsView } from "./views/elections.js";
-import { gossipView } from "./views/gossip.js";
 import { historyView } from "./views/history.js";
 import { loadView } from "./views/load.js";
 import { logsView } from "./views/logs.js";
@@ -28,7 +26,7 @@ const views = [
 
 // bundle.sh leaves this statement out of a report's player. labkit/view/views.py lists them too.
 // deno-lint-ignore no-unused-labels
-CHARTS: views.push(convergenceView, gossipView, loadView, ratesView, ringView);
+CHARTS: views.push(loadView, ratesView, ringView);
 
 views.sort((a, b) => (a.name < b.name ? -1 : 1));
 
