@@ -227,7 +227,7 @@ class Replay:
             title=self._title(),
             style=STYLE,
             poster=poster(self.document, self.moment) if still else None,
-            packed_run=assets.pack(json.dumps(self._player_data(), separators=(",", ":"))),
+            packed_run=assets.pack(json.dumps(self.player_data(), separators=(",", ":"))),
             packed_player=assets.packed_player("replay.js" if needs_charts else "report.js"),
             loader=assets.script("loader.js"),
         )
@@ -272,7 +272,7 @@ class Replay:
         # The last digit must be 0, because `_FRAME_STYLE` uses it for the theme.
         return math.ceil(pixels / 10) * 10
 
-    def _player_data(self) -> dict[str, Any]:
+    def player_data(self) -> dict[str, Any]:
         """Return the document with everything else that the player needs."""
         document = dict(self.document)
         if "runs" in document:

@@ -19,6 +19,7 @@ from nbclient import NotebookClient
 from nbformat import NotebookNode
 
 from labkit.catalog import read_course
+from tests.notebooks import recorder
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 SOLUTIONS = REPOSITORY / "solutions"
@@ -45,7 +46,7 @@ FIGURE = re.compile(r'<img class="figure"[^>]*>')  # a figure inside a predictio
 ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
 
 
-def execute(path: Path, starts: int = 3) -> NotebookNode:
+def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> NotebookNode:
     """Run a notebook in a clean kernel, in its own folder, and return it with its outputs.
 
     In a solved notebook, predictions show their answers at once.
@@ -54,6 +55,7 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
         path: The notebook.
         starts: How often to try starting the kernel, which occasionally never answers on a busy
             machine. A cell is never run twice.
+        animations: A folder into which the notebook's animations are written.
     """
     environment = {
         **os.environ,
@@ -61,6 +63,12 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
     }
     environment["LABKIT_ADVERSARY_RUNS"] = "5"  # or each lab would search for half a minute
     environment["LABKIT_RECORDINGS"] = "1"  # no two runs of a real database are the same
+    kernel_arguments = []
+    if animations is not None:
+        environment[recorder.FOLDER_VARIABLE] = str(animations)
+        search_path = [str(REPOSITORY), *filter(None, [os.environ.get("PYTHONPATH")])]
+        environment["PYTHONPATH"] = os.pathsep.join(search_path)
+        kernel_arguments = [f"--ext={recorder.__name__}"]
     notebook = nbformat.read(path, as_version=4)
     client = NotebookClient(
         notebook,
@@ -68,6 +76,7 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
         kernel_name="python3",
         resources={"metadata": {"path": str(path.parent)}},
         record_timing=False,
+        extra_arguments=kernel_arguments,
     )
     with tempfile.TemporaryDirectory() as progress:
         environment["LABKIT_PROGRESS"] = progress
@@ -77,7 +86,7 @@ def execute(path: Path, starts: int = 3) -> NotebookNode:
         except RuntimeError:
             if client.code_cells_executed or starts == 1:
                 raise
-    return execute(path, starts - 1)
+    return execute(path, starts - 1, animations=animations)
 
 
 def tidy(notebook: NotebookNode) -> NotebookNode:

@@ -1,0 +1,183 @@
+/* Plays a recording without waiting, and inspects its moments. Its Python side is projector.py. */
+import { isGap } from "../frontend/film.js";
+import { Player } from "../frontend/player.js";
+import { Trace } from "../frontend/trace.js";
+import { formatPhrase } from "../frontend/words.js";
+import { illegibleTexts } from "./legibility.js";
+
+const MAX_WORDS_PER_MINUTE = 200;
+/** The real seconds by which playback advances at a time. A caption's duration is this exact. */
+const TICK_SECONDS = 0.05;
+/** No animation is this long, in real seconds. It ends one that never finishes. */
+const MAX_SECONDS = 1200;
+/** While a caption stays, the picture is inspected again after this many real seconds. */
+const SAMPLE_SECONDS = 1.5;
+/**
+ * JupyterLab shows 646 pixels of a notebook in a window of 1366 x 768. This leaves room for a
+ * question of three lines above the animation.
+ */
+const MAX_PIXELS_TO_PLAY_BUTTON = 560;
+
+/**
+ * A position of the cursor.
+ * @typedef {{time: number, count: number, playing: boolean}} Moment
+ */
+/**
+ * A stretch of playback in which the caption's text stays the same.
+ * @typedef {{headline: string, explanation: string, caption: object, moments: Moment[]}} Shot
+ */
+
+let player = null;
+/** @type {Moment} Where the animation waits for the reader to press Play. */
+let opening = null;
+/** @type {Shot[]} */
+let shots = [];
+
+/** Show a recording, and find out what its player shows when. */
+export async function load(recording) {
+  player?.dispose();
+  const root = document.createElement("div");
+  root.className = "labkit-view";
+  document.body.replaceChildren(root);
+
+  const trace = new Trace(recording);
+  trace.append(recording.events, recording.now);
+  player = new Player(root, trace, { speed: recording.speed, views: recording.views });
+  if (recording.at.seq === null) player.seek(recording.at.time);
+  else player.goTo(recording.at.seq);
+  opening = currentMoment();
+
+  // The picture takes its size from a ResizeObserver, which reports after a frame.
+  await new Promise(requestAnimationFrame);
+  await new Promise(requestAnimationFrame);
+  shots = playThrough();
+}
+
+function currentMoment() {
+  return { time: player.time, count: player.count, playing: player.playing };
+}
+
+/** Play from the start as the player would, but draw nothing except the caption. */
+function playThrough() {
+  const { captionPanel, film } = player;
+  const playedShots = [];
+  player.seek(0, 0);
+  player.play();
+  for (let seconds = 0; seconds < MAX_SECONDS; seconds += TICK_SECONDS) {
+    player.scene = player._sceneAtCursor();
+    captionPanel.draw();
+    const headline = captionPanel.headline.textContent;
+    const explanation = captionPanel.explanation.textContent;
+    const last = playedShots.at(-1);
+    if (last?.headline !== headline || last.explanation !== explanation) {
+      const caption = film.outcomeAt(player.time) ? null : film.shownCaptionAt(player.time);
+      playedShots.push({ headline, explanation, caption, moments: [] });
+    }
+    playedShots.at(-1).moments.push(currentMoment());
+    if (!player.playing) break;
+    player.advanceCursor(TICK_SECONDS);
+  }
+  player.pause();
+  return playedShots;
+}
+
+/** @param {Moment} moment */
+function show({ time, count, playing }) {
+  player.seek(time, count);
+  player.playing = playing;
+  player.draw(true);
+  // The picture must stay as it is until the next call.
+  cancelAnimationFrame(player._frameRequest);
+  player.playing = false;
+}
+
+/** Return a sentence for each thing that a reader could not read. */
+export function problems() {
+  const sentences = [...captionProblems()];
+  const seen = new Set();
+  let pixelsToPlayButton = 0;
+  for (const moment of sampledMoments()) {
+    show(moment);
+    pixelsToPlayButton = Math.max(pixelsToPlayButton, playButtonBottom());
+    for (const { kind, sentence } of illegibleTexts(player.root)) {
+      if (!seen.has(kind)) sentences.push(`at ${moment.time.toFixed(3)} s, ${sentence}`);
+      seen.add(kind);
+    }
+  }
+  if (pixelsToPlayButton > MAX_PIXELS_TO_PLAY_BUTTON) {
+    sentences.push(
+      `it is ${pixelsToPlayButton} px from the title to the end of the Play button, and a ` +
+        `laptop has room for ${MAX_PIXELS_TO_PLAY_BUTTON}`,
+    );
+  }
+  return sentences;
+}
+
+function playButtonBottom() {
+  const { bottom } = player.controls.playButton.getBoundingClientRect();
+  return Math.round(bottom - player.root.getBoundingClientRect().top);
+}
+
+function* sampledMoments() {
+  yield opening;
+  const ticksPerSample = Math.round(SAMPLE_SECONDS / TICK_SECONDS);
+  for (const { moments } of shots) {
+    yield* moments.filter((_, tick) => tick % ticksPerSample === 0);
+  }
+  yield shots.at(-1).moments.at(-1);
+}
+
+function* captionProblems() {
+  if (player.debugger) return; // It shows a list of steps in place of captions.
+  for (const [index, { headline, explanation, caption, moments }] of shots.entries()) {
+    if (isGap(caption) && sameText(headline, formatPhrase(caption.words))) {
+      yield `skipped time is a headline: “${headline}”`;
+    }
+    // The first text is there before the reader presses Play, and the last one stays.
+    if (index === 0 || index === shots.length - 1) continue;
+    const text = `${headline} ${explanation}`.trim();
+    const wordCount = text.split(/\s+/).filter((word) => /[\p{L}\p{N}]/u.test(word)).length;
+    const seconds = moments.length * TICK_SECONDS;
+    if (wordCount / (seconds + TICK_SECONDS) > MAX_WORDS_PER_MINUTE / 60) {
+      yield `${wordCount} words stay for only ${seconds.toFixed(2)} s: “${text}”`;
+    }
+  }
+}
+
+function sameText(first, second) {
+  return first.replaceAll(/\s/g, " ") === second.replaceAll(/\s/g, " ");
+}
+
+/**
+ * Return the start, the end, and between them the weightiest caption of each equal part.
+ * @param {number} count How many moments.
+ */
+export function keyMoments(count) {
+  const middleShots = shots.slice(1, -1);
+  const partCount = count - 2;
+  const moments = [];
+  for (let part = 0; part < partCount; part += 1) {
+    const start = Math.round((part * middleShots.length) / partCount);
+    const end = Math.round(((part + 1) * middleShots.length) / partCount);
+    const weight = (shot) => shot.caption?.weight ?? 0;
+    const candidates = middleShots.slice(start, end).reverse();
+    const [best] = candidates.sort((first, second) => weight(second) - weight(first));
+    // A little after the caption appears, the messages that it mentions have left their sender.
+    if (best) moments.push(best.moments[Math.floor(best.moments.length / 4)]);
+  }
+  return [shots[0].moments[0], ...moments, shots.at(-1).moments.at(-1)];
+}
+
+/**
+ * Show a moment for a photograph, and return the area to photograph.
+ * @param {Moment} moment
+ * @param {boolean} withCaptions
+ */
+export function pose(moment, withCaptions) {
+  show(moment);
+  for (const element of [player.captionPanel.element, player.timeline.element]) {
+    element.style.opacity = withCaptions ? "" : "0";
+  }
+  const { x, y, width, height } = player.root.getBoundingClientRect();
+  return { x, y, width, height };
+}

@@ -1,0 +1,91 @@
+"""Shows animations in Chromium moment by moment, and finds what a reader could not read.
+
+It uses the frontend's sources and not its bundles, so that it can move the player's cursor.
+"""
+
+import json
+from dataclasses import dataclass
+from pathlib import Path
+
+from playwright.sync_api import Page, Route
+
+from tests.harness.frontend import FRONTEND
+
+HARNESS = Path(__file__).parent
+# No server listens here: the projector intercepts the requests.
+URL = "http://localhost/projector/"
+# The size of a notebook's output area in JupyterLab, in a window of 1366 x 768.
+NOTEBOOK_SIZE = {"width": 900, "height": 646}
+
+_PAGE = """<!DOCTYPE html>
+<html lang="en"><meta charset="utf-8"><link rel="icon" href="data:,">
+<link rel="stylesheet" href="frontend/index.css">
+<style>*, ::before, ::after { transition: none !important; animation: none !important }</style>
+<body class="labkit-page" style="margin: 0"></body></html>
+"""
+
+
+@dataclass(frozen=True)
+class Animation:
+    """An animation of a notebook.
+
+    Attributes:
+        number: Its place in the notebook, from 1.
+        recording: What its player is given, as JSON.
+    """
+
+    number: int
+    recording: str
+
+    @property
+    def title(self) -> str:
+        """The title above the picture."""
+        return str(json.loads(self.recording)["title"])
+
+
+def read_animations(folder: Path) -> list[Animation]:
+    """Return the animations that `tests.notebooks.recorder` has written to a folder."""
+    return [
+        Animation(number=int(file.stem), recording=file.read_text(encoding="utf-8"))
+        for file in sorted(folder.glob("[0-9]*.json"))
+    ]
+
+
+class Projector:
+    """A page of a notebook's width that shows one animation at a time."""
+
+    def __init__(self, page: Page):
+        self._page = page
+        page.set_viewport_size(NOTEBOOK_SIZE)
+        page.route(f"{URL}**", _serve)
+        page.goto(URL)
+        page.evaluate("async () => { window.projector = await import('./harness/projector.js'); }")
+
+    def load(self, animation: Animation) -> None:
+        """Show an animation in place of the previous one."""
+        self._page.evaluate("json => projector.load(JSON.parse(json))", animation.recording)
+
+    def problems(self) -> list[str]:
+        """Return a sentence for each thing in the animation that cannot be read."""
+        return list(self._page.evaluate("projector.problems()"))
+
+    def frames(self, count: int, *, with_captions: bool = True) -> list[bytes]:
+        """Return PNG pictures of the start, the most important captions, and the outcome."""
+        pictures = []
+        for moment in self._page.evaluate("count => projector.keyMoments(count)", count):
+            area = self._page.evaluate(
+                "([moment, withCaptions]) => projector.pose(moment, withCaptions)",
+                [moment, with_captions],
+            )
+            pictures.append(self._page.screenshot(clip=area, full_page=True))
+        return pictures
+
+
+def _serve(route: Route) -> None:
+    folder, _, name = route.request.url.removeprefix(URL).partition("/")
+    if not folder:
+        route.fulfill(body=_PAGE, content_type="text/html")
+        return
+    file = {"frontend": FRONTEND, "harness": HARNESS}[folder] / name
+    kind = {".js": "text/javascript", ".css": "text/css"}[file.suffix]
+    route.fulfill(body=file.read_bytes(), content_type=f"{kind}; charset=utf-8")
