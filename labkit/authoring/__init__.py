@@ -1,8 +1,11 @@
 """The API for writing a lab: rules, scenarios, the system model and the parts that are graded.
 
-docs/write-a-lab.md builds a lab with it step by step.
+docs/write-a-lab.md builds a lab with it step by step. The steps and challenges of a unit are
+described in docs/write-a-unit.md.
 """
 
+from labkit.authoring.attempt import Attempt
+from labkit.authoring.challenge import Action, Challenge, Goal, Parameter
 from labkit.authoring.common_rules import (
     cite_traffic,
     disk_limit,
@@ -62,12 +65,15 @@ from labkit.explore.scenario import Activity, Scenario, Until
 from labkit.explore.system_model import Attack, Nemesis, SystemModel
 
 __all__ = [
+    "Action",
     "Activity",
     "Adversary",
     "Attack",
+    "Attempt",
     "Build",
     "Call",
     "Cause",
+    "Challenge",
     "ClockSkew",
     "Crashes",
     "Delays",
@@ -76,6 +82,7 @@ __all__ = [
     "Evidence",
     "Exercise",
     "Fields",
+    "Goal",
     "Load",
     "Measure",
     "MessageLoss",
@@ -83,6 +90,7 @@ __all__ = [
     "ModelSetting",
     "Nemesis",
     "NodeLoss",
+    "Parameter",
     "Part",
     "Partitions",
     "Past",

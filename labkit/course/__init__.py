@@ -1,10 +1,11 @@
 """The API for learners' notebooks.
 
-Labs use `check`, `submit`, `defend` and `load_test`. Units use `step` and `predict`. Both use
-`debug` after a failure.
+Labs use `check`, `submit`, `defend` and `load_test`. Units use `step`, `predict` and
+`challenge`. Both use `debug` after a failure.
 """
 
 from labkit.authoring.labs import load
+from labkit.course.challenges import challenge
 from labkit.course.checking import check, submit
 from labkit.course.defence.session import defend
 from labkit.course.histories import draw_history
@@ -20,6 +21,7 @@ from labkit.debugger import debug
 
 __all__ = [
     "Processes",
+    "challenge",
     "check",
     "continue_from",
     "debug",

@@ -1,0 +1,422 @@
+"""`Attempt`: one try at a challenge's goal. The view, "Show me" and the tests all make these.
+
+An attempt is a function of its parameters and its moves. So it is rewound by building the cluster
+again and repeating the earlier moves, whatever an author's action has done to the nodes.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Iterable, Mapping
+from functools import cache
+from typing import Any, NamedTuple
+
+from labkit.authoring.challenge import MESSAGE_CONTROLS, Challenge
+from labkit.cluster import Cluster
+from labkit.engine.message_faults import in_flight
+from labkit.engine.tracebacks import program_stack
+from labkit.errors import LabkitError
+
+# The controls that offer a fault, for the faults that are not named like their control.
+_OFFERED_BY = {"resume": ("pause",), "heal": ("partition", "link")}
+# The options that the view's controls can give to a fault. The other faults have none.
+_OFFERED_OPTIONS = {
+    "link": ("cut", "one_way"),
+    "clock": ("jump", "drift"),
+    "slow": ("seconds",),
+    "delay": ("seconds",),
+}
+
+
+class Move(NamedTuple):
+    """Something that was done in an attempt, after all steps at its time.
+
+    Attributes:
+        time: The virtual time.
+        verb: "set", "press", "say", or the name of a fault.
+        args: The positional arguments.
+        options: The keyword arguments.
+    """
+
+    time: float
+    verb: str
+    args: tuple[Any, ...]
+    options: Mapping[str, Any]
+
+
+class InFlight(NamedTuple):
+    """A message in flight, as `Attempt.in_flight` lists it.
+
+    Attributes:
+        name: The name of its class.
+        sender: The id of its sender.
+        receiver: The id of its receiver.
+        message: The message itself.
+        id: Its id in the trace.
+    """
+
+    name: str
+    sender: str
+    receiver: str
+    message: Any
+    id: int
+
+
+class Attempt:
+    """A challenge without its view. It can do exactly what a learner with a mouse can.
+
+    Args:
+        challenge: The challenge.
+        goal_index: The position of the goal in its `goals`.
+        values: The parameters that do not begin at their defaults.
+        find: Looks up a name in the notebook, for a challenge whose cluster needs that.
+
+    Attributes:
+        cluster: The running cluster. Read it, but change it only through this attempt.
+        values: The current value of each parameter.
+        moves: What has been done since the cluster was built.
+        start_time: The virtual time at which the learner got the cluster.
+        achievement: The sentence that `Goal.reached` returned first, or None.
+        achieved_at: The virtual time at which it did, or None.
+
+    Raises:
+        LabkitError: One of the challenge's functions has failed. The methods raise it too, and
+            also for a move that the challenge does not offer.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.authoring import Goal
+        >>> goal = Goal(
+        ...     "Stop n1.",
+        ...     reached=lambda cluster: None if cluster.up("n1") else "n1 is down.",
+        ...     hint="Click it.",
+        ...     solution=lambda attempt: attempt.crash("n1"),
+        ... )
+        >>> stop = Challenge("stop", lambda: Cluster(Node, size=2), (goal,), controls=("crash",))
+        >>> attempt = Attempt(stop)
+        >>> goal.solution(attempt)
+        >>> attempt.achievement
+        'n1 is down.'
+    """
+
+    def __init__(
+        self,
+        challenge: Challenge,
+        goal_index: int = 0,
+        *,
+        values: Mapping[str, Any] | None = None,
+        find: Callable[[str], Any] | None = None,
+    ):
+        if not 0 <= goal_index < len(challenge.goals):
+            challenge.refuse(f"there is no goal {goal_index}; they are numbered from 0")
+        self.challenge = challenge
+        self.goal_index = goal_index
+        self.goal = challenge.goals[goal_index]
+        self._find = find
+
+        self.values = {parameter.name: parameter.default for parameter in challenge.parameters}
+        for name, value in {**(values or {}), **self.goal.settings}.items():
+            challenge.check_value(name, value)
+            self.values[name] = value
+        self._build()
+
+    def _build(self) -> None:
+        """Begin with a new cluster, which has the current values of the parameters."""
+        build = self.challenge.cluster
+        arguments = dict(self.values)
+        if "find" in _parameter_names(build):
+            if self._find is None:
+                self.challenge.refuse("its cluster needs a notebook: pass `find` to the Attempt")
+            arguments["find"] = self._find
+        cluster = self._guarded("cluster", build, **arguments)
+        if not isinstance(cluster, Cluster):
+            self.challenge.refuse(f"`cluster` must return a Cluster, not {cluster!r}")
+
+        self.cluster = cluster
+        self.initial_values = dict(self.values)
+        self.moves: list[Move] = []
+        self.start_time = cluster.now
+        self.achievement: str | None = None
+        self.achieved_at: float | None = None
+        self._judged_events = -1
+        self.advance(cluster.now)
+
+    # --- running
+
+    def run(
+        self,
+        seconds: float | None = None,
+        *,
+        until: Callable[[Cluster], object] | None = None,
+        limit: float | None = None,
+    ) -> bool | None:
+        """Run for some virtual time, or until a condition holds.
+
+        Args:
+            seconds: How long to run. Pass either this or `until`.
+            until: A condition, which is called with the cluster before every step. The other steps
+                at the same instant are still taken, because nobody could act between them.
+            limit: The longest time to wait for `until`. By default it is the challenge's horizon.
+
+        Returns:
+            Whether `until` became true, or None without `until`.
+        """
+        if (seconds is None) == (until is None):
+            raise LabkitError("specify how long to run: attempt.run(5.0), or run(until=predicate)")
+        if seconds is None:
+            seconds = self.challenge.horizon if limit is None else limit
+
+        def should_stop(cluster: Cluster) -> bool:
+            self._judge()
+            return until is not None and bool(until(cluster))
+
+        has_stopped = self.cluster.run(until=should_stop, limit=seconds)
+        self.advance(self.cluster.now)
+        return None if until is None else has_stopped
+
+    def advance(self, to: float) -> None:
+        """Run up to the virtual time `to`, and take all steps at that time."""
+        self.cluster.advance(to, self._judge)
+
+    def _judge(self) -> bool:
+        """Note whether the goal is reached. Return False, so that the cluster runs on."""
+        # Judging only after an event makes the verdict independent of where the run was paused.
+        event_count = len(self.cluster.trace)
+        if self.achievement is not None or event_count == self._judged_events:
+            return False
+        self._judged_events = event_count
+
+        sentence = self._ask("reached", self.goal.reached)
+        if sentence and not isinstance(sentence, str):
+            self.challenge.refuse(f"`reached` must return a sentence or None, not {sentence!r}")
+        if sentence:
+            self.achievement = sentence
+            self.achieved_at = self.cluster.now
+        return False
+
+    def rewound(self, time: float) -> Attempt:
+        """Return a new attempt that has repeated this one up to a virtual `time`."""
+        copy = Attempt(self.challenge, self.goal_index, values=self.initial_values, find=self._find)
+        for move in self.moves:
+            if move.time <= time:
+                copy.advance(move.time)
+                copy.make(move.verb, *move.args, **move.options)
+        copy.advance(time)
+        return copy
+
+    # --- reading
+
+    @property
+    def status(self) -> str:
+        """The challenge's status line at this moment, or "" if it has none."""
+        if self.challenge.status is None:
+            return ""
+        return str(self._ask("status", self.challenge.status) or "")
+
+    def can_press(self, label: str) -> bool:
+        """Return whether the action with this `label` is enabled at this moment."""
+        enabled = self.challenge.action(label).enabled
+        return enabled is None or bool(self._ask("enabled", enabled))
+
+    def values_at(self, time: float) -> dict[str, Any]:
+        """Return the values that the parameters had at a virtual `time`."""
+        changes = [move.args for move in self.moves if move.verb == "set" and move.time <= time]
+        return self.initial_values | dict(changes)
+
+    def in_flight(self) -> list[InFlight]:
+        """Return the messages in flight, in the order in which they were sent."""
+        return [
+            InFlight(
+                name=delivery.kind,
+                sender=delivery.sender,
+                receiver=delivery.receiver,
+                message=delivery.envelope.message,
+                id=delivery.id,
+            )
+            for delivery in in_flight(self.cluster.network)
+        ]
+
+    # --- moves
+
+    def set(self, name: str, value: Any) -> None:
+        """Give the parameter `name` a `value`. Without `apply`, this restarts the cluster."""
+        self.make("set", name, value)
+
+    def press(self, label: str) -> None:
+        """Press the button of the action with this `label`."""
+        self.make("press", label)
+
+    def say(self, sentence: str) -> None:
+        """Show a `sentence` as a caption at this moment of "Show me"."""
+        self.make("say", sentence)
+
+    def crash(self, id: str) -> None:
+        """Crash the node `id`."""
+        self.make("crash", id)
+
+    def restart(self, id: str) -> None:
+        """Boot the node `id`, crashing it first if it is running."""
+        self.make("restart", id)
+
+    def pause(self, id: str) -> None:
+        """Pause the node `id`."""
+        self.make("pause", id)
+
+    def resume(self, id: str) -> None:
+        """Resume the paused node `id`."""
+        self.make("resume", id)
+
+    def slow(self, id: str, seconds: float) -> None:
+        """Make the node `id` spend some virtual `seconds` on each message and timer."""
+        self.make("slow", id, seconds=seconds)
+
+    def clock(self, id: str, **settings: float) -> None:
+        """Change the clock of the node `id`. The `settings` are `jump` and `drift`."""
+        self.make("clock", id, **settings)
+
+    def partition(self, *groups: str | Iterable[str]) -> None:
+        """Split the nodes into two `groups`. Those that are not named form the second."""
+        sides = [[group] if isinstance(group, str) else sorted(group) for group in groups]
+        self.make("partition", *sides)
+
+    def heal(self) -> None:
+        """End the partition, and repair all links."""
+        self.make("heal")
+
+    def link(self, a: str, b: str, *, cut: bool, one_way: bool = False) -> None:
+        """`cut` or repair the link between `a` and `b`, or with `one_way` only that direction."""
+        self.make("link", a, b, cut=cut, one_way=one_way)
+
+    def drop(self, message: InFlight) -> None:
+        """Drop a `message`."""
+        self.make("drop", message.id)
+
+    def delay(self, message: InFlight, seconds: float) -> None:
+        """Delay a `message` by some virtual `seconds`."""
+        self.make("delay", message.id, seconds=seconds)
+
+    def duplicate(self, message: InFlight) -> None:
+        """Let a `message` arrive twice."""
+        self.make("duplicate", message.id)
+
+    def deliver(self, message: InFlight) -> None:
+        """Deliver a `message` now."""
+        self.make("deliver", message.id)
+
+    def make(self, verb: str, *args: Any, **options: Any) -> None:
+        """Make a move by its name, as the view does. A message is given by its id.
+
+        Args:
+            verb: The name of the method that makes this move, such as "crash".
+            *args: Its positional arguments.
+            **options: Its keyword arguments.
+        """
+        move = Move(time=self.cluster.now, verb=verb, args=args, options=options)
+        if verb == "set":
+            self._set(move)
+        elif verb == "press":
+            self._press(move)
+        elif verb == "say":
+            self.moves.append(move)
+        else:
+            self._inject(move)
+
+        self._judged_events = -1  # A move may reach the goal without any event.
+        self.advance(self.cluster.now)
+
+    def _set(self, move: Move) -> None:
+        name, value = move.args
+        parameter = self.challenge.parameter(name)
+        self.challenge.check_value(name, value)
+        if value == self.values[name]:
+            return
+        if name in self.goal.settings:
+            self.challenge.refuse(f"this goal fixes {name} at {self.values[name]!r}")
+
+        self.values[name] = value
+        if parameter.apply is not None:
+            self._guarded("apply", parameter.apply, self.cluster, value)
+            self._log(move)
+            return
+
+        # What a solution has said before anything happened also introduces the new cluster.
+        introduction = [said for said in self.moves if said[:2] == (self.start_time, "say")]
+        self._build()
+        for said in introduction:
+            self.say(*said.args)
+
+    def _press(self, move: Move) -> None:
+        (label,) = move.args
+        if not self.can_press(label):
+            raise LabkitError(f"“{label}” cannot be pressed at this moment")
+        self._ask(label, self.challenge.action(label).do)
+        self._log(move)
+
+    def _log(self, move: Move) -> None:
+        """Keep a move that one of the author's functions has carried out."""
+        if self.cluster.now - move.time > 1e-9:  # A fault at time 0 moves the clock by less.
+            self.challenge.refuse(
+                f"{move.args[0]!r} ran the cluster, which only the view may do; to send a request "
+                "without waiting, use `invoke` instead of `call`"
+            )
+        self.moves.append(move)
+
+    def _inject(self, move: Move) -> None:
+        self._check_offered(move)
+        args = move.args
+        if move.verb in MESSAGE_CONTROLS:
+            args = self._address_of(*args)
+        getattr(self.cluster, move.verb)(*args, **move.options)
+        self.moves.append(move)
+
+    def _check_offered(self, move: Move) -> None:
+        challenge = self.challenge
+        controls = _OFFERED_BY.get(move.verb, (move.verb,))
+        if not any(control in challenge.controls for control in controls):
+            challenge.refuse(f"it does not offer the control {controls[0]!r}")
+        for option in move.options:
+            if option not in _OFFERED_OPTIONS.get(move.verb, ()):
+                challenge.refuse(f"its control {move.verb!r} has no setting {option!r}")
+
+        if move.verb == "partition":
+            named = [id for side in move.args for id in side]
+            has_rest = not set(self.cluster.ids) <= set(named)
+            side_count = len(move.args) + (1 if has_rest else 0)
+            if side_count != 2 or not all(move.args) or len(named) > len(set(named)):
+                challenge.refuse(f"a partition needs two separate sides, unlike {move.args}")
+
+    def _address_of(self, message_id: int) -> tuple[Any, ...]:
+        """Return the arguments by which a fault names a message in flight."""
+        for delivery in in_flight(self.cluster.network):
+            if delivery.id == message_id:
+                return delivery.address
+        raise LabkitError("this message is no longer in flight")
+
+    # --- the author's functions
+
+    def _ask(self, role: str, function: Callable[..., Any]) -> Any:
+        """Call a function with the cluster, and with the parameters that it names."""
+        wanted = _parameter_names(function)[1:]
+        values = {name: self.values[name] for name in wanted if name in self.values}
+        return self._guarded(role, function, self.cluster, **values)
+
+    def _guarded(
+        self, role: str, function: Callable[..., Any], /, *args: Any, **kwargs: Any
+    ) -> Any:
+        """Call a function. If it fails, say which one it was, and where."""
+        try:
+            return function(*args, **kwargs)
+        except LabkitError:
+            raise  # It says what to do already.
+        except Exception as error:
+            places = program_stack(error)
+            where = f" ({places[-1]})" if places else ""
+            raise LabkitError(
+                f"the challenge {self.challenge.name!r}: its function for `{role}` raised "
+                f"{type(error).__name__}: {error}{where}"
+            ) from error
+
+
+@cache
+def _parameter_names(function: Callable[..., Any]) -> tuple[str, ...]:
+    return tuple(inspect.signature(function).parameters)

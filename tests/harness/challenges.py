@@ -1,0 +1,88 @@
+"""A small challenge that uses every feature."""
+
+from labkit import Cluster, Message, Node, on
+from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+
+
+class Ping(Message):
+    pass
+
+
+class Counter(Node):
+    """n1 pings the others once a second, and they count the pings."""
+
+    step = 1
+
+    def start(self):
+        self.count = 0
+        if self.id == "n1":
+            self.every(1.0, self.ping)
+
+    def ping(self):
+        self.broadcast(Ping())
+
+    @on(Ping)
+    def count_ping(self, msg, sender):
+        self.count += self.step
+
+
+def counters(size: int, step: int) -> Cluster:
+    cluster = Cluster(type("Counter", (Counter,), {"step": step}), size=size, latency=0.5)
+    cluster.run(1.1)
+    return cluster
+
+
+def set_step(cluster: Cluster, step: int) -> None:
+    for id in filter(cluster.up, cluster.ids):
+        type(cluster.nodes[id]).step = step
+
+
+def counts(cluster: Cluster) -> list[int]:
+    return [cluster.nodes[id].count for id in ("n2", "n3") if cluster.up(id)]
+
+
+def differ(cluster: Cluster) -> str | None:
+    return "n2 and n3 disagree." if len(set(counts(cluster))) > 1 else None
+
+
+def drop_one(attempt: Attempt) -> None:
+    attempt.say("One ping is enough.")
+    attempt.drop(attempt.in_flight()[0])
+    attempt.run(1.0)
+
+
+def restart_n2(attempt: Attempt) -> None:
+    attempt.run(1.0)
+    attempt.restart("n2")
+    attempt.run(0.5)
+
+
+COUNTING = Challenge(
+    name="counting",
+    cluster=counters,
+    goals=(
+        Goal("Make n2 and n3 disagree.", reached=differ, hint="Lose a ping.", solution=drop_one),
+        Goal(
+            "Make a count negative.",
+            reached=lambda cluster: "Below zero." if min(counts(cluster), default=0) < 0 else None,
+            hint="Try a restart.",
+            solution=restart_n2,
+            impossible="Counts only grow.",
+            settings={"size": 3},
+        ),
+    ),
+    controls=("crash", "restart", "partition", "drop"),
+    actions=(
+        Action(
+            "Ping n2",
+            lambda cluster: cluster.send("n1", "n2", Ping()),
+            enabled=lambda cluster: cluster.up("n1"),
+        ),
+    ),
+    parameters=(
+        Parameter("size", "Nodes", values=(3, 4, 5), default=3),
+        Parameter("step", "Step", values=(1, 2, 10), default=1, apply=set_step),
+    ),
+    status=lambda cluster, step: f"{sum(counts(cluster))} in all, in steps of {step}",
+    horizon=5.0,
+)
