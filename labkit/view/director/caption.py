@@ -118,6 +118,7 @@ class NarratedStep(NamedTuple):
         changed: Their new values.
         sent: The messages that the node sent.
         notes: The texts that the node passed to `Node.note`.
+        seq: The sequence number of its last event. A loss has none, and says -1.
     """
 
     time: float
@@ -129,6 +130,7 @@ class NarratedStep(NamedTuple):
     changed: Mapping[str, Any]
     sent: Sequence[SendRecord]
     notes: Sequence[str]
+    seq: int = -1
 
     @property
     def message(self) -> dict[str, Any]:

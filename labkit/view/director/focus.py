@@ -56,6 +56,7 @@ class Focus:
     says: Mapping[str, str | Callable[[NarratedStep], str | None]] = field(default_factory=dict)
     start: float = 0.0
     end: float = math.inf
+    outcome: Outcome | Callable[[Any], Outcome] | None = None
 
     def for_any_run(self) -> Focus:
         """Return the options that stay true if the run takes another course.
@@ -69,8 +70,6 @@ class Focus:
             messages=self.messages,
             groups=self.groups,
         )
-
-    outcome: Outcome | Callable[[Any], Outcome] | None = None
 
     def check(self, trace: Trace) -> None:
         """Check that these options fit a trace.

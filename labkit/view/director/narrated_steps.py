@@ -128,11 +128,14 @@ class NarratedSteps:
                 step = self._narrate_step(first, responses)
             else:
                 step = self._narrate_event(first, responses)
+            last_seq = (responses[-1] if responses else first).seq
             if step is not None:
-                yield step
+                yield step._replace(seq=last_seq)
             for part in (first, *responses):
                 if isinstance(part, Step) and part.error is not None:
-                    yield _bare_step(part.time, "error", part.node, part.error)
+                    yield _bare_step(part.time, "error", part.node, part.error)._replace(
+                        seq=last_seq
+                    )
 
     def _groups(self) -> Iterator[list[Step | Event]]:
         """Yield each step or event together with the node's further responses at that instant."""
