@@ -29,7 +29,7 @@ GAP = 6  # pixels between two frames
 def animations_of(unit: Unit, *, even_if_stale: bool) -> list[Animation]:
     """Return the animations of a unit's solved notebook, from the cache if they are there."""
     folder = CACHE / unit.solved.stem
-    stamp = folder / "sources.sha256"
+    stamp = folder / "sources.digest"
     digest = _digest_of_sources(unit)
     is_usable = stamp.exists() and (even_if_stale or stamp.read_text(encoding="ascii") == digest)
     if not is_usable:
@@ -119,8 +119,7 @@ def main() -> int:
             print(
                 f"unit {unit.number}, animation {animation.number}: {animation.title}", flush=True
             )
-            projector.load(animation)
-            for problem in projector.problems():
+            for problem in projector.inspect(animation):
                 print(f"  - {problem}")
                 has_problems = True
             if options.out:

@@ -103,6 +103,11 @@ def register(offer: Offer, page: str) -> str:
     return key
 
 
+def is_offered(key: str) -> bool:
+    """Return whether the replay with this `key` has the button that takes it over."""
+    return key in _bridge().offered
+
+
 @cache
 def _bridge() -> Bridge:
     loop = main_loop()

@@ -31,24 +31,21 @@ class Animation:
 
     Attributes:
         number: Its place in the notebook, from 1.
+        title: The title above its picture.
         recording: What its player is given, as JSON.
+        take_over_problem: What went wrong when it was taken over, if anything.
     """
 
     number: int
+    title: str
     recording: str
-
-    @property
-    def title(self) -> str:
-        """The title above the picture."""
-        return str(json.loads(self.recording)["title"])
+    take_over_problem: str | None = None
 
 
 def read_animations(folder: Path) -> list[Animation]:
     """Return the animations that `tests.notebooks.recorder` has written to a folder."""
-    return [
-        Animation(number=int(file.stem), recording=file.read_text(encoding="utf-8"))
-        for file in sorted(folder.glob("[0-9]*.json"))
-    ]
+    files = sorted(folder.glob("*.json"))
+    return [Animation(**json.loads(file.read_text(encoding="utf-8"))) for file in files]
 
 
 class Projector:
@@ -61,16 +58,16 @@ class Projector:
         page.goto(URL)
         page.evaluate("async () => { window.projector = await import('./harness/projector.js'); }")
 
-    def load(self, animation: Animation) -> None:
-        """Show an animation in place of the previous one."""
+    def inspect(self, animation: Animation) -> list[str]:
+        """Show an animation, and return a sentence for each thing that is wrong with it."""
         self._page.evaluate("json => projector.load(JSON.parse(json))", animation.recording)
-
-    def problems(self) -> list[str]:
-        """Return a sentence for each thing in the animation that cannot be read."""
-        return list(self._page.evaluate("projector.problems()"))
+        problems: list[str] = self._page.evaluate("projector.problems()")
+        if animation.take_over_problem:
+            problems.append(animation.take_over_problem)
+        return problems
 
     def frames(self, count: int, *, with_captions: bool = True) -> list[bytes]:
-        """Return PNG pictures of the start, the most important captions, and the outcome."""
+        """Return PNG pictures of the shown animation: its start, key captions and outcome."""
         pictures = []
         for moment in self._page.evaluate("count => projector.keyMoments(count)", count):
             area = self._page.evaluate(

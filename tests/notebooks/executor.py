@@ -63,13 +63,15 @@ def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> N
     }
     environment["LABKIT_ADVERSARY_RUNS"] = "5"  # or each lab would search for half a minute
     environment["LABKIT_RECORDINGS"] = "1"  # no two runs of a real database are the same
+    notebook = nbformat.read(path, as_version=4)
+    cell_count = len(notebook.cells)
     kernel_arguments = []
     if animations is not None:
+        notebook.cells.append(nbformat.v4.new_code_cell(recorder.LAST_CELL))
         environment[recorder.FOLDER_VARIABLE] = str(animations)
         search_path = [str(REPOSITORY), *filter(None, [os.environ.get("PYTHONPATH")])]
         environment["PYTHONPATH"] = os.pathsep.join(search_path)
         kernel_arguments = [f"--ext={recorder.__name__}"]
-    notebook = nbformat.read(path, as_version=4)
     client = NotebookClient(
         notebook,
         timeout=CELL_TIMEOUT,
@@ -82,7 +84,9 @@ def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> N
         environment["LABKIT_PROGRESS"] = progress
         try:
             # This discards the kernel's own log. What cells write to stderr is still an output.
-            return client.execute(env=environment, stderr=subprocess.DEVNULL)
+            client.execute(env=environment, stderr=subprocess.DEVNULL)
+            del notebook.cells[cell_count:]
+            return notebook
         except RuntimeError:
             if client.code_cells_executed or starts == 1:
                 raise

@@ -1,0 +1,104 @@
+"""Takes over a replay as a reader would, in the kernel that has shown it."""
+
+import json
+from bisect import bisect_right
+from typing import Any
+
+from labkit.debugger.live import take_over
+from labkit.errors import LabkitError
+from labkit.view.kernel import main_loop
+from labkit.view.scene import moment
+from labkit.view.take_over import Offer, is_offered
+
+# After the crash, the cluster is asked to run on for this many virtual seconds.
+SECONDS_TO_RUN_ON = 0.05
+
+
+class Reader:
+    """Stands in for the player of a live view.
+
+    Attributes:
+        events: The columns of the events that it has received.
+        now: How far the cluster has run.
+    """
+
+    def __init__(self, view: Any):
+        self._view = view
+        self._messages: list[dict[str, Any]] = []
+        view.send = self._messages.append
+        self.events: dict[str, list[Any]] = {}
+        self.now = 0.0
+
+    def ask(self, kind: str, **details: Any) -> None:
+        """Send a request, and take all events that the view then has.
+
+        Raises:
+            LabkitError: The view has answered with an error.
+        """
+        self._view.answer({"type": kind, "have": self.count} | details)
+        answers = json.loads(json.dumps(self._messages))
+        self._messages.clear()
+        for answer in answers:
+            if answer.get("error"):
+                raise LabkitError(answer["error"])
+            if answer["type"] != "events":
+                continue
+            for name, column in answer["columns"].items():
+                self.events.setdefault(name, []).extend(column)
+            self.now = answer["now"]
+            if self.count < answer["length"]:
+                self.ask("pull")
+
+    @property
+    def count(self) -> int:
+        """The number of events that it has received."""
+        return len(self.events.get("time", ()))
+
+
+def why_not_taken_over(recording: dict[str, Any], offer: Offer | None, key: str) -> str | None:
+    """Take over a replay in its middle, crash a node and run on. Return what went wrong, if any."""
+    if offer is None or not is_offered(key):
+        return "it has no button for taking over"
+    time = _middle_time(recording)
+    count = bisect_right(recording["events"]["time"], time)
+    try:
+        view = take_over(offer, count, time, main_loop())
+        try:
+            _try_out(view, recording, time)
+        finally:
+            view.close()
+    except Exception as error:
+        return f"it cannot be taken over at {time:g} s: {error!r}"
+    return None
+
+
+def _middle_time(recording: dict[str, Any]) -> float:
+    """Return a time in the middle caption, at which no event happens."""
+    captions = [
+        caption for caption in recording["story"]["captions"] if caption["to"] > caption["from"]
+    ]
+    if not captions:
+        return float(recording["now"])
+    caption = captions[len(captions) // 2]
+    return float(caption["from"] + (caption["to"] - caption["from"]) / 3**0.5)
+
+
+def _try_out(view: Any, recording: dict[str, Any], time: float) -> None:
+    reader = Reader(view)
+    reader.ask("hello")
+    recorded_nodes = moment(recording, time=time).nodes
+    live_document = recording | {"events": reader.events, "now": reader.now}
+    live_nodes = moment(live_document, time=time).nodes
+    for recorded, live in zip(recorded_nodes, live_nodes, strict=True):
+        if (recorded.status, recorded.attributes) != (live.status, live.attributes):
+            raise LabkitError(f"the recording shows {recorded}, and the live cluster {live}")
+
+    victim = next(node.id for node in live_nodes if node.up)
+    count_before = reader.count
+    reader.ask("fault", action="crash", args=[victim])
+    if "crash" not in reader.events["kind"][count_before:]:
+        raise LabkitError(f"{victim} does not crash")
+    time_of_crash = reader.now
+    reader.ask("advance", to=time_of_crash + SECONDS_TO_RUN_ON)
+    if reader.now <= time_of_crash:
+        raise LabkitError(f"it does not run on after {victim} has crashed")
