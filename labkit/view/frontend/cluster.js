@@ -8,10 +8,10 @@ import { votesAt } from "./film.js";
 import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
 import { cross, formatPoint, hullPath, isWithinHull, lane, placeNodes } from "./layout.js";
+import { measureText } from "./measure.js";
 import { NodeShape } from "./nodes.js";
 import { clamp } from "./numbers.js";
 import { ValueLines } from "./value_lines.js";
-import { shortName } from "./words.js";
 import { linkSettings } from "./world.js";
 
 /** @import { Trace } from "./trace.js" */
@@ -33,6 +33,8 @@ const HULL_COLOUR_COUNT = 4;
 // Sizes in pixels.
 /** A client's text goes below its box if the clients are further apart than this. */
 const CLIENT_SPACING_FOR_TEXT_BELOW = 56;
+/** A client's box is this wide, and grows to the right if its name needs more. */
+const MIN_CLIENT_WIDTH = 54;
 /** The limits of the width available to a node and its blocks. */
 const MIN_NODE_WIDTH = 24;
 const MAX_NODE_WIDTH = 280;
@@ -237,14 +239,16 @@ export class Picture {
   _createClient(id) {
     const { x, y } = this.centres.get(id);
     const spacing = this.size.height / (this.trace.clients.length + 1);
+    const left = -MIN_CLIENT_WIDTH / 2;
+    const width = Math.max(MIN_CLIENT_WIDTH, measureText(id, 14, 650) + 14);
     const textPosition = spacing > CLIENT_SPACING_FOR_TEXT_BELOW
-      ? { x: -27, y: 28 }
-      : { x: 32, y: 0 };
+      ? { x: left, y: 28 }
+      : { x: left + width + 5, y: 0 };
     return svg(
       "g",
       { class: "lk-client", transform: `translate(${x} ${y})` },
-      svg("rect", { x: -27, y: -15, width: 54, height: 30, rx: 7 }),
-      svg("text", { dy: "0.35em" }, shortName(id, 7)),
+      svg("rect", { x: left, y: -15, width, height: 30, rx: 7 }),
+      svg("text", { x: left + width / 2, dy: "0.35em" }, id),
       svg("text", { class: "lk-state", ...textPosition, dy: "0.35em" }),
     );
   }

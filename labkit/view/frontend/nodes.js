@@ -4,26 +4,21 @@ import { CarryShape, isFilled } from "./carry.js";
 import { classes, setAttribute, setText, svg } from "./dom.js";
 import { CROWN_PATH } from "./glyphs.js";
 import { formatPoint, LARGE_RADIUS } from "./layout.js";
-import { brief, formatSeconds, textWidth } from "./words.js";
+import { measureText, MIN_FONT_SIZE } from "./measure.js";
+import { inscribe } from "./node_text.js";
+import { clamp } from "./numbers.js";
+import { brief, formatSeconds } from "./words.js";
 
 /** @import { Appearance } from "./colours.js" */
+/** @import { Inscription } from "./node_text.js" */
 /** @import { Carry, Point, SceneNode, Tally } from "./types.d.ts" */
 
-/** A node with a smaller radius, in pixels, shows only its name: no status and no timer. */
-const MIN_RADIUS_FOR_DETAILS = 20;
+/** A node with a smaller radius, in pixels, shows no timer. */
+const MIN_RADIUS_FOR_TIMER = 20;
 
-// The text from an animation's `watch` function goes inside the node if it is short enough and the
-// node is large enough. Otherwise it goes below the node.
-const MAX_LETTERS_INSIDE = 11;
-const RADIUS_PER_LETTER = 2.9;
-
-/** The average width of a letter, relative to the font size. */
-const LETTER_ASPECT = 0.57;
-// Text that would be smaller than this, in pixels, is omitted.
-const MIN_NAME_FONT_SIZE = 7.5;
-const MIN_DETAIL_FONT_SIZE = 8.4;
-/** The size of a name that is needed, although it may not fit in its node. */
-const NEEDED_NAME_FONT_SIZE = 9.5;
+/** The text from an animation's `watch` function goes below the node if it does not fit inside. */
+const MAX_FONT_SIZE_BELOW = 14;
+const FONT_WEIGHT_BELOW = 650;
 
 // The limits of a timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full
 // turn as one arc.
@@ -49,11 +44,16 @@ const MAX_ARC_TURNS = 0.9999;
 
 export class NodeShape {
   radius = 0;
+  /** More than the radius if the node is stretched to hold its text. */
+  halfWidth = 0;
   /** The width available to the text and blocks below the node. */
   width = 0;
   /** How far below the node's centre the blocks may reach. */
   depth = 0;
   _votesKey = "";
+  _textKey = "";
+  /** @type {string[]} The texts that fit inside the node. */
+  _textsInside = [];
 
   /**
    * @param {string} id
@@ -62,10 +62,10 @@ export class NodeShape {
   constructor(id, onactivate) {
     this.id = id;
     this.tooltip = svg("title");
-    this.focusRing = svg("circle", { class: "lk-focus" });
+    this.focusRing = svg("ellipse", { class: "lk-focus" });
     this.timerArc = svg("path", { class: "lk-arc", fill: "none" });
     this.voteRing = svg("g", { class: "lk-pips" });
-    this.circle = svg("circle", { class: "lk-ring" });
+    this.circle = svg("ellipse", { class: "lk-ring" });
     this.crown = svg("path", { class: "lk-crown", d: CROWN_PATH });
     this.cross = svg("path", { class: "lk-cross" });
     this.name = svg("text", { class: "lk-name", dy: "0.35em" });
@@ -110,25 +110,28 @@ export class NodeShape {
     this.width = width;
     this.depth = depth;
     setAttribute(this.body, "transform", `translate(${formatPoint(centre.x, centre.y)})`);
-    setAttribute(this.circle, "r", radius);
-    setAttribute(this.focusRing, "r", radius + 8);
-
-    const armLength = radius * 0.72;
-    setAttribute(
-      this.cross,
-      "d",
-      `M${-armLength} ${-armLength}L${armLength} ${armLength}` +
-        `M${armLength} ${-armLength}L${-armLength} ${armLength}`,
-    );
     const crownScale = (radius / 30 + 0.1).toFixed(2);
     setAttribute(this.crown, "transform", `translate(0 ${-radius - 2}) scale(${crownScale})`);
-    const cornerOffset = radius * 0.78;
-    setAttribute(this.badge, "transform", `translate(${formatPoint(cornerOffset, -cornerOffset)})`);
-    setAttribute(
-      this.checkMark,
-      "transform",
-      `translate(${formatPoint(-cornerOffset, -cornerOffset)})`,
-    );
+  }
+
+  /**
+   * Fit the outline, the cross and the marks in the corners around the text.
+   * @param {Inscription} inscription
+   */
+  _drawOutline({ halfWidth, halfHeight }) {
+    const { radius } = this;
+    this.halfWidth = halfWidth;
+    setAttribute(this.circle, "rx", halfWidth.toFixed(1));
+    setAttribute(this.circle, "ry", radius);
+    setAttribute(this.focusRing, "rx", (halfWidth + 8).toFixed(1));
+    setAttribute(this.focusRing, "ry", radius + 8);
+    setAttribute(this.cross, "d", crossPath(radius, halfHeight));
+
+    // A badge must not reach down to the name.
+    const cornerX = halfWidth * 0.78;
+    const cornerY = -Math.max(radius * 0.78, halfHeight + 6);
+    setAttribute(this.badge, "transform", `translate(${formatPoint(cornerX + 2, cornerY)})`);
+    setAttribute(this.checkMark, "transform", `translate(${formatPoint(-cornerX, cornerY)})`);
   }
 
   /**
@@ -142,9 +145,9 @@ export class NodeShape {
 
     const status = statusOf(node, context);
     this._drawDescriptions(node, context, status);
+    this._drawContents(node, context, status);
     this._drawTimer(node, context);
     this._drawVotes(context);
-    this._drawContents(node, context, status);
     this._drawBadge(node, context);
   }
 
@@ -170,10 +173,10 @@ export class NodeShape {
    * @param {NodeContext} context
    */
   _drawTimer({ timer }, { tally }) {
-    const hasRoom = !tally && this.radius >= MIN_RADIUS_FOR_DETAILS;
+    const hasRoom = !tally && this.radius >= MIN_RADIUS_FOR_TIMER;
     let path = "";
     if (hasRoom && timer && timer.fraction > MIN_ARC_TURNS) {
-      path = arcPath(this.radius + 5, 0, Math.min(timer.fraction, MAX_ARC_TURNS));
+      path = arcPath(this, 5, 0, Math.min(timer.fraction, MAX_ARC_TURNS));
     }
     setAttribute(this.timerArc, "d", path);
   }
@@ -183,7 +186,8 @@ export class NodeShape {
    * @param {NodeContext} context
    */
   _drawVotes({ tally, voterCount }) {
-    const key = tally ? `${tally.from} ${tally.need} ${voterCount} ${this.radius}` : "";
+    const size = `${this.radius} ${this.halfWidth}`;
+    const key = tally ? `${tally.from} ${tally.need} ${voterCount} ${size}` : "";
     if (key === this._votesKey) return;
     this._votesKey = key;
     this.voteRing.replaceChildren();
@@ -195,7 +199,7 @@ export class NodeShape {
       let segmentClass = "lk-pip";
       if (i < tally.from.length) segmentClass = "lk-pip-has";
       else if (i < tally.need) segmentClass = "lk-pip-needs";
-      const path = arcPath(this.radius + 9, i / segmentCount + gap, (i + 1) / segmentCount - gap);
+      const path = arcPath(this, 9, i / segmentCount + gap, (i + 1) / segmentCount - gap);
       this.voteRing.append(svg("path", { class: segmentClass, d: path }));
     }
   }
@@ -209,20 +213,19 @@ export class NodeShape {
   _drawContents(node, { appearance, carry, needsName }, status) {
     const { radius, width } = this;
     const watchedText = appearance.text ?? "";
-    const fitsInside = watchedText.length <= MAX_LETTERS_INSIDE &&
-      radius >= RADIUS_PER_LETTER * watchedText.length;
-    const textBelow = fitsInside ? "" : watchedText;
 
     // The text from `watch` replaces the node's own label, but not its term.
     const isLabelReplaced = watchedText && !node.label.startsWith("term");
     const details = [];
-    if (status && status !== textBelow) details.push(status);
+    if (status) details.push(status);
     if (node.up && node.label && node.label !== status && !isLabelReplaced) {
       details.push(node.label);
     }
     this._drawTextInside(details, watchedText ? "" : node.short, needsName);
 
-    const fontSizeBelow = textBelow ? Math.max(10, fittingFontSize(textBelow, 14, width)) : 0;
+    const textBelow = this._textsInside.includes(watchedText) ? "" : watchedText;
+    const fittingSize = width / measureText(textBelow, 1, FONT_WEIGHT_BELOW);
+    const fontSizeBelow = textBelow ? clamp(fittingSize, MIN_FONT_SIZE, MAX_FONT_SIZE_BELOW) : 0;
     drawTextLine(this.textBelow, textBelow, { size: fontSizeBelow, y: radius + 14 });
 
     const blocksTop = radius + (radius > LARGE_RADIUS ? 13 : 7);
@@ -241,33 +244,21 @@ export class NodeShape {
    * @param {boolean} needsName
    */
   _drawTextInside(details, fallback, needsName) {
-    const { radius } = this;
-    /** @param {string} text */
-    const detailSize = (text) => fittingFontSize(text, Math.min(13, radius * 0.31), radius * 1.66);
+    const room = { radius: this.radius, width: this.width, needsName };
+    const key = JSON.stringify([details, fallback, room]);
+    if (key === this._textKey) return;
+    this._textKey = key;
 
-    /** @type {string[]} */
-    let lines = [];
-    if (radius >= MIN_RADIUS_FOR_DETAILS) {
-      lines = details.filter((text) => detailSize(text) >= MIN_DETAIL_FONT_SIZE);
-      if (!lines.length && fallback) lines = [fallback];
+    let inscription = inscribe(this.id, details, room);
+    if (inscription.lines.length === 1 && fallback) {
+      inscription = inscribe(this.id, [fallback], room);
     }
-
-    // The name moves up by this many line heights for no, one or two details.
-    const nameShift = [0, 0.45, 0.85][lines.length];
-    const lineHeight = radius * 0.36;
-    const nameY = -lineHeight * nameShift;
-    const nameSize = fittingFontSize(this.id, Math.min(20, radius * 0.46), radius * 1.72);
-    const sizeIfCramped = needsName ? NEEDED_NAME_FONT_SIZE : 0;
-    drawTextLine(this.name, this.id, {
-      size: nameSize >= MIN_NAME_FONT_SIZE ? nameSize : sizeIfCramped,
-      y: nameY,
-    });
-
-    for (const [i, element] of this.detailLines.entries()) {
-      const text = lines[i] ?? "";
-      const y = nameY + lineHeight * (i + 1.08);
-      drawTextLine(element, text, { size: text ? detailSize(text) : 0, y });
+    this._textsInside = inscription.lines.map(({ text }) => text);
+    for (const [i, element] of [this.name, ...this.detailLines].entries()) {
+      const line = inscription.lines[i] ?? { text: "", size: 0, y: 0 };
+      drawTextLine(element, line.text, line);
     }
+    this._drawOutline(inscription);
   }
 
   /**
@@ -280,7 +271,7 @@ export class NodeShape {
     const badgeClasses = classes("lk-badge", node.error && "lk-alarm", isOwnBadge && "lk-own");
     this.badge.style.display = text ? "" : "none";
     setAttribute(this.badge, "class", badgeClasses);
-    setAttribute(this.badgeCircle, "r", 5 + 3 * Math.max(1, text.length));
+    setAttribute(this.badgeCircle, "r", 5.5 + 3.5 * Math.max(1, text.length));
     setText(this.badgeText, text);
   }
 }
@@ -334,7 +325,7 @@ function statusOf(node, { pendingText, tally, votedFor, carry, appearance }) {
   if (node.look === "down") return node.error ? "error" : "crashed";
   if (node.look === "new") return "";
   if (node.paused) return "paused";
-  if (appearance.text) return appearance.text.length > MAX_LETTERS_INSIDE ? "" : appearance.text;
+  if (appearance.text) return appearance.text;
   if (tally) return `${tally.from.length} of ${tally.need} votes`;
   if (votedFor) return `voted ${votedFor}`;
   return carriedText(node, carry) ?? node.role ?? "";
@@ -358,13 +349,16 @@ function carriedText(node, carry) {
 }
 
 /**
- * Return the largest font size, up to `maxSize`, at which a text fits into a width.
- * @param {string} text
- * @param {number} maxSize
- * @param {number} width
+ * Return the SVG path of a cross whose middle is left out, so that the text can be read.
+ * @param {number} radius
+ * @param {number} gap Half the height of the text.
  */
-function fittingFontSize(text, maxSize, width) {
-  return Math.min(maxSize, width / (LETTER_ASPECT * textWidth(text)));
+function crossPath(radius, gap) {
+  const outer = Math.max(radius * 0.86, gap + 6);
+  const arms = [[1, 1], [1, -1], [-1, 1], [-1, -1]].map(([x, y]) =>
+    `M${formatPoint(x * gap, y * gap)}L${formatPoint(x * outer, y * outer)}`
+  );
+  return arms.join("");
 }
 
 /**
@@ -380,17 +374,20 @@ function drawTextLine(element, text, { size, y }) {
 }
 
 /**
- * Return the SVG path of an arc around the origin.
- * @param {number} radius
+ * Return the SVG path of an arc around a node.
+ * @param {{radius: number, halfWidth: number}} node
+ * @param {number} distance From the node's outline.
  * @param {number} from In turns, clockwise from the top.
  * @param {number} to
  */
-function arcPath(radius, from, to) {
+function arcPath({ radius, halfWidth }, distance, from, to) {
+  const radiusX = halfWidth + distance;
+  const radiusY = radius + distance;
   /** @param {number} turns */
   const pointAt = (turns) => {
     const angle = 2 * Math.PI * turns;
-    return `${(radius * Math.sin(angle)).toFixed(2)} ${(-radius * Math.cos(angle)).toFixed(2)}`;
+    return `${(radiusX * Math.sin(angle)).toFixed(2)} ${(-radiusY * Math.cos(angle)).toFixed(2)}`;
   };
   const largeArcFlag = to - from > 0.5 ? 1 : 0;
-  return `M${pointAt(from)}A${radius} ${radius} 0 ${largeArcFlag} 1 ${pointAt(to)}`;
+  return `M${pointAt(from)}A${radiusX} ${radiusY} 0 ${largeArcFlag} 1 ${pointAt(to)}`;
 }
