@@ -362,6 +362,26 @@ def python_only(source: str) -> str:
     return _IPYTHON_CALL.sub(_without_magic, source)
 
 
+def first_argument(source: str, function: str) -> str:
+    """Return the string that a cell passes to a function, or "" if the cell does not call it.
+
+    Raises:
+        CellError: The argument is not a string literal. It must be one, because explanations and
+            hints are stored under it.
+    """
+    for node in ast.walk(ast.parse(python_only(source))):
+        match node:
+            case ast.Call(func=ast.Name(id=called_name), args=[argument, *_]) if (
+                called_name == function
+            ):
+                if isinstance(argument, ast.Constant) and isinstance(argument.value, str):
+                    return argument.value
+                raise CellError(
+                    f"the text of a {function} must be a plain string: {ast.unparse(argument)}"
+                )
+    return ""
+
+
 def _translate_ipython_syntax(source: str) -> str:
     """Let IPython turn magics and shell commands into calls of `get_ipython()`."""
     from IPython.core.inputtransformer2 import TransformerManager

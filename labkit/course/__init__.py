@@ -12,7 +12,7 @@ from labkit.course.histories import draw_history
 from labkit.course.listing import save_program, source
 from labkit.course.load_testing.live import load_test
 from labkit.course.overview import overview, reset_progress
-from labkit.course.predictions import predict
+from labkit.course.predictions import predict, run_prediction
 from labkit.course.prerequisites import continue_from, earlier
 from labkit.course.processes import Processes
 from labkit.course.statement import system_model
@@ -33,6 +33,7 @@ __all__ = [
     "overview",
     "predict",
     "reset_progress",
+    "run_prediction",
     "save_program",
     "source",
     "step",

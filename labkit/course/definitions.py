@@ -245,7 +245,8 @@ def _bound_names(code: ast.stmt) -> set[str]:
     return names
 
 
-def _awaits_at_top_level(code: ast.stmt) -> bool:
+def awaits_at_top_level(code: ast.AST) -> bool:
+    """Return whether code awaits something outside a function, as only a notebook may."""
     for node in _evaluated_nodes(code):
         if isinstance(node, ast.Await | ast.AsyncFor | ast.AsyncWith):
             return True
@@ -256,7 +257,7 @@ def _awaits_at_top_level(code: ast.stmt) -> bool:
 
 def _global_reads(code: ast.stmt) -> set[str]:
     """Return the global names that a statement may read, in any of its scopes."""
-    if _awaits_at_top_level(code):
+    if awaits_at_top_level(code):
         return set()  # it is a trial run anyway, and `symtable` may reject a top-level `await`
 
     module = symtable.symtable(ast.unparse(code), "cell", "exec")
@@ -379,7 +380,7 @@ class Definitions:
     def _is_trial(self, statement: Statement, tainted_names: set[str]) -> bool:
         if isinstance(statement.code, FunctionOrClass | Import):
             return False
-        if _awaits_at_top_level(statement.code):
+        if awaits_at_top_level(statement.code):
             return True
         for node in _evaluated_nodes(statement.code):
             if isinstance(node, ast.Attribute) and node.attr == "Cluster":  # as in `labkit.Cluster`

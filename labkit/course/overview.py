@@ -278,7 +278,7 @@ def _unit_counts(unit: Unit, records: Sequence[Record]) -> dict[str, Count]:
     if tasks := _first_arguments(unit, "step"):
         passed_tasks = {record.name for record in records if isinstance(record, PassedStep)}
         counts["tasks"] = Count(len(passed_tasks), len(tasks))
-    if questions := _first_arguments(unit, "predict"):
+    if questions := _first_arguments(unit, "run_prediction"):
         answered_questions = {record.name for record in records if isinstance(record, Answer)}
         counts["predictions"] = Count(len(answered_questions), len(questions))
     return counts
@@ -302,7 +302,7 @@ def _records_of(entry: Unit | Lab, records: Sequence[Record]) -> list[Record]:
     """Select the records that were made in one unit or lab."""
     names: dict[type[Record], set[str]] = {
         PassedStep: _first_arguments(entry, "step"),
-        Answer: _first_arguments(entry, "predict"),
+        Answer: _first_arguments(entry, "run_prediction"),
     }
     if isinstance(entry, Lab):
         names |= {PartScore: {entry.name}, DefenceState: {entry.name}}

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import ast
 import asyncio
 import io
+import linecache
 import sys
 from base64 import b64encode
+from collections.abc import Awaitable
 from functools import cached_property
+from types import CodeType
 from typing import Any
 
+from labkit.catalog import CourseError
 from labkit.cluster import Cluster
 from labkit.course import progress, sealed
+from labkit.course.kernel import INPUT_HISTORY, is_notebook
 from labkit.course.unrun_edits import record_run_times
 from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
@@ -90,6 +96,43 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
         _LivePrediction(prediction, picture, loop)
     else:
         print(prediction.text)
+
+
+def run_prediction(question: str) -> Awaitable[None] | None:
+    """Run the code of a prediction, as if it stood in the calling cell.
+
+    `labkit release` writes this call into the learner's copy of a unit, in place of that code.
+
+    Args:
+        question: The question that the code passes to `predict`.
+
+    Returns:
+        None, or something to await if the code itself awaits.
+
+    Raises:
+        CourseError: The caller is not a notebook, or the course has no such prediction.
+    """
+    notebook = sys._getframe(1).f_globals
+    if not is_notebook(notebook):
+        raise CourseError("A prediction runs only in its notebook. Open that in Jupyter.")
+    source = sealed.predictions().get(question)
+    if source is None:
+        raise CourseError(
+            "This course has no prediction with that question. Undo any edit to this cell, or get "
+            "a new copy of the notebook."
+        )
+
+    notebook[INPUT_HISTORY][-1] += f"\n{source}"  # `step` looks for definitions in the history
+    awaitable: Awaitable[None] | None = eval(_compile_as_cell(source, notebook), notebook)
+    return awaitable
+
+
+def _compile_as_cell(source: str, notebook: dict[str, Any]) -> CodeType:
+    """Compile a prediction's code as IPython would, and keep its lines for `source` and `debug`."""
+    label = f"the prediction of In [{len(notebook[INPUT_HISTORY]) - 1}]"
+    linecache.cache[label] = (len(source), None, source.splitlines(keepends=True), label)
+    module: ast.Module = notebook["get_ipython"]().transform_ast(ast.parse(source))
+    return compile(module, label, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
 
 
 class Prediction:

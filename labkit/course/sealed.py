@@ -1,7 +1,8 @@
 """Reads a unit's `sealed.json`, which holds what learners see only after trying for themselves.
 
-That is the explanations of predictions, and the hints and reference code of steps. `labkit release`
-moves them out of the solved notebook, so that the learner's copy gives no answer away.
+That is the code and the explanations of predictions, and the hints and reference code of steps.
+`labkit release` moves them out of the solved notebook, so that the learner's copy gives no answer
+away.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import Any
 
 import mistune
 
-from labkit.catalog import CourseError, find_course
+from labkit.catalog import CourseError, cells, find_course
 
 
 @dataclass(frozen=True)
@@ -26,7 +27,7 @@ class SealedStep:
 
 
 def _read_section(section: str) -> Mapping[str, Any]:
-    """Merge the "answers" or the "steps" of all units of the current course, if there is one."""
+    """Merge one section, such as "answers", of all units of the current course, if there is one."""
     course = find_course()
     if course is None:
         return {}
@@ -48,6 +49,21 @@ def _read_section(section: str) -> Mapping[str, Any]:
 def explanation(question: str) -> str:
     """Return the Markdown that explains the answer to a question, or "" if there is none."""
     return str(_read_section("answers").get(question, ""))
+
+
+def predictions() -> Mapping[str, str]:
+    """Return the code of each prediction's cell, by its question."""
+    return _read_section("predictions")
+
+
+def with_sealed_code(source: str) -> str:
+    """Return the text of a learner's cell, followed by the code that it runs as a prediction."""
+    try:
+        question = cells.first_argument(source, "run_prediction")
+    except (SyntaxError, ValueError, cells.CellError):
+        return source
+    code = predictions().get(question) if question else None
+    return f"{source}\n{code}" if code else source
 
 
 def step(name: str) -> SealedStep:

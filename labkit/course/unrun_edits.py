@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.catalog import CourseError, cells
+from labkit.course import sealed
 from labkit.course.definitions import Cell, Definitions, Import, Statement
 from labkit.course.kernel import INPUT_HISTORY, executed_cells, is_notebook
 from labkit.course.program import read_notebook
@@ -71,7 +72,7 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file
         older_cells = {label for label, run_at in run_times.items() if run_at < saved_at}
         if not older_cells:
             return ""
-        saved_cells = _code_cells(file)
+        saved_cells = code_cells(file)
     except (OSError, CourseError):
         return ""  # The file is only consulted to help, so it need not exist.
 
@@ -86,10 +87,16 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file
     return ""
 
 
-def _code_cells(file: Path) -> list[Cell]:
-    saved_notebook = read_notebook(file.read_bytes())
-    code_cells = [cell for cell in saved_notebook["cells"] if cell.get("cell_type") == "code"]
-    return [Cell.parse("", cells.source_of(cell)) for cell in code_cells]
+def code_cells(file: Path) -> list[Cell]:
+    """Return the code cells of a saved notebook. That of a prediction includes its sealed code.
+
+    Raises:
+        OSError: The file cannot be read.
+        CourseError: It is not a notebook.
+    """
+    saved_cells = read_notebook(file.read_bytes())["cells"]
+    sources = [cells.source_of(cell) for cell in saved_cells if cell.get("cell_type") == "code"]
+    return [Cell.parse("", sealed.with_sealed_code(source)) for source in sources]
 
 
 def _edited_name(executed: Statement, saved_cells: Sequence[Cell]) -> str:

@@ -9,6 +9,7 @@ from labkit.catalog import cells
 from labkit.course.predictions import Prediction, predict
 from labkit.course.walkthrough import for_learners
 from labkit.errors import LabkitError
+from tests.harness import courses
 
 
 def notebook(*sources: str):
@@ -80,12 +81,32 @@ def test_the_learners_copy_has_neither_explanations_nor_hints_nor_code():
     assert cells.unwritten(solved.cells[1].source)
 
 
+@pytest.mark.parametrize("wait", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
+def test_a_predictions_code_is_not_in_its_cell_but_runs_in_the_notebook(monkeypatch, capsys, wait):
+    question = 'How many "cups" does Ann get?  ' * 5
+    code = f"{wait}def doubled():\n    return 2 * cups\npredict({question!r}, answer=doubled())"
+    unit = notebook(code)
+    predictions = json.loads(for_learners(unit))["predictions"]
+    monkeypatch.setattr("labkit.course.sealed.predictions", lambda: predictions)
+    learners_cell = unit.cells[0].source
+    assert "doubled" not in learners_cell and "answer" not in learners_cell
+
+    with courses.notebook() as session:
+        session.run("from labkit.course import predict, source\ncups = 21")
+        session.run(learners_cell)
+        assert question in capsys.readouterr().out
+        assert session.run("doubled()") == 42
+        assert "return 2 * cups" in session.run("source(doubled)").data
+
+
 @pytest.mark.parametrize(
     "sources",
     [
         ["<!-- answer -->\nTwo."],
         ['predict(f"How many of {n}?", answer=2)', "<!-- answer -->\nTwo."],
         ['step("x")'],
+        ['predict("Why?", answer=1)', 'predict("Why?", answer=2)'],
+        ['x = 1\n# BEGIN SOLUTION\ny = 2\n# END SOLUTION\npredict("Why?", answer=y)'],
         ["<!-- hint -->\nThink."],
     ],
 )

@@ -107,7 +107,8 @@ def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
     something run, because the others take time.
     """
     steps = {check.name: check for check in import_file(unit, "steps").STEPS}
-    code = [cell.source for cell in cells.read(unit.notebook).cells if cell.cell_type == "code"]
+    code_cells = [cell for cell in cells.read(unit.notebook).cells if cell.cell_type == "code"]
+    code = [sealed.with_sealed_code(cell.source) for cell in code_cells]
     for number, source in enumerate(code):
         if called := re.search(r'^step\("([^"]+)"\)', source, re.MULTILINE):
             session.run("from labkit.course import step")

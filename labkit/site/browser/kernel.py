@@ -55,7 +55,7 @@ class Kernel:
         if self._stand_in:
             self._stand_in.begin_cell(figures)
             return [line for line in lines if not line.startswith("%matplotlib")]
-        if figures or DRAWING_CODE.search("".join(lines)):
+        if figures or _may_draw("".join(lines)):
             await pyodide_js.loadPackage("matplotlib", messageCallback=js.console.log)
         return lines
 
@@ -92,6 +92,12 @@ class Kernel:
             raise KeyboardInterrupt(
                 f"this code has run for {CELL_TIME_LIMIT:g} seconds: is there an endless loop?"
             )
+
+
+def _may_draw(source: str) -> bool:
+    from labkit.course import sealed  # slow to import, so the kernel starts without it
+
+    return bool(DRAWING_CODE.search(sealed.with_sealed_code(source)))
 
 
 def _counts_for_its_caller(frame: FrameType) -> bool:
