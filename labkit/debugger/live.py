@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import deque
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 from labkit.debugger.case import Case
@@ -23,6 +23,7 @@ from labkit.engine.trace import Trace
 from labkit.explore.counterexample import Counterexample
 from labkit.view import assets
 from labkit.view.cited import DrawnValues, drawn_values
+from labkit.view.director import Director
 from labkit.view.fallback import Fallback
 from labkit.view.kernel import main_loop, shell
 from labkit.view.live import OUTCOME_DELAY, LiveView
@@ -129,11 +130,18 @@ class SessionView(LiveView):
         session: The session.
         loop: The kernel's event loop.
         opened_by: "cell", or "replay" if the view stands in a replay's place.
+        speed: A constant rate, as for `LiveView`.
         **options: `views`, `layout` and `focus`, as for `LiveView`.
     """
 
     def __init__(
-        self, session: Session, loop: asyncio.AbstractEventLoop, *, opened_by: str, **options: Any
+        self,
+        session: Session,
+        loop: asyncio.AbstractEventLoop,
+        *,
+        opened_by: str,
+        speed: float | None = None,
+        **options: Any,
     ):
         self._session = session
         case = session.case
@@ -141,9 +149,10 @@ class SessionView(LiveView):
             first_run = session.rerun.copy(len(session.rerun.moves), session.now)
         else:
             first_run = case.rerun_to_violation()
-        super().__init__(first_run, loop, speed=None, at=session.now, **options)
+        super().__init__(first_run, loop, speed=speed, at=session.now, **options)
         self.header = self.header | {
             "steered": opened_by,
+            "is_of_failure": case.counterexample is not None,
             "drawn_values": self._drawn_values(first_run),
         }
         self._css += assets.steering_style()
@@ -166,6 +175,18 @@ class SessionView(LiveView):
     def _make_runs(self, cluster: Any) -> Branches:
         self._reruns = RerunBranches(cluster)
         return self._reruns
+
+    def _make_director(self, run: int) -> Director:
+        rerun: Rerun = self._runs[run].cluster
+        recorded_until = self._session.case.trace.now
+
+        def is_as_recorded(time: float) -> bool:
+            first_change = rerun.first_intervention
+            if first_change is not None and time >= rerun.moves[first_change].time:
+                return False
+            return time <= recorded_until
+
+        return Director(rerun.trace, self._focus, is_as_recorded)
 
     def _watch(self, run: int) -> None:
         """Do nothing: no other code has this view's reruns."""
@@ -300,9 +321,19 @@ def take_over(offer: Offer, count: int, time: float, loop: asyncio.AbstractEvent
         count = min(count, case.endless_step.first_seq)
     session = Session(case, case.rerun_to(count, time))
     _name_in_notebook(session)
-    focus = offer.focus.for_any_run()
+    # The view stops using the replay's captions when the run departs from the recording.
+    focus = replace(
+        offer.focus.for_any_run(), says=offer.focus.says, start=min(offer.focus.start, session.now)
+    )
     return SessionView(
-        session, loop, opened_by="replay", views=offer.views, layout=offer.layout, focus=focus
+        session,
+        loop,
+        opened_by="replay",
+        views=offer.views,
+        # The minimal layout has no buttons for faults.
+        layout="full" if offer.layout == "minimal" else offer.layout,
+        speed=offer.speed,
+        focus=focus,
     )
 
 

@@ -122,6 +122,9 @@ class LiveView(anywidget.AnyWidget):
     def _make_runs(self, cluster: Any) -> Branches:
         return Branches(cluster)
 
+    def _make_director(self, run: int) -> Director:
+        return Director(self._runs[run].cluster.trace, self._focus)
+
     def _watch(self, run: int) -> None:
         """Notify the player from now on when other code runs the cluster of a run."""
         unwatch = self._runs[run].cluster.watch(lambda: self._on_trace_grown(run))
@@ -328,7 +331,7 @@ class LiveView(anywidget.AnyWidget):
     def _story(self, run: int, have: int = 0) -> dict[str, Any]:
         """Return the story of a run, for a player that already has its first `have` captions."""
         if run not in self._directors:
-            self._directors[run] = Director(self._runs[run].cluster.trace, self._focus)
+            self._directors[run] = self._make_director(run)
         return self._directors[run].since(have) | {"outcome": self._outcome(run)}
 
     def _outcome(self, run: int) -> dict[str, Any] | None:

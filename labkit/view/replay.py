@@ -199,7 +199,7 @@ class Replay:
         still = poster(self.document, scene, note)
         if self._is_report() and len(f"{page}{still}".encode()) > MAX_REPORT_BYTES:
             still = poster(self.document, scene, note, with_image=False)
-        offer = take_over.Offer(self.subject, self.views, self.layout, self._focus)
+        offer = take_over.Offer(self.subject, self.views, self.layout, self._focus, self.speed)
         html = markup(
             _FRAGMENT,
             offer=take_over.register(offer, page),

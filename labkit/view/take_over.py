@@ -37,6 +37,7 @@ class Offer:
     views: list[str]
     layout: str
     focus: Focus
+    speed: float | None = None
 
 
 class Bridge(anywidget.AnyWidget):

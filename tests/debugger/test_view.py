@@ -8,7 +8,7 @@ from labkit import Cluster
 from labkit.debugger import debug
 from labkit.debugger.live import MAX_OPEN_VIEWS, SessionView, take_over
 from labkit.view import Replay
-from labkit.view.director import Focus
+from labkit.view.director import Focus, say
 from labkit.view.take_over import MAX_OFFERS, Bridge, Offer
 from tests.debugger.programs import Buy, SleepySeller, failure
 
@@ -107,3 +107,25 @@ def test_only_the_newest_views_stay_open(loop, sent):
 
 def test_without_a_kernel_a_replay_offers_nothing():
     assert "data-offer" not in failure("schedule").view().fragment()
+
+
+def test_a_replays_captions_stay_until_the_reader_changes_the_run(loop, sent):
+    cluster = Cluster(SleepySeller, size=2)
+    for client in ("c1", "c2"):
+        cluster.client(client).call("n1", Buy())
+        cluster.run(1.0)
+    focus = Focus(says={"invoke": "{node} queues for a ticket."})
+    offer = Offer(cluster.trace, ["cluster"], "minimal", focus)
+
+    def clients_who_queue(*requests):
+        view = take_over(offer, cluster.trace.count(0.5), 0.5, loop)
+        assert view.header["layout"] == "full"
+        for request in (*requests, {"type": "advance", "to": 1.5}):
+            view.answer(request)
+        while sent["events"]["now"] < 1.5:
+            view.answer({"type": "advance", "to": 1.5})
+        sentences = [say(caption["words"]) for caption in sent["events"]["story"]["captions"]]
+        return [client for client in ("c1", "c2") if f"{client} queues for a ticket." in sentences]
+
+    assert clients_who_queue() == ["c1", "c2"]
+    assert clients_who_queue({"type": "fault", "action": "crash", "args": ["n2"]}) == ["c1"]

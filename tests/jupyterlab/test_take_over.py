@@ -53,3 +53,35 @@ def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
     frame.scroll_into_view_if_needed()
     expect(frame).to_be_visible()
     expect(button).to_have_count(0)
+
+
+PREDICTION = """
+from labkit import Cluster
+from labkit.course import predict
+from tests.view.election import Raft
+from labkit.view import Replay
+
+cluster = Cluster(Raft, size=3, seed=1)
+cluster.run(1.0)
+film = Replay(cluster, layout="minimal", start=0.5, title="Who leads?")
+predict("Is there a leader?", "yes", "no", answer="yes", show=film)
+"""
+
+
+def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(lab):
+    page = lab.open(lab.write("film.ipynb", PREDICTION), width=1366, height=768)
+    lab.run_all(page)
+    lab.wait_idle(page)
+    page.get_by_role("button", name="yes", exact=True).click()
+    film = page.frame_locator(".labkit-replay iframe:visible")
+    film.get_by_text("Take over from here").click()
+
+    live = page.locator(".labkit-live")
+    expect(live.locator(".lk-live-notice")).to_be_in_viewport(ratio=1)
+    expect(live.locator(".lk-play")).to_be_in_viewport(ratio=1)
+    expect(live.locator(".lk-steering")).to_be_hidden()
+    live.locator(".lk-leader .lk-ring").click()
+    live.locator(".lk-inspector .lk-danger").click()
+    expect(live.locator(".lk-node.lk-down")).to_have_count(1)
+    live.locator(".lk-play").click()
+    expect(live.locator(".lk-node.lk-leader")).to_have_count(1)

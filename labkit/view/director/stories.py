@@ -37,10 +37,19 @@ class Director:
     Args:
         trace: The run's trace.
         focus: What the animation is about. By default it captions everything.
+        is_as_recorded: For a run that can depart from the recording that the focus was written
+            for: returns whether it is still the same at a virtual time. From then on, the default
+            captions replace the focus's.
     """
 
-    def __init__(self, trace: Trace, focus: Focus | None = None):
+    def __init__(
+        self,
+        trace: Trace,
+        focus: Focus | None = None,
+        is_as_recorded: Callable[[float], bool] | None = None,
+    ):
         self._trace = trace
+        self._is_as_recorded = is_as_recorded
         self._focus = focus or Focus()
         self._run = RunState(trace.members(ClusterState()), trace.drawn)
         self._narrators = NarratorSet(self._run)
@@ -117,7 +126,7 @@ class Director:
         else:
             is_visible_change = bool(step.changed)
 
-        captions = self._focus_captions(step) if self._focus.says else self._narrate(step)
+        captions = self._captions(step)
         if captions and self._focus.start <= step.time <= self._focus.end:
             self._add_captions(step, captions)
         elif is_visible_change and (self._focus.says or step.time > self._focus.end):
@@ -198,6 +207,17 @@ class Director:
             if name is not None:
                 return name
         return message["$"]
+
+    def _captions(self, step: NarratedStep) -> list[Caption]:
+        if not self._focus.says:
+            return self._narrate(step)
+        if self._is_as_recorded is None:
+            return self._focus_captions(step)
+        # The narrators must hear every step, or they would be wrong when their turn comes.
+        narration = self._narrate(step)
+        if self._is_as_recorded(step.time):
+            return self._focus_captions(step)
+        return narration
 
     def _focus_captions(self, step: NarratedStep) -> list[Caption]:
         """Return the focus's caption for a step, or else the default one of a fault or a loss."""

@@ -114,6 +114,14 @@ function column(title, content) {
   return html("div", { role: "group", "aria-label": title }, html("small", {}, title), content);
 }
 
+/**
+ * Give an element the player's styles. The player owns its root, so this makes another.
+ * @param {HTMLElement} element
+ */
+function besidePlayer(element) {
+  return html("div", { class: "labkit-view" }, element);
+}
+
 export class SteeredSession extends Session {
   /** @type {Cursor | null} Where the cursor must go once the kernel has sent the events. */
   _destination = null;
@@ -123,6 +131,8 @@ export class SteeredSession extends Session {
   _restingKey = "";
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   _restTimer;
+  /** @type {HTMLDetailsElement | undefined} Holds the panel, if that is folded away. */
+  _fold;
 
   /**
    * @param {LiveModel} model
@@ -131,18 +141,50 @@ export class SteeredSession extends Session {
   constructor(model, root) {
     super(model, root);
     const leave = this.header.steered === "replay" ? () => model.send({ type: "close" }) : null;
-    this.panel = new SteeringPanel((name, option) => this._command(name, option), leave);
-    // The player owns its root, so the panel has a root of its own.
-    const panelRoot = html("div", { class: "labkit-view" }, this.panel.element);
-    // Above the player, the buttons stay under the pointer when a banner or a run is added. A full
-    // player would not fit on a laptop's screen below them.
-    if (this.header.layout === "full") root.after(panelRoot);
-    else root.before(panelRoot);
+    /** @type {(name: string, option?: number) => void} */
+    const command = (name, option) => this._command(name, option);
+    if (this._isForWatching()) {
+      this.panel = new SteeringPanel(command, null);
+      this._addFoldedPanel(leave);
+    } else {
+      this.panel = new SteeringPanel(command, leave);
+      // Above the player, the buttons stay under the pointer when a banner or a run is added. A
+      // full player would not fit on a laptop's screen below them.
+      if (this.header.layout === "full") root.after(besidePlayer(this.panel.element));
+      else root.before(besidePlayer(this.panel.element));
+    }
     model.on("msg:custom", this._receiveSteering);
     // A view in a replay's place is not told when its cell's output is cleared.
     this._stopWatching = watchSize(root, () => {
       if (!root.isConnected) this.player.pause();
     });
+  }
+
+  /** Return whether it continues an animation, whose reader wants to click nodes and watch. */
+  _isForWatching() {
+    return this.header.steered === "replay" && !this.header.is_of_failure;
+  }
+
+  /**
+   * Say above the player that the cluster is live, and fold the panel away below it.
+   * @param {() => void} leave Returns to the recording.
+   */
+  _addFoldedPanel(leave) {
+    const notice = html(
+      "div",
+      { class: "lk-live-notice" },
+      html("b", {}, "This cluster is live."),
+      html("span", {}, "Click a node or a message to inject a fault, and press Play."),
+      button({ text: "Back to the recording", kind: "lk-plain", onclick: leave }),
+    );
+    const ontoggle = () => {
+      this.player.isSteered = this._fold.open;
+      this.player.refresh();
+    };
+    const summary = html("summary", { tabindex: 0 }, "Choose what happens next, step by step");
+    this._fold = html("details", { class: "lk-fold", ontoggle }, summary, this.panel.element);
+    this.root.before(besidePlayer(notice));
+    this.root.after(besidePlayer(this._fold));
   }
 
   /** @override */
@@ -158,7 +200,8 @@ export class SteeredSession extends Session {
    * @override
    */
   _playerOptions(run) {
-    return { ...super._playerOptions(run), isSteered: true };
+    const isSteered = !this._isForWatching() || Boolean(this._fold?.open);
+    return { ...super._playerOptions(run), isSteered };
   }
 
   /** @override */

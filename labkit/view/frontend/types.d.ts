@@ -610,7 +610,7 @@ export interface WidgetModel<State, Message = unknown> {
 export type LiveModel = WidgetModel<
   {
     /** `steered` says what opened the view of a debugging session. */
-    header: TraceHeader & { steered?: "cell" | "replay" };
+    header: TraceHeader & { steered?: "cell" | "replay"; is_of_failure?: boolean };
     speed: number | null;
     views: string[];
     _css: string;
