@@ -15,20 +15,20 @@ from pathlib import Path
 from PIL import Image
 from playwright.sync_api import sync_playwright
 
-from labkit.catalog import Unit, read_course
+from labkit.catalog import Lab, Unit, read_course
 from labkit.cli.doctor import find_chromium
 from tests.harness.browser import CHROMIUM_FLAGS
 from tests.harness.projector import Animation, Projector, read_animations
-from tests.notebooks.executor import REPOSITORY, execute
+from tests.notebooks.executor import REPOSITORY, SOLUTIONS, execute
 
 CACHE = REPOSITORY / "build" / "animations"
 COLUMNS = 2
 GAP = 6  # pixels between two frames
 
 
-def animations_of(unit: Unit, *, even_if_stale: bool) -> list[Animation]:
-    """Return the animations of a unit's solved notebook, from the cache if they are there."""
-    folder = CACHE / unit.solved.stem
+def animations_of(unit: Unit | Lab, *, even_if_stale: bool) -> list[Animation]:
+    """Return the animations of a solved notebook, from the cache if they are there."""
+    folder = CACHE / unit.solved.relative_to(SOLUTIONS).with_suffix("")
     stamp = folder / "sources.digest"
     digest = _digest_of_sources(unit)
     is_usable = stamp.exists() and (even_if_stale or stamp.read_text(encoding="ascii") == digest)
@@ -40,7 +40,7 @@ def animations_of(unit: Unit, *, even_if_stale: bool) -> list[Animation]:
     return read_animations(folder)
 
 
-def _digest_of_sources(unit: Unit) -> str:
+def _digest_of_sources(unit: Unit | Lab) -> str:
     files = [unit.solved, *unit.folder.rglob("*.py"), *(REPOSITORY / "labkit").rglob("*.py")]
     digest = hashlib.sha256()
     for file in sorted(files):
@@ -63,7 +63,7 @@ def strip(frames: list[bytes]) -> Image.Image:
 
 def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m bench.strips", description=__doc__)
-    parser.add_argument("units", nargs="*", type=int, help="their numbers (default: all)")
+    parser.add_argument("units", nargs="*", help="units by number, labs by name (default: all)")
     parser.add_argument(
         "--out", type=Path, metavar="FOLDER", help="where the pictures go (default: only check)"
     )
@@ -76,11 +76,13 @@ def _parse_arguments() -> argparse.Namespace:
     )
     options = parser.parse_args()
 
-    units = {unit.number: unit for unit in read_course(REPOSITORY).units}
-    for number in options.units:
-        if number not in units:
-            parser.error(f"there is no unit {number}; the units are {min(units)} to {max(units)}")
-    options.units = [units[number] for number in options.units or units]
+    course = read_course(REPOSITORY)
+    entries = {str(unit.number): unit for unit in course.units}
+    entries |= {lab.name: lab for lab in course.labs}
+    for name in options.units:
+        if name not in entries:
+            parser.error(f"there is no unit or lab {name!r}; there are {', '.join(entries)}")
+    options.units = {name: entries[name] for name in options.units or entries}
     return options
 
 
@@ -103,8 +105,8 @@ def main() -> int:
     if chromium is None:
         sys.exit("Chromium is not installed: `labkit doctor` says how to get it")
     animations = [
-        (unit, animation)
-        for unit in options.units
+        (name, animation)
+        for name, unit in options.units.items()
         for animation in animations_of(unit, even_if_stale=options.stale)
         if options.only in (None, animation.number)
     ]
@@ -115,15 +117,13 @@ def main() -> int:
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=chromium, args=CHROMIUM_FLAGS)
         projector = Projector(browser.new_page(color_scheme="dark" if options.dark else "light"))
-        for unit, animation in animations:
-            print(
-                f"unit {unit.number}, animation {animation.number}: {animation.title}", flush=True
-            )
+        for name, animation in animations:
+            print(f"{name}, animation {animation.number}: {animation.title}", flush=True)
             for problem in projector.inspect(animation):
                 print(f"  - {problem}")
                 has_problems = True
             if options.out:
-                _save_strip(projector, f"{unit.number:02}-{animation.number}", options)
+                _save_strip(projector, f"{name.zfill(2)}-{animation.number}", options)
         browser.close()
     return int(has_problems)
 

@@ -21,6 +21,7 @@ from labkit.cli.doctor import CHROMIUM_ADVICE, find_chromium
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.lab import LAB_NOISE, Lab, LabServer
 from tests.harness.loops import no_running_loop
+from tests.harness.projector import Projector
 
 # A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they
 # start.
@@ -68,7 +69,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.lab)
         if "browser" in fixtures:
             item.add_marker(pytest.mark.browser)
-            item.add_marker(pytest.mark.xdist_group("browser"))
+            if not item.get_closest_marker("xdist_group"):
+                item.add_marker(pytest.mark.xdist_group("browser"))
 
 
 @pytest.fixture(autouse=True)
@@ -129,6 +131,14 @@ def page(browser: Browser, guard: PageGuard) -> Iterator[Page]:
     guard.watch(context)
     yield context.new_page()
     context.close()
+
+
+@pytest.fixture(scope="session")
+def projector(browser: Browser) -> Iterator[Projector]:
+    """A page that inspects animations, one for the session because it takes a while to load."""
+    page = browser.new_page()
+    yield Projector(page)
+    page.close()
 
 
 @pytest.fixture(scope="session")

@@ -93,10 +93,21 @@ function show({ time, count, playing }) {
 
 /** Return a sentence for each thing that a reader could not read. */
 export function problems() {
-  const sentences = [...captionProblems()];
+  return [...captionProblems(), ...pictureProblems(sampledMoments())];
+}
+
+/** Like `problems`, but only for the pictures at the opening and at the end. */
+export function problemsAtBothEnds() {
+  const { now: time, length: count } = player.trace;
+  return pictureProblems([opening, { time, count, playing: false }]);
+}
+
+/** @param {Iterable<Moment>} moments */
+function pictureProblems(moments) {
+  const sentences = [];
   const seen = new Set();
   let pixelsToPlayButton = 0;
-  for (const moment of sampledMoments()) {
+  for (const moment of moments) {
     show(moment);
     pixelsToPlayButton = Math.max(pixelsToPlayButton, playButtonBottom());
     for (const { kind, sentence } of illegibleTexts(player.root)) {
@@ -129,8 +140,9 @@ function* sampledMoments() {
 
 function* captionProblems() {
   if (player.debugger) return; // It shows a list of steps in place of captions.
-  for (const [index, { headline, explanation, caption, moments }] of shots.entries()) {
-    if (isGap(caption) && sameText(headline, formatPhrase(caption.words))) {
+  const gapTexts = player.film.captions.filter(isGap).map(({ words }) => formatPhrase(words));
+  for (const [index, { headline, explanation, moments }] of shots.entries()) {
+    if (gapTexts.some((text) => sameText(headline, text))) {
       yield `skipped time is a headline: “${headline}”`;
     }
     // The first text is there before the reader presses Play, and the last one stays.

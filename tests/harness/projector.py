@@ -4,6 +4,8 @@ It uses the frontend's sources and not its bundles, so that it can move the play
 """
 
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -34,12 +36,15 @@ class Animation:
         title: The title above its picture.
         recording: What its player is given, as JSON.
         take_over_problem: What went wrong when it was taken over, if anything.
+        is_challenge: Whether it is the solution of a challenge. The learner sets a challenge's
+            pace, so only the pictures at its opening and at its end are inspected.
     """
 
     number: int
     title: str
     recording: str
     take_over_problem: str | None = None
+    is_challenge: bool = False
 
 
 def read_animations(folder: Path) -> list[Animation]:
@@ -61,10 +66,20 @@ class Projector:
     def inspect(self, animation: Animation) -> list[str]:
         """Show an animation, and return a sentence for each thing that is wrong with it."""
         self._page.evaluate("json => projector.load(JSON.parse(json))", animation.recording)
-        problems: list[str] = self._page.evaluate("projector.problems()")
+        inspection = "problemsAtBothEnds" if animation.is_challenge else "problems"
+        problems: list[str] = self._page.evaluate(f"projector.{inspection}()")
         if animation.take_over_problem:
             problems.append(animation.take_over_problem)
         return problems
+
+    @contextmanager
+    def styled(self, css: str) -> Iterator[None]:
+        """Within this context, a style sheet is added to the player's."""
+        element = self._page.add_style_tag(content=css)
+        try:
+            yield
+        finally:
+            element.evaluate("element => element.remove()")
 
     def frames(self, count: int, *, with_captions: bool = True) -> list[bytes]:
         """Return PNG pictures of the shown animation: its start, key captions and outcome."""

@@ -67,8 +67,7 @@ def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> N
     cell_count = len(notebook.cells)
     kernel_arguments = []
     if animations is not None:
-        notebook.cells.append(nbformat.v4.new_code_cell(recorder.LAST_CELL))
-        environment[recorder.FOLDER_VARIABLE] = str(animations)
+        notebook.cells.append(nbformat.v4.new_code_cell(recorder.last_cell(path, animations)))
         search_path = [str(REPOSITORY), *filter(None, [os.environ.get("PYTHONPATH")])]
         environment["PYTHONPATH"] = os.pathsep.join(search_path)
         kernel_arguments = [f"--ext={recorder.__name__}"]

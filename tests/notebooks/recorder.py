@@ -1,20 +1,21 @@
 """An IPython extension that writes every animation of a notebook to a file.
 
-`tests.notebooks.executor.execute` loads it into the notebook's kernel, and runs `LAST_CELL` after
+`tests.notebooks.executor.execute` loads it into the notebook's kernel, and runs `last_cell` after
 the notebook's own cells.
 """
 
 import json
-import os
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from labkit.authoring import Attempt
+from labkit.catalog import current_course
+from labkit.course.challenges import challenges_of
 from labkit.view import Replay, take_over
+from labkit.view.kernel import main_loop, shell
 from tests.notebooks.take_over_trial import why_not_taken_over
-
-FOLDER_VARIABLE = "LABKIT_ANIMATIONS"
-LAST_CELL = f"import {__name__}; {__name__}.write_animations()"
 
 
 @dataclass
@@ -37,7 +38,7 @@ class ShownReplay:
 _shown: dict[object, ShownReplay] = {}
 
 
-def load_ipython_extension(shell: Any) -> None:
+def load_ipython_extension(_shell: Any) -> None:
     """Start noting the replays that are shown."""
     player_data = Replay.player_data
     register = take_over.register
@@ -59,17 +60,54 @@ def load_ipython_extension(shell: Any) -> None:
     take_over.register = noted_register
 
 
-def write_animations() -> None:
-    """Try to take over each replay, and write it to a numbered file with the result."""
-    folder = Path(os.environ[FOLDER_VARIABLE])
-    for number, shown in enumerate(list(_shown.values()), start=1):
+def last_cell(notebook: Path, folder: Path) -> str:
+    """Return the code that writes the animations of a notebook into a folder."""
+    arguments = f"{notebook.name!r}, {str(folder.resolve())!r}"
+    return f"import {__name__}; {__name__}.write_animations({arguments})"
+
+
+def write_animations(notebook_name: str, folder: str) -> None:
+    """Write the fields of each `Animation` to a numbered file."""
+    animations = [*_replays(), *_pictures_of_challenges(notebook_name)]
+    for number, animation in enumerate(animations, start=1):
+        text = json.dumps({"number": number} | animation)
+        Path(folder, f"{number:03}.json").write_text(text, encoding="utf-8")
+
+
+def _replays() -> Iterator[dict[str, Any]]:
+    """Yield each replay that was shown, after trying to take it over."""
+    for shown in list(_shown.values()):
         recording = json.loads(shown.recording)
-        is_live = recording["run"] is not None
-        problem = None if is_live else why_not_taken_over(recording, shown.offer, shown.key)
-        animation = {
-            "number": number,
-            "title": recording["title"],
-            "recording": shown.recording,
-            "take_over_problem": problem,
-        }
-        (folder / f"{number:03}.json").write_text(json.dumps(animation), encoding="utf-8")
+        animation = {"title": recording["title"], "recording": shown.recording}
+        yield animation | {"take_over_problem": _take_over_problem(shown, recording)}
+
+
+def _take_over_problem(shown: ShownReplay, recording: dict[str, Any]) -> str | None:
+    stands_in_for_live_view = recording["run"] is not None
+    if stands_in_for_live_view:
+        return None
+    if shown.offer is None or not take_over.is_offered(shown.key):
+        return "it has no button for taking over"
+    return why_not_taken_over(recording, shown.offer, main_loop())
+
+
+def _pictures_of_challenges(notebook_name: str) -> Iterator[dict[str, Any]]:
+    """Yield how each goal of a unit's challenges opens, and how its solution ends."""
+    units = [unit for unit in current_course().units if unit.solved.name == notebook_name]
+    for challenge in challenges_of(units[0]) if units else ():
+        for index, goal in enumerate(challenge.goals):
+            attempt = Attempt(challenge, index, find=shell().user_ns.__getitem__)
+            opening_time = float(attempt.cluster.now)
+            goal.solution(attempt)
+            replay = Replay(
+                attempt.cluster,
+                at=opening_time,
+                views=challenge.views,
+                speed=challenge.speed,
+                **vars(challenge.focus),
+            )
+            yield {
+                "title": f"challenge {challenge.name!r}, goal {index + 1}",
+                "recording": json.dumps(replay.player_data()),
+                "is_challenge": True,
+            }

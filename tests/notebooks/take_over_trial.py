@@ -1,14 +1,14 @@
 """Takes over a replay as a reader would, in the kernel that has shown it."""
 
+import asyncio
 import json
 from bisect import bisect_right
 from typing import Any
 
 from labkit.debugger.live import take_over
 from labkit.errors import LabkitError
-from labkit.view.kernel import main_loop
 from labkit.view.scene import moment
-from labkit.view.take_over import Offer, is_offered
+from labkit.view.take_over import Offer
 
 # After the crash, the cluster is asked to run on for this many virtual seconds.
 SECONDS_TO_RUN_ON = 0.05
@@ -55,14 +55,14 @@ class Reader:
         return len(self.events.get("time", ()))
 
 
-def why_not_taken_over(recording: dict[str, Any], offer: Offer | None, key: str) -> str | None:
+def why_not_taken_over(
+    recording: dict[str, Any], offer: Offer, loop: asyncio.AbstractEventLoop
+) -> str | None:
     """Take over a replay in its middle, crash a node and run on. Return what went wrong, if any."""
-    if offer is None or not is_offered(key):
-        return "it has no button for taking over"
     time = _middle_time(recording)
     count = bisect_right(recording["events"]["time"], time)
     try:
-        view = take_over(offer, count, time, main_loop())
+        view = take_over(offer, count, time, loop)
         try:
             _try_out(view, recording, time)
         finally:
