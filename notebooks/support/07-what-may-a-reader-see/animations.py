@@ -6,11 +6,23 @@ Each is named after the cell that shows it.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from itertools import cycle
 from typing import Any
 
 from labkit import Cluster, Event
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import (
+    Element,
+    Item,
+    Label,
+    NarratedStep,
+    Records,
+    SendRecord,
+    Tag,
+    join_names,
+)
+
+TINTS = ("tint1", "tint2", "tint3", "tint4")
 
 
 def train(cluster: Cluster) -> Replay:
@@ -54,14 +66,6 @@ def dinners(cluster: Cluster) -> Replay:
 def first(cluster: Cluster) -> Replay:
     """Two readers see two concurrent writes in different orders."""
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        # A city has notes, and a client has replies. The key of a comment is its author.
-        authors = list(state.get("notes", {}))
-        for reply in state.get("replies", ()):
-            if reply["value"] != "nothing":
-                authors.append(reply["key"])
-        return join_names([f"{author}'s" for author in authors]) or None
-
     def caption_post(step: NarratedStep) -> str | None:
         return f"{step.sender} posts a comment in {step.node.title()}."
 
@@ -74,10 +78,13 @@ def first(cluster: Cluster) -> Replay:
         notes = [event.data for event in cluster.trace.select("ok", node=reader)]
         return join_names([f"{note.key}'s" for note in notes if note.value != "nothing"]) or "no"
 
+    picture = _Picture(cluster, names_authors=True)
     return Replay(
         cluster,
         title="Whose comment was first?",
-        watch=watch,
+        watch=_no_label,
+        draw=picture.draw,
+        messages=picture.tag,
         says={"Write": caption_post, "Note": caption_copy},
         outcome=f"Cho sees {seen_by('Cho')} comment, and Dan sees {seen_by('Dan')} comment.",
     )
@@ -98,6 +105,46 @@ def cut(cluster: Cluster) -> Replay:
         _describe_reads(cluster, "Bob"),
         says={"drop": caption_drop},
     )
+
+
+class _Picture:
+    """Draws the notes of each city, what each client has read, and the notes in flight.
+
+    Each write has a tint of its own, by which the eye can follow it from city to city.
+    """
+
+    def __init__(self, cluster: Cluster, names_authors: bool = False):
+        self._names_authors = names_authors  # for notes whose texts are equal
+        requests = [event.data for event in cluster.trace.select("invoke")]
+        writes = [(write.key, write.value) for write in requests if hasattr(write, "value")]
+        self._tints = dict(zip(writes, cycle(TINTS), strict=False))
+
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "notes" in state:
+            notes = [self._item(key, value) for key, value in state["notes"].items()]
+            return [Records(notes, stacked=True)]
+        # A client waits for each reply before it sends its next request.
+        operations = zip(state["requests"], state["replies"], strict=False)
+        reads = [
+            self._item(reply["key"], reply["value"])
+            for request, reply in operations
+            if request["$"] == "Read"
+        ]
+        return [Records(reads, title="has read", stacked=True)] if reads else []
+
+    def tag(self, flight: SendRecord) -> Tag:
+        if flight.name == "Read":
+            return Tag("read")
+        item = self._item(flight.message["key"], flight.message["value"])
+        return Tag(item.text, colour=item.colour)
+
+    def _item(self, key: str, value: str) -> Item:
+        text = f"{key}: {value}" if self._names_authors else value
+        return Item(text, colour=self._tints.get((key, value)))
+
+
+def _no_label(node: str, state: Mapping[str, Any]) -> Label:
+    return "", None
 
 
 def _second_write_time(cluster: Cluster) -> float:
@@ -152,8 +199,15 @@ def _replay_store(
     def caption_write(step: NarratedStep) -> str | None:
         return f"{step.sender} writes “{step.message['value']}” in {step.node.title()}."
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return " / ".join(state.get("notes", {}).values()) or None
-
     says = {"Write": caption_write, "Read": caption_read, "Note": caption_copy} | (says or {})
-    return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)
+    picture = _Picture(cluster)
+    return Replay(
+        cluster,
+        title=title,
+        watch=_no_label,
+        draw=picture.draw,
+        messages=picture.tag,
+        says=says,
+        start=start,
+        outcome=outcome,
+    )

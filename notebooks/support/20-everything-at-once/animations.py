@@ -10,52 +10,58 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep
+from labkit.view.director import Element, Gauge, Item, Label, NarratedStep, Records, SendRecord, Tag
+
+COINS_PER_BRANCH = 100
 
 
 def audits(cluster: Cluster) -> Replay:
     """The branches report their balances while transfers are in flight."""
-    replies = {
-        event.node: event for event in cluster.trace.select("send") if event.peer == "auditor"
+    reported_at = {
+        event.node: event.time for event in cluster.trace.select("send") if event.peer == "auditor"
     }
+    all_coins = COINS_PER_BRANCH * len(reported_at)
     cluster.run(0.01)
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return (f"{state['money']} coins", None) if "money" in state else None
+    def is_missed(transfer: SendRecord) -> bool:
+        """Return whether a transfer is in neither its sender's report nor its receiver's."""
+        sent_before_report = transfer.time < reported_at[transfer.sender]
+        return sent_before_report and (transfer.due or 0.0) > reported_at[transfer.receiver]
 
-    def report(step: NarratedStep) -> str:
-        return f"{step.node} reports {step.sent[0].message['money']} coins."
+    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "reported" in state:
+            return [Records([f"reported {state['reported']}"])]
+        if "total" not in state:
+            return []
+        colour = "green" if state["total"] == all_coins else "red"
+        return [Gauge(state["total"], all_coins, title=f"counted, of {all_coins}", colour=colour)]
+
+    def tag(flight: SendRecord) -> Tag | None:
+        if flight.name == "Balance":
+            return Tag(f"I have {flight.message['money']}")
+        if flight.name == "Transfer" and is_missed(flight):
+            return Tag(f"{flight.message['amount']} coins", colour="amber")
+        return None
 
     def caption_missed_transfer(step: NarratedStep) -> str | None:
-        if step.flight is None:
+        if step.flight is None or not is_missed(step.flight):
             return None
-        sent_before_report = step.flight.time < replies[step.sender].time
-        received_after_report = step.time > replies[step.node].time
-        if sent_before_report and received_after_report:
-            return f"10 coins from {step.sender} reach {step.node} too late to be reported."
-        return None
+        return f"10 coins from {step.sender} reach {step.node} after its report."
 
     return Replay(
         cluster,
         title="Do the balances add up?",
-        watch=watch,
-        says={"Ask": report, "Transfer": caption_missed_transfer},
+        watch=_balance_label,
+        draw=draw,
+        messages=tag,
+        says={"Ask": "{node} reports {money} coins.", "Transfer": caption_missed_transfer},
         start=0.1,
-        outcome=f"The auditor counts {cluster.nodes['auditor'].total} coins, not 400.",
+        outcome=f"The auditor counts {cluster.nodes['auditor'].total} coins, not {all_coins}.",
     )
 
 
 def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
     """The Chandy-Lamport algorithm records the balances, and the transfers in flight."""
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if not state["recorded"]:
-            return f"{state['money']} coins", None
-        name, money = next(iter(state["recorded"].items()))  # there is only one snapshot
-        in_channels = sum(sum(amounts) for amounts in state["channels"][name].values())
-        if in_channels:
-            return f"recorded {money} + {in_channels}", "green"
-        return f"recorded {money}", "green"
 
     def caption_recording(step: NarratedStep) -> str:
         cause = "gets its first marker" if step.sender else "starts"
@@ -74,8 +80,10 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
     end = max(event.time for event in cluster.trace.select("state") if "channels" in event.data)
     return Replay(
         cluster,
-        title=f"Can {len(reports)} branches count their {100 * len(reports)} coins?",
-        watch=watch,
+        title=f"Can {len(reports)} branches count their {COINS_PER_BRANCH * len(reports)} coins?",
+        watch=_balance_label,
+        draw=_draw_snapshot,
+        messages=_tag_marker_or_transfer,
         says={"recorded": caption_recording, "channels": caption_channel},
         start=0.099,
         end=end,
@@ -84,3 +92,26 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
             f"= {coins_in_branches + coins_in_channels}."
         ),
     )
+
+
+def _balance_label(node: str, state: Mapping[str, Any]) -> Label:
+    return f"{state['money']} coins" if "money" in state else "", None
+
+
+def _draw_snapshot(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw a branch's part of the snapshot: its own balance, and the coins in its channels."""
+    if not state["recorded"]:
+        return []
+    name, money = next(iter(state["recorded"].items()))  # there is only one snapshot
+    records = [Item(f"balance: {money}", colour="green")]
+    for sender, amounts in state["channels"][name].items():
+        if amounts:
+            records.append(Item(f"from {sender}: {sum(amounts)}", colour="green"))
+    return [Records(records, title="recorded", stacked=True)]
+
+
+def _tag_marker_or_transfer(flight: SendRecord) -> Tag | None:
+    if flight.name == "Marker":
+        return Tag("marker", colour="tint1")
+    amount = flight.message.get("amount")
+    return Tag(str(amount)) if amount else None

@@ -9,15 +9,31 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit.shared_memory import CRITICAL, REMAINDER, Execution
+from labkit.shared_memory.picture import draw_memory, tag_access
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep
+from labkit.view.director import Element, Item, Label, NarratedStep, Records
 
 
 def coins(run: Execution) -> Replay:
     """Two increments overlap, and one is lost."""
-    says = {"Value": "{node} reads {value}.", "Done": "{node} has written 0 + 1."}
-    outcome = f"Two coins were paid in, and x is {run.memory['x']}."
-    return Replay(run.cluster(), title="Where does a coin go?", says=says, outcome=outcome)
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        return "done" if "result" in state else "", None
+
+    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "result" in state:
+            return [Records([Item("1 coin paid in", colour="green")])]
+        return draw_memory(node, state)
+
+    return Replay(
+        run.cluster(),
+        title="Where does a coin go?",
+        watch=watch,
+        draw=draw,
+        messages=tag_access,
+        says={"Value": "{node} reads {value}.", "Done": "{node} has written 0 + 1."},
+        outcome=f"Two coins were paid in, and x is {run.memory['x']}.",
+    )
 
 
 def door(run: Execution) -> Replay:
@@ -33,6 +49,8 @@ def door(run: Execution) -> Replay:
         run.cluster(),
         title="Is a sign enough?",
         watch=_phase_label,
+        draw=draw_memory,
+        messages=tag_access,
         start=0.075,
         says={"Value": caption_read, "phase": caption_entry},
         outcome="p0 and p1 are both in the critical section.",
@@ -63,6 +81,8 @@ def fair(run: Execution) -> Replay:
         cluster,
         title="Does every process get a turn?",
         watch=_phase_label,
+        draw=draw_memory,
+        messages=tag_access,
         says={"Value": caption_attempt, "phase": caption_release},
         start=replies[0].time - 0.01,
         outcome=(f"{starving_process} is still waiting.", "This schedule can repeat forever."),
@@ -71,8 +91,9 @@ def fair(run: Execution) -> Replay:
 
 def _phase_label(node: str, state: Mapping[str, Any]) -> Label:
     labels: dict[str, Label] = {
-        CRITICAL: ("inside", "green"),
+        CRITICAL: ("inside", "blue"),
         "trying": ("trying", "amber"),
+        "exiting": ("leaving", None),
         REMAINDER: ("idle", None),
     }
-    return labels.get(state.get("phase", ""))
+    return labels.get(state.get("phase", ""), ("", None))

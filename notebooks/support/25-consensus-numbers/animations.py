@@ -10,8 +10,11 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.shared_memory import Execution
+from labkit.shared_memory.picture import draw_memory, tag_access
 from labkit.view import Replay
 from labkit.view.director import Label, NarratedStep
+
+TRACK_TINTS = ("tint1", "tint2")
 
 
 def crash(cluster: Cluster) -> Replay:
@@ -19,10 +22,12 @@ def crash(cluster: Cluster) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if node == "memory":
-            return None
-        if "test_and_set" in state["next"]:
-            return "wants the lock", "amber"
-        return "has the lock", "green"
+            return ("locked", "amber") if state["busy"] else ("unlocked", None)
+        if "result" in state:
+            return f"decides {state['result']}", "green"
+        if state["next"] == "busy.test_and_set()":
+            return "waiting", "amber"
+        return "running", None
 
     def caption_attempt(step: NarratedStep) -> str | None:
         return f"{step.node} finds the lock taken." if step.message["value"] is True else None
@@ -33,9 +38,14 @@ def crash(cluster: Cluster) -> Replay:
         "Value": caption_attempt,
         "crash": "{node} crashes.",
     }
-    outcome = "p1 is still waiting.", "Only p0 could have released the lock."
     return Replay(
-        cluster, title="What if the lock holder crashes?", watch=watch, says=says, outcome=outcome
+        cluster,
+        title="What if the lock holder crashes?",
+        watch=watch,
+        draw=draw_memory,
+        messages=tag_access,
+        says=says,
+        outcome=("p1 is still waiting.", "Only p0 could have released the lock."),
     )
 
 
@@ -44,9 +54,9 @@ def disagree(run: Execution) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if "result" in state:
-            return f"decides {state['result']}", "tint2" if state["result"] else "tint1"
+            return f"decides {state['result']}", TRACK_TINTS[state["result"]]
         if node == "memory":
-            return None
+            return "", None
         process = int(node.removeprefix("p"))
         return f"proposes {run.inputs[process]}", None
 
@@ -61,5 +71,11 @@ def disagree(run: Execution) -> Replay:
     }
     outcome = ", and ".join(f"p{me} decides {value}" for me, value in run.results.items()) + "."
     return Replay(
-        run.cluster(), title="Do both take the same track?", watch=watch, says=says, outcome=outcome
+        run.cluster(),
+        title="Do both take the same track?",
+        watch=watch,
+        draw=draw_memory,
+        messages=tag_access,
+        says=says,
+        outcome=outcome,
     )
