@@ -10,18 +10,34 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep
+from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 CAPACITY = 80  # of the airline, and of the hotel
-# The colours of a participant's states in three-phase commit. Any other state is amber.
-STATE_COLOURS = {"committed": "green", "aborted": "red", "uncertain": None, "waiting": None}
+PLACES = {"airline": "seat", "hotel": "room"}
 
 
 def half_trips(cluster: Cluster) -> Replay:
     """The last seats and the last rooms go to different trips."""
     flights = set(cluster.nodes["airline"].booked)
     rooms = set(cluster.nodes["hotel"].booked)
+    unlucky_trips = sorted(flights ^ rooms)
     examples = sorted(flights - rooms)[:1] + sorted(rooms - flights)[:1]
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if node not in PLACES:
+            return None
+        free = CAPACITY - len(state["booked"])
+        return (f"{free} free", None) if free else ("full", "red")
+
+    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if node not in PLACES:
+            return []
+        halves = [_half_of_trip(trip, PLACES[node], state["booked"]) for trip in unlucky_trips]
+        return [Records(halves, title="some of the trips", stacked=True)]
+
+    def tag(flight: SendRecord) -> Tag | None:
+        trip = flight.message["trip"]
+        return Tag(f"trip {trip}") if trip in examples else None
 
     def caption_booking(step: NarratedStep) -> str | None:
         trip = step.message["trip"]
@@ -31,79 +47,63 @@ def half_trips(cluster: Cluster) -> Replay:
             return f"The {step.node} books trip {trip}."
         return f"The {step.node} is full when trip {trip} arrives."
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "booked" not in state:
-            return None
-        booked = len(state["booked"])
-        return f"{booked} booked", "red" if booked >= CAPACITY else "green"
-
     sends = cluster.trace.select("send")
-    start = min((event.time for event in sends if event.data.trip in examples), default=0.0)
+    start = min((event.time for event in sends if event.data.trip in unlucky_trips), default=0.0)
     outcome = (
-        f"{len(flights ^ rooms)} people have half a trip.",
+        f"{len(unlucky_trips)} people have half a trip.",
         f"Flight only: {len(flights - rooms)}. Room only: {len(rooms - flights)}.",
     )
     return Replay(
         cluster,
         title="Does everyone get both or neither?",
         watch=watch,
+        draw=draw,
+        messages=tag,
         says={"Book": caption_booking},
         start=start,
         outcome=outcome,
     )
 
 
+def _half_of_trip(trip: int, place: str, booked: list[int]) -> Item:
+    """Show whether a company has a place for a trip, has none, or may still find one."""
+    if trip in booked:
+        return Item(f"trip {trip}: {place}", colour="green")
+    if len(booked) >= CAPACITY:
+        return Item(f"trip {trip}: no {place}", colour="red")
+    return Item(f"trip {trip}: ?", tentative=True)
+
+
 def blocked(cluster: Cluster) -> Replay:
     """Participants that have voted yes wait for a crashed coordinator."""
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "held" not in state:
-            return None
+        if node not in PLACES:
+            return "coordinator", "blue"
         return f"{len(state['held'])} on hold", "amber" if state["held"] else None
 
+    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if node not in PLACES:
+            return []
+        held = [Item(str(trip), colour="amber", tentative=True) for trip in state["held"]]
+        booked = [Item(str(trip), colour="green") for trip in state["booked"]]
+        return [Records(held, title="trips on hold"), Records(booked, title="trips booked")]
+
     says = {
-        "held": "The {node} votes yes and puts places on hold.",
-        "crash": "The agency crashes before it has announced its decisions.",
+        "held": "The {node} votes yes, and holds a place.",
+        "crash": "The agency crashes before it has decided.",
         "drop": "The remaining votes cannot reach the agency.",
     }
+    held_seats = len(cluster.nodes["airline"].held)
     outcome = (
-        (
-            f"After {cluster.now / 60:.0f} minutes, the airline still holds "
-            f"{len(cluster.nodes['airline'].held)} seats."
-        ),
+        f"After {cluster.now / 60:.0f} minutes, the airline still holds {held_seats} seats.",
         "Only the agency can tell it to book or release them.",
     )
     return Replay(
-        cluster, title="What if the coordinator crashes?", watch=watch, says=says, outcome=outcome
-    )
-
-
-def search(finding: Any) -> Replay | None:
-    """The counterexample to three-phase commit."""
-    if finding is None:
-        return None
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        phase = state.get("state")
-        if node == "agency" or not phase:
-            return None
-        return phase, STATE_COLOURS.get(phase, "amber")
-
-    def changed(step: NarratedStep) -> str | None:
-        if step.node == "agency" or step.changed["state"] == "uncertain":
-            return None
-        reason = f"hears from the {step.sender}" if step.sender else "gets no reply in time"
-        return f"The {step.node} {reason}, and is now {step.changed['state']}."
-
-    state = finding.run.trace.at(finding.run.trace.now).state
-    outcome = (
-        f"The airline has {state['airline']['state']}, and the hotel has {state['hotel']['state']}."
-    )
-    return Replay(
-        finding.run.trace,
-        title="What if messages stop getting through?",
+        cluster,
+        title="What if the coordinator crashes?",
         watch=watch,
-        marks=[],
-        says={"state": changed},
+        draw=draw,
+        says=says,
         outcome=outcome,
     )

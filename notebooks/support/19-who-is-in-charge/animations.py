@@ -10,7 +10,18 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import (
+    Countdown,
+    Element,
+    Label,
+    NarratedStep,
+    SendRecord,
+    Tag,
+    join_names,
+)
+
+# Tints tell the followers of two leaders apart.
+FOLLOWER_TINTS = {"n5": "tint1", "n3": "tint2"}
 
 
 def election(cluster: Cluster) -> Replay:
@@ -23,13 +34,14 @@ def election(cluster: Cluster) -> Replay:
             return "Each higher server answers, and asks those above it."
         return "n1 starts an election."
 
-    start = next(cluster.trace.select("crash")).time
     return Replay(
         cluster,
         title="Who takes over?",
         watch=_leader_label,
-        says={"role": role},
-        start=start,
+        draw=_draw_timeout,
+        messages=_tag_election,
+        says={"role": role, "drop": ""},
+        start=next(cluster.trace.select("crash")).time,
         outcome=_describe_leaders,
     )
 
@@ -42,6 +54,8 @@ def cut(cluster: Cluster) -> Replay:
         cluster,
         title="Who leads after the repair?",
         watch=_leader_label,
+        draw=_draw_timeout,
+        messages=_tag_election,
         says={"role": _caption_election, "drop": ""},
         start=start,
         end=heal_time + 0.01,
@@ -49,48 +63,35 @@ def cut(cluster: Cluster) -> Replay:
     )
 
 
-def pause(cluster: Cluster) -> Replay:
-    """A worker resumes after its lease has expired, and overwrites its successor's write."""
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if node == "storage":
-            return join_names(state["value"]) or "no orders", "blue"
-        if node == "lock":
-            return f"leased to {state['holder']}" if state["holder"] else "free", None
-        return (f"lease {state['token']}", "green") if state.get("holding") else None
-
-    def caption_new_holder(step: NarratedStep) -> str | None:
-        if step.changed["holder"] != "w2":
-            return None
-        return "w1's lease has expired, so w2 gets the next one."
-
-    def caption_store(step: NarratedStep) -> str:
-        return f"{step.sender} stores the list: {join_names(step.changed['value'])}."
-
-    outcome = (
-        f"The list contains {join_names(cluster.nodes['storage'].value)}.",
-        "Bob's order had been confirmed.",
-    )
-    return Replay(
-        cluster,
-        title="Does a lease protect the list?",
-        watch=watch,
-        says={"holder": caption_new_holder, "value": caption_store},
-        start=next(cluster.trace.select("pause")).time,
-        outcome=outcome,
-    )
-
-
 def ring(cluster: Cluster) -> Replay:
     """Numbers travel around a ring until they meet a higher one."""
     (leader,) = (node for node in cluster.nodes.values() if node.role == "leader")
     message_count = len(list(cluster.trace.select("send")))
-    outcome = f"{leader.id} is elected, after {message_count} messages."
+
+    def watch(node: str, state: Mapping[str, Any]) -> Label:
+        if state["role"] == "leader":
+            return f"{state['number']}: leader", "blue"
+        return f"number {state['number']}", None
+
+    def tag(flight: SendRecord) -> Tag:
+        number = flight.message["number"]
+        return Tag(f"{number} won", colour="blue") if flight.name == "Elected" else Tag(str(number))
+
+    def caption_arrival(step: NarratedStep) -> str | None:
+        number = step.message["number"]
+        if step.changed.get("role") == "leader":
+            return f"{number} returns to {step.node}, which wins."
+        return None if step.sent else f"{step.node} discards {number}."
+
     return Replay(
         cluster,
         title="How far does each number travel?",
+        watch=watch,
+        draw=lambda node, state: [],
+        messages=tag,
+        says={"Election": caption_arrival},
         end=0.01 * len(cluster.ids),
-        outcome=outcome,
+        outcome=f"{leader.id} is elected, after {message_count} messages.",
     )
 
 
@@ -98,8 +99,23 @@ def _leader_label(node: str, state: Mapping[str, Any]) -> Label:
     leader = state["leader"]
     if leader is None:
         return "electing", "amber"
-    text = "leader" if leader == node else f"follows {leader}"
-    return text, "tint1" if leader == "n5" else "tint2"
+    if leader == node:
+        return "leader", "blue"
+    return f"follows {leader}", FOLLOWER_TINTS.get(leader)
+
+
+def _draw_timeout(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Show the timer at whose end a candidate without an answer declares itself the leader."""
+    return [Countdown("wins in", timer="win")] if state["role"] == "candidate" else []
+
+
+def _tag_election(flight: SendRecord) -> Tag | None:
+    """Make the messages of an election stand out from the pings."""
+    if flight.name == "Coordinator":
+        return Tag(f"{flight.sender} leads", colour="blue")
+    if flight.name in ("Election", "Answer"):
+        return Tag(colour="amber")  # too many at once for a text
+    return None
 
 
 def _caption_election(step: NarratedStep) -> str | None:

@@ -1,4 +1,4 @@
-"""The animations of the unit "Byzantine faults". In each, a node's label shows what it was told."""
+"""The animations of the unit "Byzantine faults". Each draws what the nodes were told."""
 
 from __future__ import annotations
 
@@ -7,52 +7,90 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import (
+    Element,
+    Item,
+    Label,
+    NarratedStep,
+    Records,
+    SendRecord,
+    Tag,
+    Tally,
+    join_names,
+)
 
-COLOURS = {"attack": "green", "retreat": "amber", "Ann": "green", "Mallory": "amber"}
-TRAITOR = ("traitor", "red")
+TINTS = {"attack": "tint1", "retreat": "tint2"}  # neither order is the right one
+PAYEE_COLOURS = {"Ann": "tint1", "Mallory": "violet"}
+TRAITOR = ("traitor", "violet")
 
 
-def _payee(state: Mapping[str, Any]) -> str | None:
-    """Return whom the first command in a server's log pays."""
-    for entry in state.get("log", ()):
-        if entry["command"]:
-            return str(entry["command"]["value"])
-    return None
+def _payees(entries: list[dict[str, Any]]) -> list[str]:
+    """Return whom the commands in some log entries pay."""
+    return [entry["command"]["value"] for entry in entries if entry["command"]]
 
 
 def raft(cluster: Cluster, start: float) -> Replay:
     """A leader replicates different commands at the same index."""
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if node == "n1":
-            return TRAITOR
-        value = _payee(state)
-        return (f"pay {value}", COLOURS.get(value)) if value else None
+    def tag(flight: SendRecord) -> Tag | None:
+        payees = _payees(flight.message.get("entries", []))
+        return Tag(f"pay {payees[0]}", colour=PAYEE_COLOURS.get(payees[0])) if payees else None
 
     def caption_log(step: NarratedStep) -> str | None:
-        value = _payee(step.changed)
-        return f"n1 tells {step.node}: pay {value}." if value and step.node != "n1" else None
+        payees = _payees(step.changed["log"])
+        if step.node not in ("n2", "n4") or not payees:
+            return None  # one follower stands for each of the two stories
+        return f"n1 tells {step.node}: pay {payees[0]}."
 
     def caption_apply(step: NarratedStep) -> str | None:
-        if step.node == "n1":
-            return None
-        return "The leader reports a majority, and the followers apply their entries."
+        return None if step.node == "n1" else "n1 reports a majority, so the followers pay."
 
     payers: dict[str, list[str]] = {}  # the followers, by whom they pay
     for id, node in cluster.nodes.items():
         if id != "n1":
             payers.setdefault(node.store.get("pay"), []).append(id)
     outcome = "; ".join(f"{join_names(ids)} pay {value}" for value, ids in payers.items()) + "."
-    says = {"log": caption_log, "store": caption_apply}
     return Replay(
         cluster,
         title="What if the leader lies?",
-        watch=watch,
-        says=says,
+        watch=_payment_label,
+        draw=_draw_log,
+        messages=tag,
+        says={"log": caption_log, "store": caption_apply},
         start=start,
         outcome=outcome,
     )
+
+
+def _payment_label(node: str, state: Mapping[str, Any]) -> Label:
+    if node == "n1":
+        return TRAITOR
+    payee = state.get("store", {}).get("pay")
+    if payee is None:
+        return "", None
+    return f"paid {payee}", "green" if payee == "Ann" else "red"
+
+
+def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "log" not in state:
+        return []
+    is_applied = "pay" in state["store"]
+    payments = [
+        Item(f"pay {payee}", colour=PAYEE_COLOURS.get(payee), tentative=not is_applied)
+        for payee in _payees(state["log"])
+    ]
+    return [Records(payments, title="log")]
+
+
+def decision_label(decision: str | None) -> Label:
+    """Label a loyal node with what it has decided to do."""
+    return (f"{decision}s", TINTS.get(decision)) if decision else ("undecided", None)
+
+
+def tag_order(flight: SendRecord) -> Tag:
+    """Write its value on an order or a vote."""
+    value = flight.message["value"]
+    return Tag(value, colour=TINTS.get(value))
 
 
 def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
@@ -62,13 +100,23 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
         if node == traitor:
             return TRAITOR
         if node == "general":
-            return "loyal", None
-        if decision := state.get("decision"):
-            return f"{decision}s", COLOURS.get(decision)
-        # A lieutenant has `orders` if they are signed, and otherwise `order` and `hearsay`.
-        orders = state.get("orders") or [state.get("order"), state.get("hearsay")]
-        heard_orders = ", ".join(order for order in orders if order)
-        return (f"told: {heard_orders}", None) if heard_orders else None
+            return "loyal", "blue"
+        return decision_label(state["decision"])
+
+    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if node in (traitor, "general"):
+            return []
+        if "orders" in state:
+            signed = [Item(order, colour=TINTS.get(order)) for order in state["orders"]]
+            return [Records(signed, title="signed orders", stacked=True)]
+        other = "Bob" if node == "ann" else "Ann"
+        sources = {"general": state["order"], other: state["hearsay"]}
+        reports = [
+            Item(f"{source}: {order}", colour=TINTS.get(order))
+            for source, order in sources.items()
+            if order
+        ]
+        return [Records(reports, title="was told", stacked=True)]
 
     def caption_order(step: NarratedStep) -> str | None:
         if step.node == traitor:
@@ -76,26 +124,30 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
         sender = "The general" if step.sender == "general" else step.sender.title()
         return f"{sender} tells {step.node.title()}: “{step.message['value']}”."
 
+    def caption_decision(step: NarratedStep) -> str | None:
+        return None if step.node == traitor else "Time is up, and a decision is due."
+
     loyal_lieutenants = [id for id in ("ann", "bob") if id != traitor]
-    outcome = (
-        " and ".join(f"{id.title()} {cluster.nodes[id].decision}s" for id in loyal_lieutenants)
-        + "."
+    decisions = [f"{id.title()} {cluster.nodes[id].decision}s" for id in loyal_lieutenants]
+    return Replay(
+        cluster,
+        title=title,
+        watch=watch,
+        draw=draw,
+        messages=tag_order,
+        says={"Order": caption_order, "SignedOrder": caption_order, "decision": caption_decision},
+        outcome=f"{join_names(decisions)}.",
     )
-    says = {"Order": caption_order, "SignedOrder": caption_order, "decision": lambda step: None}
-    return Replay(cluster, title=title, watch=watch, says=says, outcome=outcome)
 
 
 def tendermint(cluster: Cluster) -> Replay:
     """A proposer and its twin propose different values."""
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        decision = state.get("decision")
-        vote = state.get("prevoted")
-        if node.startswith("n1"):
-            return f"traitor: {vote}", "red"
-        if decision:
-            return f"decides {decision}", COLOURS[decision]
-        return (f"told {vote}", COLOURS[vote]) if vote else None
+    def tag(flight: SendRecord) -> Tag | None:
+        # Forwarded copies are too many to label, and so are the proposals on the slow links.
+        is_from_proposer = flight.name == "Proposal" and flight.sender in ("n1", "n1'")
+        arrives = flight.due is not None and flight.due <= cluster.now
+        return tag_order(flight) if is_from_proposer and arrives else None
 
     def caption_decision(step: NarratedStep) -> str | None:
         value = step.changed["decision"]
@@ -106,12 +158,12 @@ def tendermint(cluster: Cluster) -> Replay:
     def caption_lock(step: NarratedStep) -> str | None:
         value = step.changed["locked_value"]
         if value and step.node == "n4":
-            return f"n4 sees three prevotes for “{value}”, and precommits it."
+            return f"n4 sees three prevotes for “{value}”, and precommits."
         return None
 
     def caption_prevote(step: NarratedStep) -> str | None:
         value = step.changed["prevoted"]
-        if value and step.node in ("n2", "n3", "n4"):
+        if value and step.node in ("n2", "n4"):
             return f"{step.node} is told “{value}”, and prevotes for it."
         return None
 
@@ -121,11 +173,35 @@ def tendermint(cluster: Cluster) -> Replay:
         "prevoted": caption_prevote,
     }
     decisions = sorted({f"“{cluster.nodes[id].decision}”" for id in ("n2", "n3", "n4")})
-    outcome = f"The correct nodes decide {join_names(decisions)}."
     return Replay(
         cluster,
         title="Can a two-faced proposer split them?",
-        watch=watch,
+        watch=_officer_label,
+        draw=_draw_votes,
+        messages=tag,
+        groups={"one identity": ["n1", "n1'"]},
         says=captions,
-        outcome=outcome,
+        outcome=f"The correct nodes decide {join_names(decisions)}.",
     )
+
+
+def _tally(votes: Mapping[str, list[str]], kind: str, value: str) -> Tally:
+    """Count one kind of vote for a value. The twin has no vote of its own."""
+    return Tally(votes.get(value, []), needed=3, out_of=4, title=f"{kind} {value}")
+
+
+def _draw_votes(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node != "n4":  # the question is about this node
+        vote = state["prevoted"]
+        return [Records([Item(f"prevote {vote}", colour=TINTS.get(vote))])] if vote else []
+    prevotes = [_tally(state["prevotes"], "prevote", value) for value in TINTS]
+    precommits = [
+        _tally(state["precommits"], "precommit", value)
+        for value in TINTS
+        if value in state["precommits"]
+    ]
+    return [*prevotes, *precommits]
+
+
+def _officer_label(node: str, state: Mapping[str, Any]) -> Label:
+    return TRAITOR if node in ("n1", "n1'") else decision_label(state["decision"])
