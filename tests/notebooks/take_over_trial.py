@@ -5,7 +5,7 @@ import json
 from bisect import bisect_right
 from typing import Any
 
-from labkit.debugger.live import take_over
+from labkit.debugger.live import TIME_TOLERANCE, take_over
 from labkit.errors import LabkitError
 from labkit.view.scene import moment
 from labkit.view.take_over import Offer
@@ -86,6 +86,8 @@ def _middle_time(recording: dict[str, Any]) -> float:
 def _try_out(view: Any, recording: dict[str, Any], time: float) -> None:
     reader = Reader(view)
     reader.ask("hello")
+    if abs(reader.now - time) > TIME_TOLERANCE:
+        raise LabkitError(f"the recording shows {time} s, and the live cluster {reader.now} s")
     recorded_nodes = moment(recording, time=time).nodes
     live_document = recording | {"events": reader.events, "now": reader.now}
     live_nodes = moment(live_document, time=time).nodes
