@@ -10,7 +10,9 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, duration
+from labkit.view.director import Countdown, Element, Label, NarratedStep, Tag, duration
+
+MESSAGE_TEXTS = {"AreYouWell": "are you well?", "AllWell": "all well"}
 
 
 def hour(cluster: Cluster) -> Replay:
@@ -24,20 +26,20 @@ def hour(cluster: Cluster) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if node == "boat":
-            return "afloat", "green"
+            return "afloat", None
         flights = state.get("flights", 0)
         return f"alarms: {flights}", "red" if flights else None
+
+    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        return [Countdown("timeout", timer=None)] if node == "guard" else []
 
     def caption_reply(step: NarratedStep) -> str | None:
         too_late = ": too late" if 0 < alarm_time < step.time else ""
         return f"The boat's reply arrives after {duration(step.time - question_time)}{too_late}."
 
     says = {
-        "AreYouWell": "The boat receives the question and replies that all is well.",
-        "flights": (
-            f"The guard has waited {duration(alarm_time - question_time)} for a reply, and sends "
-            "the helicopter."
-        ),
+        "AreYouWell": "The boat replies that all is well.",
+        "flights": f"After {duration(alarm_time - question_time)}, the guard sends the helicopter.",
         "AllWell": caption_reply,
     }
     outcome = (
@@ -48,6 +50,8 @@ def hour(cluster: Cluster) -> Replay:
         cluster,
         title="Is a silent boat in danger?",
         watch=watch,
+        draw=draw,
+        messages=lambda flight: Tag(MESSAGE_TEXTS[flight.name]),
         says=says,
         start=question_time,
         end=alarm_time + 9.9,  # just before the guard asks again

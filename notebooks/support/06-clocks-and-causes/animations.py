@@ -5,9 +5,14 @@ Each is named after the cell that shows it.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import NarratedStep
+from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
+
+TEXT_COLOURS = {"milk": "tint1", "oat milk": "tint2", "milk, eggs": "tint3", "milk, beer": "tint4"}
 
 
 def milk(cluster: Cluster) -> Replay:
@@ -19,6 +24,26 @@ def clash(cluster: Cluster) -> Replay:
     """Two concurrent writes get the same number."""
     last_edit = max(event.time for event in cluster.trace.select("invoke"))
     return _replay_phones(cluster, "Which of two simultaneous changes wins?", last_edit)
+
+
+def _label_phone(node: str, state: Mapping[str, Any]) -> Label:
+    return ("phone", None) if "text" in state else None
+
+
+def _draw_phone(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "text" not in state:
+        return []
+    if not state["text"]:
+        return [Records([], title="list")]
+    text = Item(state["text"], colour=TEXT_COLOURS.get(state["text"]))
+    return [Records([text, f"stamp {state['stamp']:.0f}"], title="list")]
+
+
+def _tag_note(flight: SendRecord) -> Tag | None:
+    if flight.name != "Note":
+        return None
+    text = flight.message["text"]
+    return Tag(f"{text}: stamp {flight.message['stamp']:.0f}", colour=TEXT_COLOURS.get(text))
 
 
 def _replay_phones(cluster: Cluster, title: str, start: float) -> Replay:
@@ -36,10 +61,7 @@ def _replay_phones(cluster: Cluster, title: str, start: float) -> Replay:
         if "text" in step.changed:
             return f"{phone} accepts “{text}”."
         own_stamp = cluster.trace.at(step.time).state[step.node]["stamp"]
-        return (
-            f"{phone} ignores “{text}”: stamp {step.message['stamp']:.0f} is not greater than "
-            f"{own_stamp:.0f}."
-        )
+        return f"{phone} ignores it: {step.message['stamp']:.0f} is not above {own_stamp:.0f}."
 
     ann_text = cluster.nodes["ann"].text
     bob_text = cluster.nodes["bob"].text
@@ -50,7 +72,9 @@ def _replay_phones(cluster: Cluster, title: str, start: float) -> Replay:
     return Replay(
         cluster,
         title=title,
-        watch=lambda node, state: state.get("text") or None,
+        watch=_label_phone,
+        draw=_draw_phone,
+        messages=_tag_note,
         says={"Typed": caption_typing, "Note": caption_note},
         start=start,
         outcome=outcome,
