@@ -1,7 +1,4 @@
-"""The animations of the unit "Welcome".
-
-Each is named after the cell that shows it.
-"""
+"""The opening animation of the unit "Welcome", and how the unit draws a village."""
 
 from __future__ import annotations
 
@@ -10,7 +7,7 @@ from typing import Any
 
 from labkit import Cluster, Message, Node, on
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import Label, NarratedStep, SendRecord, Tag, join_names
 
 
 class Rumour(Message):
@@ -53,32 +50,30 @@ def rumour(loss: float, seed: int = 1) -> Replay:
             return f"{step.node}'s message to {uninformed_nodes[0]} is lost."
         return f"{step.node}'s messages to {join_names(uninformed_nodes)} are lost."
 
-    return Replay(village, layout="minimal", start=0.095, **_view_options({"drop": caption_loss}))
+    return Replay(
+        village,
+        title="Will everyone hear the rumour?",
+        watch=label_villager,
+        messages=tag_rumour,
+        says={"heard": caption_hearing, "drop": caption_loss},
+        start=0.095,
+        outcome=_outcome,
+        layout="minimal",
+    )
 
 
-def village(cluster: Cluster) -> None:
-    """Show the live view of a village, in which the learner injects faults."""
-    cluster.view(**_view_options({"drop": "{sender}'s message does not reach {receiver}."}))
+def label_villager(node: str, state: Mapping[str, Any]) -> Label:
+    return ("heard", "green") if state.get("heard") else ("not heard", None)
 
 
-def _view_options(loss_captions: dict[str, Any]) -> dict[str, Any]:
-    """Return the options that the replay and the live view have in common."""
+def tag_rumour(flight: SendRecord) -> Tag:
+    return Tag("snow!")
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return ("heard", "green") if state.get("heard") else ("not heard", None)
 
-    def caption_hearing(step: NarratedStep) -> str | None:
-        if step.sender:
-            return f"{step.node} hears the rumour from {step.sender} and passes it on."
-        return f"{step.node} tells everyone the rumour."
-
-    says = {"heard": caption_hearing} | loss_captions
-    return {
-        "title": "Will everyone hear the rumour?",
-        "watch": watch,
-        "says": says,
-        "outcome": _outcome,
-    }
+def caption_hearing(step: NarratedStep) -> str:
+    if step.sender:
+        return f"{step.node} hears it from {step.sender}, and passes it on."
+    return f"{step.node} tells everyone the rumour."
 
 
 def _outcome(village: Cluster) -> tuple[str, str]:

@@ -1,7 +1,4 @@
-"""The animations of the unit "Ask, and maybe get an answer".
-
-Each is named after the cell that shows it.
-"""
+"""The animation of the unit "Ask, and maybe get an answer", and how the unit draws its nodes."""
 
 from __future__ import annotations
 
@@ -11,7 +8,7 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep
+from labkit.view.director import Countdown, Element, Label, NarratedStep, Records, SendRecord, Tag
 
 
 def cups(cluster: Cluster) -> Replay:
@@ -32,44 +29,41 @@ def cups(cluster: Cluster) -> Replay:
 
     says = {
         "paid": "The shop charges Ann for order {number}.",
-        "cups": "Ann receives order {number}.",
+        "cups": "Ann receives coffee {number}.",
         "drop": _caption_loss,
     }
     return Replay(
         cluster,
         title="Does Ann get what she pays for?",
-        watch=_watch,
+        watch=label_count,
+        draw=_draw,
+        messages=tag_order,
         says=says,
         outcome=_outcome,
         **period,
     )
 
 
-def crash(cluster: Cluster) -> Replay:
-    """The shop crashes between a request and its retry."""
-    crash_time = next(cluster.trace.select("crash")).time
-    lost_reply = next(cluster.trace.select("drop", node="ann"))
-    number = cluster.trace.message(lost_reply).number
+def label_count(node: str, state: Mapping[str, Any]) -> Label:
+    if node == "shop":
+        return f"paid: {state['paid']}", None
+    return f"cups: {state['cups']}", None
 
-    def caption_order(step: NarratedStep) -> str | None:
-        if step.message["number"] != number:
-            return None
-        if "paid" not in step.changed:
-            return f"The shop recognizes order {number} and does not charge for it."
-        again = " again" if step.time > crash_time else ""
-        return f"The shop charges Ann for order {number}{again}."
 
-    arrivals = cluster.trace.select("deliver", node="shop")
-    end = min((event.time for event in arrivals if event.time > crash_time), default=cluster.now)
-    return Replay(
-        cluster,
-        title="Does the shop remember an order after a crash?",
-        watch=_watch,
-        outcome=_outcome,
-        says={"Order": caption_order, "drop": _caption_loss},
-        start=_last_order_before(cluster, crash_time),
-        end=end,
-    )
+def draw_ann(state: Mapping[str, Any]) -> list[Element]:
+    return [Records(["cup"] * state["cups"], title="received"), Countdown("timeout")]
+
+
+def tag_order(flight: SendRecord) -> Tag:
+    """Write "order 3" or "coffee 3" on a message."""
+    message = flight.message
+    return Tag(f"{flight.name.lower()} {message['number']}", retry=message.get("retry", False))
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node == "shop":
+        return [Records(["cup"] * state["paid"], title="charged for", durable=True)]
+    return draw_ann(state)
 
 
 def _last_order_before(cluster: Cluster, time: float) -> float:
@@ -78,16 +72,10 @@ def _last_order_before(cluster: Cluster, time: float) -> float:
     )
 
 
-def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    if node == "shop":
-        return f"paid: {state.get('paid', 0)}", "amber"
-    return f"cups: {state.get('cups', 0)}", "green"
-
-
 def _caption_loss(step: NarratedStep) -> str | None:
     number = step.sent[0].message["number"]
     if step.node == "shop":
-        return f"Coffee {number} is lost, although Ann has paid for it."
+        return f"Coffee {number} is lost, although Ann has paid."
     return f"Order {number} is lost before it reaches the shop."
 
 

@@ -1,65 +1,76 @@
-"""The animations of the unit "One backup".
-
-Each is named after the cell that shows it.
-"""
+"""The animation of the unit "One backup", and how the unit draws its offices and fans."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, plain
+from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
+
+SEATS_SHOWN = 4
+MESSAGE_TEXTS = {"Buy": "buy", "Seat": "seat {number}", "Sold": "sold {number}", "Noted": "noted"}
 
 
 def fire(cluster: Cluster) -> Replay:
     """The backup takes over without knowing what was sold."""
-    return _double_sale(cluster, "What does the backup know when the office fails?", 0.0, {})
-
-
-def cable(cluster: Cluster) -> Replay:
-    """Both offices sell, because one client cannot reach the primary."""
-    cut_time = max(event.time for event in cluster.trace.select("link"))
-    says = {
-        "link": "Ann's line to the office is cut. The office keeps running.",
-        "drop": "Messages between Ann and the office are lost.",
-    }
-    return _double_sale(cluster, "What if only Ann cannot reach the office?", cut_time, says)
-
-
-def _double_sale(cluster: Cluster, title: str, start: float, says: dict[str, Any]) -> Replay:
-    """Follow the first seat that is sold twice."""
-    seats = cluster.nodes["ann"].seats + cluster.nodes["bob"].seats
-    sold_twice = sorted({seat for seat in seats if seats.count(seat) > 1})
-    sale_times = []
-    if sold_twice:
-        ticket = {"$": "Seat", "number": sold_twice[0]}
-        for event in cluster.trace.select("deliver"):
-            if plain(cluster.trace.message(event)) == ticket:
-                sale_times.append(event.time)
+    crash_time = next(cluster.trace.select("crash")).time
+    resales = list(cluster.trace.select("send", node="backup"))
+    arrivals = [
+        event.time for event in cluster.trace.select("deliver") if event.time > resales[0].time
+    ]
 
     def caption_sale(step: NarratedStep) -> str | None:
-        if step.time not in sale_times:
-            return None
-        repeat_suffix = "" if step.time == sale_times[0] else " as well"
-        return (
-            f"The {step.sender} sells seat {sold_twice[0]} to {step.node.title()}{repeat_suffix}."
-        )
+        is_first_resale = step.node == "backup" and step.changed["sold"] == 1
+        return "The backup knows of no sale, and sells seat 1." if is_first_resale else None
 
-    def caption_request(step: NarratedStep) -> str | None:
-        if step.node != "backup":
-            return None
-        return "With no reply from the office, a customer turns to the backup."
+    def caption_ticket(step: NarratedStep) -> str | None:
+        if step.sender == "backup" and step.message["number"] == 1:
+            return f"{step.node.title()} gets seat 1, which was sold long ago."
+        return None
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "seats" not in state:
-            return f"sold: {state.get('sold', 0)}", "green" if node == "office" else "amber"
-        return f"seats: {len(state['seats'])}", None
-
-    outcome = (
-        f"Seats sold twice: {len(seats) - len(set(seats))}.",
-        "The office and the backup each kept their own count." if sold_twice else "",
+    seats = cluster.nodes["ann"].seats + cluster.nodes["bob"].seats
+    return Replay(
+        cluster,
+        title="What does the backup know when the office fails?",
+        watch=label_count,
+        draw=draw_seats,
+        messages=tag_message,
+        says={"sold": caption_sale, "Seat": caption_ticket},
+        start=crash_time - 0.03,
+        end=arrivals[3],  # by now, both fans have a seat from the backup
+        outcome=(
+            f"{len(seats) - len(set(seats))} seats are sold twice.",
+            "The office and the backup each kept their own count.",
+        ),
     )
-    says = says | {"Seat": caption_sale, "Buy": caption_request}
-    return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)
+
+
+def label_count(node: str, state: Mapping[str, Any]) -> Label:
+    if "seats" in state:
+        return f"seats: {len(state['seats'])}", None
+    return f"sold: {state['sold']}", None
+
+
+def draw_seats(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw the latest seats that a fan holds, or that an office knows to be sold."""
+    if "seats" not in state:
+        sold = [Item(str(seat)) for seat in range(1, state["sold"] + 1)]
+        return [Records(_latest(sold), title="seats sold")]
+
+    # Seats are sold in order, so a seat whose number is not the highest so far was sold before.
+    tickets = []
+    highest = 0
+    for seat in state["seats"]:
+        tickets.append(Item(str(seat)) if seat > highest else Item(f"{seat} again", colour="red"))
+        highest = max(highest, seat)
+    return [Records(_latest(tickets), title="tickets")]
+
+
+def tag_message(flight: SendRecord) -> Tag:
+    return Tag(MESSAGE_TEXTS[flight.name].format_map(flight.message))
+
+
+def _latest(items: Sequence[Item]) -> Sequence[Item]:
+    return items if len(items) <= SEATS_SHOWN else [Item("…"), *items[-SEATS_SHOWN:]]

@@ -1,6 +1,6 @@
-"""The animations of the unit "Raft: an election".
+"""The animations of the unit "Raft: an election", and how the unit draws a server.
 
-Each is named after the cell that shows it.
+Each animation is named after the cell that shows it.
 """
 
 from __future__ import annotations
@@ -10,27 +10,34 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, duration, join_names
+from labkit.view.director import (
+    Countdown,
+    Element,
+    Focus,
+    Label,
+    NarratedStep,
+    SendRecord,
+    Tag,
+    Tally,
+    duration,
+    join_names,
+)
+
+SERVERS = 5
+MAJORITY = 3
+ROLE_COLOURS = {"leader": "blue", "candidate": "amber"}
 
 
 def mornings(cluster: Cluster) -> Replay:
     """A second timer expires while the first leader's announcement is in flight."""
-    start = _just_before_first_timer(cluster)
-
-    def caption_announcement(step: NarratedStep) -> str | None:
-        if cluster.nodes[step.node].role == "leader":
-            return f"{step.sender}'s announcement reaches {step.node} too late."
-        return None
-
-    says = {
-        "role": "{node}'s timer expires, and it declares itself leader.",
-        "ILead": caption_announcement,
-    }
     return Replay(
         cluster,
         title="Is the first to speak the only leader?",
-        says=says,
-        start=start,
+        watch=_label_role,
+        draw=_draw_timeout,
+        messages=lambda flight: Tag("I lead", colour="blue"),
+        says={"role": "{node}'s timeout expires. It declares itself leader."},
+        start=_just_before_first_timer(cluster),
         outcome=_describe_leaders,
     )
 
@@ -38,14 +45,26 @@ def mornings(cluster: Cluster) -> Replay:
 def stuck(cluster: Cluster) -> Replay:
     """A split vote."""
 
+    def label_vote(node: str, state: Mapping[str, Any]) -> Label:
+        if state["role"] == "waiting" and state["voted_for"]:
+            return f"voted {state['voted_for']}", None
+        return _label_role(node, state)
+
+    def draw_votes(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if state["voted_for"] is None:
+            return _draw_timeout(node, state)
+        if state["role"] == "waiting":
+            return []
+        return [Tally(sorted(state["votes"]), needed=MAJORITY, out_of=SERVERS)]
+
+    def tag_vote(flight: SendRecord) -> Tag | None:
+        return Tag("vote") if flight.name == "Yes" else None
+
     def caption_vote(step: NarratedStep) -> str | None:
         candidate = step.changed["voted_for"]
         if candidate == step.node:
-            return f"{step.node} becomes a candidate and votes for itself."
+            return f"{step.node} becomes a candidate."
         return f"{step.node} votes for {candidate}."
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return f"for {state['voted_for']}" if state.get("voted_for") else None
 
     votes = [node.voted_for for node in cluster.nodes.values() if node.voted_for]
     vote_summary = ", ".join(
@@ -54,13 +73,12 @@ def stuck(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does a vote always elect a leader?",
+        watch=label_vote,
+        draw=draw_votes,
+        messages=tag_vote,
         says={"voted_for": caption_vote},
         start=_just_before_first_timer(cluster),
-        watch=watch,
-        outcome=(
-            _describe_leaders(cluster),
-            f"Votes: {vote_summary}. A majority is {len(cluster.ids) // 2 + 1}.",
-        ),
+        outcome=(_describe_leaders(cluster), f"Votes: {vote_summary}. A majority is {MAJORITY}."),
     )
 
 
@@ -77,50 +95,58 @@ def kill(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="How long is the cluster without a leader?",
+        watch=RAFT.watch,
+        draw=RAFT.draw,
+        messages=RAFT.messages,
+        says=RAFT.says,
         start=crash_time - 0.01,
         outcome=outcome,
     )
 
 
-def cut(cluster: Cluster) -> Replay:
-    """Two leaders in different terms, on the two sides of a partition."""
-    start = next(cluster.trace.select("partition")).time
-    heal_time = next(cluster.trace.select("heal")).time
-    leader_descriptions = [
-        f"{node} in term {state['term']}"
-        for node, state in cluster.trace.at(heal_time).state.items()
-        if state["role"] == "leader"
-    ]
+def _label_role(node: str, state: Mapping[str, Any]) -> Label:
+    return state["role"], ROLE_COLOURS.get(state["role"])
 
-    def role(step: NarratedStep) -> str | None:
-        if step.changed["role"] == "leader":
-            states = cluster.trace.at(step.time).state
-            caption = f"{step.node} wins the election for term {states[step.node]['term']}."
-            for node, state in states.items():
-                if node != step.node and state["role"] == "leader":
-                    caption += f" {node} still acts as leader."
-            return caption
-        if step.before["role"] == "leader":
-            return f"{step.node} learns of a higher term and steps down."
-        if step.changed["role"] == "candidate":
-            return f"{step.node} receives no heartbeats and starts an election."
-        return None
 
-    outcome = (
-        _describe_leaders(cluster),
-        f"Leaders during the partition: {join_names(leader_descriptions)}.",
-    )
-    return Replay(
-        cluster,
-        title="Who leads during a partition?",
-        says={"role": role},
-        start=start - 0.01,
-        outcome=outcome,
-    )
+def _draw_timeout(node: str, state: Mapping[str, Any]) -> list[Element]:
+    return [Countdown("timeout")] if state["role"] == "waiting" else []
+
+
+def _draw_raft_server(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw a follower's election timeout, and the votes of a candidate or a leader."""
+    term = state["term"]
+    if state["role"] == "follower":
+        return [Countdown(f"term {term}: timeout", timer="start_election")]
+    needed = state.get("votes_needed", MAJORITY)
+    return [Tally(sorted(state["votes"]), needed, out_of=SERVERS, title=f"term {term}: votes")]
+
+
+def _tag_granted_vote(flight: SendRecord) -> Tag | None:
+    is_granted = flight.name == "Vote" and flight.message["granted"]
+    return Tag("vote") if is_granted else None
+
+
+def _caption_role(step: NarratedStep) -> str | None:
+    role = step.changed["role"]
+    if role == "leader":
+        return f"{step.node} has enough votes, and leads term {step.message['term']}."
+    if role == "candidate":
+        return f"{step.node}'s timeout expires. It asks for votes in term {step.changed['term']}."
+    if step.before["role"] == "leader":
+        return f"{step.node} learns of term {step.changed['term']}, and steps down."
+    return None
+
+
+RAFT = Focus(
+    watch=_label_role,
+    draw=_draw_raft_server,
+    messages=_tag_granted_vote,
+    says={"role": _caption_role},
+)
 
 
 def _just_before_first_timer(cluster: Cluster) -> float:
-    return next(cluster.trace.select("timer")).time - 0.01
+    return next(cluster.trace.select("timer")).time - 0.03
 
 
 def _describe_leaders(cluster: Cluster) -> str:

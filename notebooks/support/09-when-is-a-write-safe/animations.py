@@ -1,6 +1,6 @@
-"""The animations of the unit "Raft: the log".
+"""The animations of the unit "Raft: the log", and how the unit draws a server.
 
-Each is named after the cell that shows it.
+Each animation is named after the cell that shows it.
 """
 
 from __future__ import annotations
@@ -10,66 +10,82 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names, plain
+from labkit.view.director import (
+    Element,
+    Item,
+    Label,
+    NarratedStep,
+    Records,
+    SendRecord,
+    Tag,
+    join_names,
+    plain,
+)
+
+ROLE_COLOURS = {"leader": "blue", "candidate": "amber"}
+GUESTS_SHOWN = 4
 
 
 def evening(cluster: Cluster) -> Replay:
     """The leader acknowledges writes and crashes before it has replicated them."""
     requests = list(cluster.trace.select("invoke"))
-    last_requests = requests[-2:]
+    surviving = max(len(node.log) for node in cluster.nodes.values() if node.role == "leader")
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return f"{len(state['log'])} names" if "log" in state else None
+    def draw_end_of_log(node: str, state: Mapping[str, Any]) -> list[Element]:
+        """Draw every list from the same position on, so that a shorter one looks shorter."""
+        is_server = "log" in state
+        count = len(state["log"] if is_server else state["replies"])
+        first = len(requests) - GUESTS_SHOWN + 1
+        guests = [Item("…"), *(Item(str(number)) for number in range(first, count + 1))]
+        title = "guests in the log" if is_server else "told “saved”"
+        return [Records(guests, title=title, durable=True)]
 
-    says = {
-        "Write": "{node} stores “{command}” and replies “saved”.",
-        "role": lambda step: _caption_election(cluster, step),
-    }
-    leader_log_length = max(
-        len(node.log) for node in cluster.nodes.values() if node.role == "leader"
-    )
-    outcome = (
-        f"The new leader has {leader_log_length} names.",
-        f"Ann was told “saved” {len(requests)} times.",
-    )
+    def caption_election(step: NarratedStep) -> str | None:
+        if step.changed["role"] != "leader":
+            return None
+        return f"{step.node} is elected. Its log ends at guest {surviving}."
+
     return Replay(
         cluster,
         title="Does “saved” mean safe?",
-        watch=watch,
-        says=says,
-        start=last_requests[0].time,
-        outcome=outcome,
+        watch=label_role,
+        draw=draw_end_of_log,
+        messages=tag_write,
+        says={"Write": "{node} stores {command}, and replies “saved”.", "role": caption_election},
+        start=requests[-2].time,
+        outcome=(
+            f"The new leader has {surviving} names.",
+            f"Ann was told “saved” {len(requests)} times.",
+        ),
     )
 
 
 def rosa(cluster: Cluster) -> Replay:
     """A server without a committed entry is elected and overwrites it."""
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "log" not in state:
-            return None
-        return ("has Rosa", "green") if _has_rosa(state["log"]) else ("no Rosa", None)
-
     trace = cluster.trace
     request = next(event for event in trace.select("invoke") if event.data.command == "Rosa")
     replies = trace.select("ok", node=request.node)
     saved_at = next(event.time for event in replies if event.id == request.id)
 
+    def draw_guests(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "log" not in state:
+            return [Records([_guest(name) for name in _saved_names(state)], title="told “saved”")]
+        return [Records([_guest(name) for name in _names(state["log"])], durable=True)]
+
     def caption_acknowledgement(step: NarratedStep) -> str | None:
-        if step.time != saved_at:
-            return None
-        states = trace.at(step.time).state
-        holders = [node for node, state in states.items() if _has_rosa(state["log"])]
-        return f"Rosa is saved, on {join_names(holders)}."
+        return "Ann is told that Rosa is saved." if step.time == saved_at else None
 
     def caption_overwrite(step: NarratedStep) -> str | None:
-        lost = _has_rosa(step.before["log"]) and not _has_rosa(step.changed["log"])
+        lost = "Rosa" in _names(step.before["log"]) and "Rosa" not in _names(step.changed["log"])
         return f"{step.sender} overwrites the other logs with its own." if lost else None
 
-    def caption_later_election(step: NarratedStep) -> str | None:
-        return _caption_election(cluster, step) if step.time > saved_at else None
+    def caption_election(step: NarratedStep) -> str | None:
+        if step.changed["role"] != "leader":
+            return None
+        has_rosa = "Rosa" in _names(trace.at(step.time).state[step.node]["log"])
+        return f"{step.node} is elected, {'with' if has_rosa else 'without'} Rosa."
 
-    holders = [id for id, node in cluster.nodes.items() if _has_rosa(node.log)]
+    holders = [id for id, node in cluster.nodes.items() if "Rosa" in _names(node.log)]
     if holders:
         outcome = f"Rosa is on {join_names(holders)}."
     else:
@@ -77,11 +93,13 @@ def rosa(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Can a new leader erase a saved name?",
-        watch=watch,
+        watch=label_role,
+        draw=draw_guests,
+        messages=tag_write,
         start=request.time,
         says={
             "ok": caption_acknowledgement,
-            "role": caption_later_election,
+            "role": caption_election,
             "log": caption_overwrite,
             "heal": "",
         },
@@ -89,12 +107,25 @@ def rosa(cluster: Cluster) -> Replay:
     )
 
 
-def _has_rosa(log: Any) -> bool:
-    return any(entry["command"] == "Rosa" for entry in plain(log or []))
+def label_role(node: str, state: Mapping[str, Any]) -> Label:
+    return (state["role"], ROLE_COLOURS.get(state["role"])) if "role" in state else None
 
 
-def _caption_election(cluster: Cluster, step: NarratedStep) -> str | None:
-    if step.changed["role"] != "leader":
-        return None
-    log = cluster.trace.at(step.time).state[step.node]["log"]
-    return f"{step.node} is elected leader, with {len(log)} names in its log."
+def tag_write(flight: SendRecord) -> Tag | None:
+    """Show what Ann types and what she is told. The servers' own messages stay small."""
+    if flight.name == "Write":
+        return Tag(flight.message["command"])
+    return Tag("saved", colour="green") if flight.name == "Done" else None
+
+
+def _guest(name: str) -> Item:
+    return Item(name, colour="tint1" if name == "Rosa" else None)
+
+
+def _names(log: Any) -> list[str]:
+    return [entry["command"] for entry in plain(log or [])]
+
+
+def _saved_names(client: Mapping[str, Any]) -> list[str]:
+    """Return the names of a client that waits for each acknowledgement before it types again."""
+    return _names(client["requests"])[: len(client["replies"])]

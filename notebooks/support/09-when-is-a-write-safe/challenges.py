@@ -1,0 +1,190 @@
+"""The challenge of the unit "Raft: the log": the longest log is not always the most recent."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+from labkit.view.director import Element, Focus, Item, NarratedStep, Records, join_names, plain
+
+from .animations import label_role, tag_write
+from .whole_logs import Careful, Done, Entry, RequestVote, Vote, Write
+
+SERVERS = ("n1", "n2", "n3")
+GUESTS = ("Max", "Kim", "Rosa", "Joe", "Ali", "Eva", "Tom", "Liz")
+TERM_COLOURS = ("tint1", "tint2", "tint3", "tint4")
+LATENCY = 0.02
+# Long enough for the four messages of a write, and shorter than any election timeout. So a name is
+# only ever saved in the term in which it was typed, and Figure 8 is left for the next task.
+WRITE_TIMEOUT = 0.1
+ELECTION_SECONDS = 1.0  # long enough for several elections
+
+
+class Saved(Done):
+    entry: Entry
+
+
+class ByLastTerm(Careful):
+    def done(self, entry: Entry) -> Saved:
+        super().done(entry)
+        return Saved(entry=entry)
+
+    def on_request_vote(self, msg: RequestVote, sender: str) -> Vote | None:
+        if msg.term <= self.term or self.role == "leader" or self.may_lead(msg.log):
+            return super().on_request_vote(msg, sender)
+        # As in Raft, a refusal leaves the election timeout running. Otherwise a candidate that
+        # cannot win would keep the other server from standing, often for many terms.
+        self.term = self.disk["term"] = msg.term
+        self.voted_for = self.disk["voted_for"] = None
+        self.role = "follower"
+        return None
+
+
+class ByLength(ByLastTerm):
+    def may_lead(self, log: list[Entry]) -> bool:
+        return len(log) >= len(self.log)
+
+
+PROGRAMS = {"length": ByLength, "last term, then length": ByLastTerm}
+
+
+def wedding(compare: str) -> Cluster:
+    """Three servers with empty logs, which have just elected their first leader."""
+    cluster = Cluster(PROGRAMS[compare], size=len(SERVERS), seed=7, latency=LATENCY)
+    cluster.run(0.5)
+    return cluster
+
+
+def _leaders(cluster: Cluster) -> list[str]:
+    return [id for id, node in cluster.nodes.items() if node.role == "leader"]
+
+
+def _typing_at(server: str) -> Action:
+    def type_name(cluster: Cluster) -> None:
+        write = Write(command=GUESTS[len(cluster.history)])
+        cluster.client("ann").invoke(server, write, timeout=WRITE_TIMEOUT)
+
+    def can_type(cluster: Cluster) -> bool:
+        writes = cluster.history
+        is_waiting = any(write.outcome == "pending" for write in writes)
+        return server in _leaders(cluster) and len(writes) < len(GUESTS) and not is_waiting
+
+    return Action(f"Type a name at {server}", type_name, enabled=can_type)
+
+
+def leader_lacks_saved_name(cluster: Cluster) -> str | None:
+    saved_entries = [write.reply.entry for write in cluster.history if write.outcome == "ok"]
+    for id in _leaders(cluster):
+        leader = cluster.nodes[id]
+        for entry in saved_entries:
+            if leader.term > entry.term and entry not in leader.log:
+                return (
+                    f"{id} leads term {leader.term} without {entry.command}, who was saved in term "
+                    f"{entry.term}. A log can be long enough to win, and still be out of date."
+                )
+    return None
+
+
+def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "log" not in state:
+        saved_entries = [reply["entry"] for reply in state["replies"]]
+        return [_records(saved_entries, "told “saved”")]
+    return [_records(plain(state["log"]), f"log, in term {state['term']}")]
+
+
+def _records(entries: list[dict[str, Any]], title: str) -> Records:
+    items = [
+        Item(
+            f"{entry['command']}, term {entry['term']}",
+            colour=TERM_COLOURS[entry["term"] % len(TERM_COLOURS)],
+        )
+        for entry in entries
+    ]
+    return Records(items, title=title, stacked=True, durable=True)
+
+
+def _caption_election(step: NarratedStep) -> str | None:
+    if step.changed["role"] != "leader":
+        return None
+    return f"{step.node} is elected leader of term {step.message['term']}."
+
+
+def _caption_overwrite(step: NarratedStep) -> str | None:
+    log = plain(step.changed["log"])
+    erased = [entry["command"] for entry in plain(step.before["log"]) if entry not in log]
+    return f"{step.sender} overwrites {join_names(erased)} at {step.node}." if erased else None
+
+
+def _caption_saved(step: NarratedStep) -> str:
+    return f"Ann is told that {plain(step.data)['entry']['command']} is saved."
+
+
+def grow_a_stale_log(attempt: Attempt) -> None:
+    (old_leader,) = _leaders(attempt.cluster)
+    attempt.say(f"Cut {old_leader} off, and type two names there. Neither is saved.")
+    attempt.partition({old_leader})
+    for _ in range(2):
+        attempt.press(f"Type a name at {old_leader}")
+        attempt.run(2 * WRITE_TIMEOUT)
+
+    attempt.run(until=lambda cluster: len(_leaders(cluster)) == 2, limit=ELECTION_SECONDS)
+    (new_leader,) = set(_leaders(attempt.cluster)) - {old_leader}
+    attempt.say(f"Type one name at {new_leader}.")
+    attempt.press(f"Type a name at {new_leader}")
+    attempt.run(WRITE_TIMEOUT)
+
+    attempt.say(f"Crash {new_leader}, and only then heal the partition.")
+    attempt.crash(new_leader)
+    attempt.heal()
+    attempt.run(ELECTION_SECONDS)
+
+
+CHALLENGES = (
+    Challenge(
+        name="lose a saved name",
+        cluster=wedding,
+        goals=(
+            Goal(
+                "Get a new leader elected whose log lacks a name that was saved.",
+                reached=leader_lacks_saved_name,
+                hint=(
+                    "A leader that is cut off still appends names to its log. Make that log the "
+                    "longest, save a name on the other side, and crash the leader there before "
+                    "you heal."
+                ),
+                solution=grow_a_stale_log,
+            ),
+            Goal(
+                "Do it again, when voters first compare the terms of the last entries.",
+                reached=leader_lacks_saved_name,
+                hint="Try the same faults. Whose vote does the server with the long log need?",
+                solution=grow_a_stale_log,
+                impossible=(
+                    "Here a name is saved in the term in which it was typed, on two of the three "
+                    "servers. A log without it ends in an older term, or is shorter. Every "
+                    "majority includes one of those two servers, which refuses such a log."
+                ),
+                settings={"compare": "last term, then length"},
+            ),
+        ),
+        controls=("crash", "restart", "partition"),
+        actions=tuple(_typing_at(server) for server in SERVERS),
+        parameters=(
+            Parameter("compare", "Voters compare", values=tuple(PROGRAMS), default="length"),
+        ),
+        focus=Focus(
+            watch=label_role,
+            draw=_draw_log,
+            messages=tag_write,
+            says={
+                "role": _caption_election,
+                "Write": "{node} appends {command} to its log.",
+                "log": _caption_overwrite,
+                "ok": _caption_saved,
+            },
+        ),
+        horizon=5.0,
+    ),
+)
