@@ -150,10 +150,8 @@ class LiveView(anywidget.AnyWidget):
         document = last(cluster.trace, MAX_RECORDED_EVENTS)
         left_out = document.get("left_out", {"events": 0, "until": -1.0})
 
-        story = self._story(self._shown_run)
-        captions = [caption for caption in story["captions"] if caption["to"] > left_out["until"]]
         document |= {
-            "story": story | {"captions": captions},
+            "story": _story_of_window(self._story(self._shown_run), left_out),
             "positions": self._positions(),
             "title": self.header["title"],
         }
@@ -395,6 +393,22 @@ class LiveView(anywidget.AnyWidget):
         if self._recording_display is not None and state != self._recorded_state:
             self._recorded_state = state
             self._recording_display.update(self.recording(at))
+
+
+def _story_of_window(story: dict[str, Any], left_out: dict[str, Any]) -> dict[str, Any]:
+    """Fit a story to a trace whose first events are left out, and whose others are renumbered."""
+    offset = left_out["events"]
+    captions = [dict(caption) for caption in story["captions"] if caption["to"] > left_out["until"]]
+    for caption in captions:
+        if "seq" in caption:
+            caption["seq"] = max(0, caption["seq"] - offset)
+    window = story | {"captions": captions}
+    if "watched" in story:
+        window["watched"] = {
+            node: [[seq - offset, *label] for seq, *label in rows]
+            for node, rows in story["watched"].items()
+        }
+    return window
 
 
 def _requested_fault(request: dict[str, Any]) -> tuple[Any, list[Any], dict[str, Any]]:

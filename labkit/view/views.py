@@ -31,7 +31,7 @@ class ViewHeight:
 # it has loaded, and keeps it in a host that runs no scripts.
 VIEW_HEIGHTS = {
     "ballots": ViewHeight(base=138, per_node=33, maximum=570),
-    "cluster": ViewHeight(base=500),
+    "cluster": ViewHeight(base=360),
     "commit": ViewHeight(base=218, per_node=59, maximum=900),
     "elections": ViewHeight(base=138, per_node=33, maximum=570),
     "history": ViewHeight(base=120, per_client=40, maximum=600),
@@ -57,7 +57,7 @@ CHARTS = frozenset({"load", "rates", "ring"})
 # The height of the whole page, in pixels, for each of the small layouts.
 COMPACT = {"compact": 400, "minimal": 320}
 # What the debugger adds to the height of each layout, in pixels.
-DEBUGGER_HEIGHT = {"full": 100, "compact": 200, "minimal": 0}
+DEBUGGER_HEIGHT = {"full": 240, "compact": 200, "minimal": 0}
 
 
 def chosen_layout(layout: str) -> str:

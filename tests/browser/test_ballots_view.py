@@ -63,7 +63,7 @@ def test_clicking_a_promise_seeks_to_it_and_marks_later_ballots_as_future(page: 
     document = rival_ballots()
     show(page, tmp_path, document, document["now"])
     page.locator("[data-view=ballots] tr:has(th[data-row=n5]) td").first.locator(".lk-cell").click()
-    page.click("text=Step through")
+    page.click("text=Single events")
     expect(page.locator(".lk-inspector")).to_contain_text("promised = 5")
     expect(page.locator("[data-view=ballots] thead .lk-cell", has_text="ballot 15")).to_have_class(
         re.compile("lk-is-future")

@@ -66,7 +66,7 @@ def test_a_transaction_is_drawn_along_time_with_its_votes(page: Page, tmp_path):
     expect(view.locator(".lk-phase-abort")).to_have_count(4)
     expect(view.locator(".lk-phase-down")).to_have_count(1)
     view.locator(".lk-phase-down").click()
-    page.click("text=Step through")
+    page.click("text=Single events")
     expect(page.locator(".lk-inspector")).to_contain_text("n1 crashes")
 
 

@@ -45,7 +45,7 @@ def test_clicking_a_term_seeks_to_it_and_marks_later_terms_as_future(page: Page,
     heads = page.locator("[data-view=elections] thead .lk-cell")
     heads.first.focus()
     page.keyboard.press("Enter")
-    page.click("text=Step through")
+    page.click("text=Single events")
     expect(page.locator(".lk-inspector")).to_contain_text("role = 'leader'")
     expect(heads.nth(1)).to_have_class(re.compile("lk-is-future"))
     expect(heads.nth(1)).to_contain_text("not started yet")

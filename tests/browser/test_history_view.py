@@ -61,7 +61,7 @@ def test_choosing_an_operation_moves_the_cursor_to_it(page: Page, tmp_path):
     view = page.locator("[data-view=history]")
     expect(view.locator(".lk-note")).to_contain_text("verdict=verdict")
     view.locator(".lk-op", has_text="alice: Write 2").first.click()
-    page.click("text=Step through")
+    page.click("text=Single events")
     expect(page.locator(".lk-inspector")).to_contain_text("alice asks n1 for")
     expect(view.locator(".lk-note")).to_contain_text(
         re.compile(r"alice asks n1: Write 2.*answered after 0\.0\d+ s")

@@ -69,7 +69,7 @@ def test_playback_slows_smoothly_for_a_lagging_cluster_and_shows_a_notice(page: 
 
 def test_the_picture_and_the_table_never_contradict_each_other(page: Page):
     """The table is drawn less often than the picture, but a change of role redraws both."""
-    open_widget(page, known=0.0, openAt=0.0)
+    open_widget(page, known=0.0, openAt=0.0, speed=0.1)
     watch = """() => new Promise(done => {
       const wrong = [], leaders = new Set();
       const look = () => {
@@ -100,14 +100,54 @@ def test_at_most_two_advance_requests_are_unanswered(empty_page: Page):
     assert len(sent_messages(empty_page, "advance")) <= 2
 
 
-def test_no_animation_frames_are_requested_while_idle(live_page: Page):
-    count = """window.frames_ = 0; const real = window.requestAnimationFrame;
-      window.requestAnimationFrame = callback => { window.frames_ += 1; return real(callback); };"""
-    live_page.evaluate(f"() => {{ {count} }}")
-    live_page.wait_for_timeout(300)
-    assert live_page.evaluate("window.frames_") == 0
-    live_page.click(".lk-play")
-    live_page.wait_for_function("window.frames_ > 3", polling=50)
+COUNT_WORK = """() => {
+  window.work = 0;
+  for (const name of ['requestAnimationFrame', 'setTimeout', 'setInterval']) {
+    const original = window[name];
+    window[name] = (...args) => { window.work += 1; return original(...args); };
+  }
+}"""
+
+
+def work_in_a_minute(page: Page) -> int:
+    """Count the frames, timers, messages to the kernel and CSS animations of a fake minute."""
+    total = "work + view.model.sent.length"
+    page.clock.run_for(200)  # Answers that are under way arrive.
+    before = page.evaluate(total)
+    page.clock.fast_forward(60_000)
+    page.clock.run_for(200)
+    animations = page.evaluate("view.find('.labkit-view').getAnimations({subtree: true}).length")
+    return page.evaluate(total) - before + animations
+
+
+def test_a_view_that_is_paused_off_screen_or_finished_does_no_work(page: Page):
+    page.clock.install()
+    open_widget(page, known=0.85, openAt=0.85, speed=0.001, views=["cluster"])
+    page.evaluate(COUNT_WORK)
+    assert work_in_a_minute(page) == 0
+
+    page.click(".lk-play")
+    assert work_in_a_minute(page) > 0
+
+    move = """top => new Promise(done => {
+      view.el.style.marginTop = top;
+      new IntersectionObserver(done).observe(view.el);
+    })"""
+    page.evaluate(move, "5000px")
+    assert work_in_a_minute(page) == 0
+    page.evaluate(move, "0")
+    assert work_in_a_minute(page) > 0
+
+    # The kernel may learn that nothing more can happen only after the cursor has passed the end.
+    page.evaluate(
+        """() => {
+          const outcome = { from: 0.5, phrases: [["The end."]] };
+          const story = { ...view.model.story({ run: 0 }), outcome };
+          view.model.answer({ type: "pull", have: 0 }, { story });
+        }"""
+    )
+    assert work_in_a_minute(page) == 0
+    expect(page.locator(".lk-words")).to_have_text("The end.")
 
 
 def test_a_line_across_the_picture_splits_the_network(live_page: Page):
@@ -166,7 +206,7 @@ def test_keys_control_the_player_and_do_not_reach_the_host_page(live_page: Page)
     live_page.keyboard.press("n")
     expect(live_page.locator(".lk-clock")).not_to_have_text("0.000 s")
     expect(live_page.locator(".lk-aloud")).not_to_be_empty()
-    live_page.click("text=Step through")
+    live_page.click("text=Single events")
     step = live_page.locator(".lk-inspector header").text_content()
     live_page.keyboard.press("ArrowRight")
     expect(live_page.locator(".lk-inspector header")).not_to_have_text(step)
@@ -197,7 +237,8 @@ def test_space_plays_and_pauses(live_page: Page):
     assert sent_messages(live_page, "settled"), "a pause is told, so that a recording can be kept"
 
 
-def test_events_from_a_notebook_cell_play_on_from_the_cursor(live_page: Page):
+def test_events_from_a_notebook_cell_play_on_from_the_cursor(page: Page):
+    live_page = open_widget(page, known=0.85, openAt=0.85, speed=0.1)
     live_page.evaluate(
         "() => { view.model.now = 0.95; view.model.emit({type: 'more', now: 0.95, length: "
         "view.model.length()}); }"
@@ -221,6 +262,7 @@ def test_with_reduced_motion_messages_do_not_glide(browser, guard):
     page.keyboard.press("Home")
     page.keyboard.press("n")
     page.wait_for_function("view.find('.lk-flights').spots.length")
+    page.select_option(".lk-pace", "film 4")
     frames = """() => new Promise(done => {
       const frames = [];
       const look = () => {
@@ -348,7 +390,7 @@ def test_every_view_keeps_working_while_nodes_join_and_leave(page: Page):
     del document["joined"]
     # The header lists only the nodes that existed when the view was opened.
     document["nodes"] = document["nodes"][:3]
-    widget = open_widget(page, document, views=list(names()), known=0.4, openAt=0.4)
+    widget = open_widget(page, document, views=list(names()), known=0.4, openAt=0.4, speed=1)
     assert shown(widget) == ["n1", "n2", "n3"]
     widget.evaluate(
         "places => { const { model } = view; const answer = model.answer.bind(model);"

@@ -60,7 +60,7 @@ def test_clicking_an_entry_seeks_to_its_origin(page: Page, tmp_path):
     document = divergent_logs()
     show(page, tmp_path, document, document["now"])
     cell(page, "n1", 1).click()
-    page.click("text=Step through")
+    page.click("text=Single events")
     expect(page.locator(".lk-inspector")).to_contain_text("AppendEntries")
     expect(page.locator("[data-view=logs] tr:has(th[data-row=n1]) td .lk-is-entry")).to_have_count(
         1

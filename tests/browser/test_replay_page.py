@@ -17,7 +17,7 @@ def test_a_message_on_the_diagram_shows_its_type_and_fields(page: Page, tmp_path
         Replay(eventful_run(), at=0.5, views=["spacetime"]).save(tmp_path / "replay.html").as_uri()
     )
     page.wait_for_selector(".lk-spacetime canvas")
-    page.click("text=Step through")
+    page.click("text=Single events")
     page.locator(".lk-chip").first.click()
     expect(page.locator(".lk-inspector header span")).to_have_text(re.compile(r"n\d → n\d"))
     expect(page.locator(".lk-inspector")).to_contain_text("term")

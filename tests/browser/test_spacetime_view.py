@@ -104,7 +104,7 @@ def test_key_c_highlights_the_causes_of_the_event_at_the_cursor(page: Page, tmp_
     before = words.inner_text()
     page.keyboard.press("ArrowRight")
     expect(words).not_to_have_text(before)
-    page.click("text=Step through")
+    page.click("text=Single events")
     page.locator(".lk-chip").first.click()
     expect(page.locator(".lk-inspector header span")).to_contain_text("→")
     expect(words).to_contain_text("in its future")

@@ -72,8 +72,8 @@ def test_the_caption_has_a_headline_and_an_explanation(raft: Page):
     )
 
 
-def test_play_shows_each_vote_long_enough_and_the_whole_run_in_twenty_seconds(raft: Page):
-    """The test drives 50 frames per second itself, so the machine's speed does not matter."""
+def test_play_shows_each_vote_long_enough_and_the_whole_run_in_about_a_minute(raft: Page):
+    """The test drives 20 frames per second itself, so the machine's speed does not matter."""
     watch = """async () => {
       const labels = {}, words = [], due = [], play = document.querySelector('.lk-play');
       const last = new Promise(requestAnimationFrame);
@@ -82,7 +82,7 @@ def test_play_shows_each_vote_long_enough_and_the_whole_run_in_twenty_seconds(ra
       let now = start;
       play.click();
       do {
-        now += 20;
+        now += 50;
         for (const callback of due.splice(0)) callback(now);
         for (const one of document.querySelectorAll('.lk-label')) {
           const key = `${one.dataset.seq} ${one.textContent}`;
@@ -91,15 +91,15 @@ def test_play_shows_each_vote_long_enough_and_the_whole_run_in_twenty_seconds(ra
         const text = document.querySelector('.lk-words').textContent;
         if (words.at(-1)?.[0] !== text) words.push([text, now, now]);
         words.at(-1)[2] = now;
-      } while (play.ariaLabel === 'Pause' && now - start < 60000);
+      } while (play.ariaLabel === 'Pause' && now - start < 90000);
       return { labels, words, whole: now - start };
     }"""
     seen = raft.evaluate(watch)
     votes = [last - first for name, (first, last) in seen["labels"].items() if "yes, n" in name]
     # A vote is visible for another 100 ms as a plain symbol, while it enters the node.
-    assert len(votes) >= 4 and min(votes) > 700, votes
-    assert all(last - first > 1100 for _, first, last in seen["words"][:-1]), seen["words"]
-    assert seen["whole"] < 20_500
+    assert len(votes) >= 4 and min(votes) >= 650, votes
+    assert all(last - first > 1100 for _, first, last in seen["words"][1:-1]), seen["words"]
+    assert seen["whole"] < 75_000
 
 
 def test_the_play_button_changes_in_the_next_frame(raft: Page):

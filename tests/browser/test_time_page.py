@@ -39,7 +39,7 @@ def first_event_time(kind: str, fits) -> float:
 
 def test_the_arrows_step_by_messages_of_one_type(live_page: Page):
     go_to_start(live_page)
-    live_page.click("text=Step through")
+    live_page.click("text=Single events")
     live_page.select_option(".lk-unit", label="RequestVote")
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("ArrowRight")
@@ -79,7 +79,7 @@ def test_stepping_to_a_future_event_advances_the_cluster(empty_page: Page):
         "1 }); }"
     )
     expect(empty_page.locator(".lk-clock")).to_have_text("0.010 s")
-    empty_page.click("text=Step through")
+    empty_page.click("text=Single events")
     empty_page.select_option(".lk-unit", label="messages")
     empty_page.focus(".lk-timeline")
     empty_page.keyboard.press("ArrowRight")

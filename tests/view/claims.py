@@ -372,8 +372,6 @@ REPORTS = {
     "{} updates its state.",
     "{} from {} to {} is lost.",
     "The messages from {} to {} are lost.",
-    "The animation skips ahead by {}.",
-    "Similar steps follow for {}.",
     "{} sends {} to {}.",
     "{} receives the reply {}.",
     "{} receives no reply.",

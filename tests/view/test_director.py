@@ -144,12 +144,12 @@ def test_captions_cover_the_run_without_gaps_or_overlaps(name):
 
 
 @pytest.mark.parametrize("seed", [1, 4, 7])
-def test_two_elections_a_write_and_a_crash_take_twenty_seconds(seed):
+def test_two_elections_a_write_and_a_crash_move_for_twenty_seconds(seed):
     trace = elections(seed).trace
     captions = story(trace)["captions"]
     assert sum(caption["seconds"] for caption in captions) <= 20
     assert all(
-        caption["seconds"] >= 1.2 for caption in captions if caption["kind"] in ("step", "fault")
+        caption["hold"] >= 1.2 for caption in captions if caption["kind"] in ("step", "fault")
     )
     sent = {event.id: event.time for event in trace.select("send")}
     arrived = {event.id: event.time for event in trace.select("deliver")}

@@ -104,7 +104,8 @@ class WatchLabels:
     """The results of a `watch` function over time.
 
     Attributes:
-        changes: For each node and client, a row of time, text and colour for each new result.
+        changes: For each node and client, a row for each new result: the step's `seq`, the text and
+            the colour.
     """
 
     def __init__(self, run: RunState, watch: Watch):
@@ -115,8 +116,8 @@ class WatchLabels:
             lambda: {"requests": [], "replies": []}
         )
 
-    def read(self, step: NarratedStep) -> bool:
-        """Call the function if a step changed its node, and return whether the label is new."""
+    def read(self, step: NarratedStep) -> None:
+        """Call the function if a step changed its node."""
         if step.kind == "invoke":
             _, request = step.data
             state = self._clients[step.node]
@@ -127,14 +128,12 @@ class WatchLabels:
         elif step.node in self._run.state and (step.changed or step.kind == "start"):
             state = self._run.state[step.node]
         else:
-            return False
+            return
 
         label = self._text_and_colour(step.node, self._watch(step.node, state))
         rows = self.changes.setdefault(step.node, [])
-        if label == self._current_label(step.node):
-            return False
-        rows.append([step.time, *label])
-        return True
+        if label != self._current_label(step.node):
+            rows.append([step.seq, *label])
 
     def _current_label(self, node: str) -> tuple[str, str | None]:
         if not self.changes.get(node):

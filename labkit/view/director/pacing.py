@@ -1,7 +1,8 @@
 """Decides which captions are shown, how long each stays on the screen, and where chapters begin.
 
 Two clocks are involved. A caption covers a period of the run in *virtual* seconds, and the player
-takes a number of *real* seconds to play that period.
+takes a number of *real* seconds to play that period. Besides, the player holds the picture still at
+the caption's event until it can have been read, so reading and watching never compete.
 """
 
 from __future__ import annotations
@@ -9,17 +10,22 @@ from __future__ import annotations
 import math
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 from labkit.view.director.caption import DETAIL, HEADLINE, LABELS_ONLY, STEP, Caption
 from labkit.view.director.narrated_steps import Arrivals
 from labkit.view.director.templates import Phrase, duration, say
 
-# Real seconds. A caption stays long enough to be read, but not so long that the animation drags.
-MIN_CAPTION_SECONDS = 1.2
-MAX_CAPTION_SECONDS = 3.7
-# A sentence takes longer to read when its template is shown for the first time.
-READING_SECONDS_PER_CHARACTER = 0.003
+# A comfortable speed for technical prose, also for those who read English as a second language.
+WORDS_PER_MINUTE = 200
+
+# Real seconds. Even for two words, the eye has to travel to the caption and back.
+MIN_HOLD_SECONDS = 1.2
+# The picture moves at most this long between a caption's event and its end.
+MAX_MOTION_SECONDS = 3.7
+# A caption that is followed by another at the same instant has no motion to show.
+NO_MOTION_SECONDS = 0.01
 # An important message is on the screen at least this long, so that the eye can follow it.
 MIN_FLIGHT_SECONDS = 0.8
 # The message that causes a step flies this long before the words of its caption appear.
@@ -29,32 +35,28 @@ MIN_GAP_SECONDS = 0.2
 MAX_QUIET_GAP_SECONDS = 0.7
 # A gap in which captions were skipped has more to see.
 SECONDS_PER_SKIPPED_CAPTION = 0.1
-MAX_BUSY_GAP_SECONDS = 2 * MIN_CAPTION_SECONDS
+MAX_BUSY_GAP_SECONDS = 2.4
 
 # Virtual seconds. Captions of the same instant are this far apart, so that each has a period.
 EPSILON = 1e-5
 # A caption waits at most this long for the messages of its step to arrive.
-MAX_HOLD_SECONDS = 0.1
+MAX_WAIT_SECONDS = 0.1
 
 # These are multiples of the typical latency, so that they suit fast and slow networks alike.
 # A step within a round trip of the open caption belongs to the same exchange of messages.
 SAME_EXCHANGE_LATENCIES = 2
 # A gap up to this length is too short for a caption of its own.
 NEGLIGIBLE_GAP_LATENCIES = 3
-# A gap beyond this length may replace the previous caption by a headline.
-LONG_GAP_LATENCIES = 4
 # The typical latency is a moving average, in which each new message has this weight.
 LATENCY_SMOOTHING = 1 / 8
 
 # By weight: how often a caption is repeated before the first break, and the length of that break
 # in real seconds. Details are the first to become tedious.
-REPEATS_BEFORE_BREAK = {DETAIL: 2, STEP: 4, HEADLINE: 8}
-FIRST_BREAK_SECONDS = {DETAIL: 15.0, STEP: 2.0, HEADLINE: 3.0}
+REPEATS_BEFORE_BREAK = {DETAIL: 2, STEP: 3, HEADLINE: 8}
+FIRST_BREAK_SECONDS = {DETAIL: 45.0, STEP: 15.0, HEADLINE: 6.0}
 # The first faults of each kind reset the repetition counts, so that their consequences are shown
 # even if similar captions were shown before.
 FAULTS_THAT_RESET_COUNTS = 4
-# After this many visible changes without a caption, the previous one no longer fits the picture.
-CHANGES_UNTIL_OUTDATED = 3
 # The first summary stands for this many skipped captions, and each further one for that many more.
 SKIPS_PER_SUMMARY = 8
 # More labels than this would clutter the picture.
@@ -65,13 +67,35 @@ MAX_NAMED_MESSAGE_CLASSES = 2
 # Only the recent past affects a caption. These limits keep the cost of adding one constant.
 RECENT_FLIGHTS = 8
 RECENT_CAPTIONS = 4
-RECENT_SUMMARIES = 50
 
 # A caption as the frontend reads it. It covers the virtual times "from" to "to" in "seconds" real
-# seconds. If its event happens after "from", "at" is the time of the event.
+# seconds. If its event happens after "from", "at" is the time of the event. There the
+# player stands still for "hold" more real seconds, right after the event with the number "seq".
 CaptionData = dict[str, Any]
 # For each node that collects votes, the voters so far and the number that it needs.
 Votes = dict[str, tuple[list[str], int]]
+
+
+def reading_seconds(text: str) -> float:
+    """Return the real seconds for which the picture stands still while a text is read."""
+    return max(MIN_HOLD_SECONDS, len(text.split()) * 60 / WORDS_PER_MINUTE)
+
+
+@dataclass(frozen=True)
+class Occasion:
+    """The step that a caption is about.
+
+    Attributes:
+        time: Its virtual time.
+        seq: The sequence number of its last event. A loss or a mark has none, and says -1.
+        cause_sent_at: When the message that caused it was sent, if there is one.
+        last_due: When the last of the messages that it sent will arrive.
+    """
+
+    time: float
+    seq: int = -1
+    cause_sent_at: float | None = None
+    last_due: float = 0.0
 
 
 class RepetitionLimit:
@@ -90,8 +114,8 @@ class RepetitionLimit:
         break_seconds = FIRST_BREAK_SECONDS[weight] * (breaks_so_far + 1)
         return playing_time - self._last_shown_at[key] < break_seconds
 
-    def record(self, key: str, playing_time: float, is_fault: bool) -> bool:
-        """Count a caption as shown, and return whether this is the first time."""
+    def record(self, key: str, playing_time: float, is_fault: bool) -> None:
+        """Count a caption as shown."""
         self._times_shown[key] += 1
         self._last_shown_at[key] = playing_time
         if is_fault:
@@ -99,15 +123,15 @@ class RepetitionLimit:
             if self._times_shown[key] <= FAULTS_THAT_RESET_COUNTS:
                 for other in self._times_shown.keys() - self._fault_keys:
                     self._times_shown[other] = min(self._times_shown[other], 1)
-        return self._times_shown[key] == 1
 
 
 class Pacing:
     """Turns the narrators' captions into a sequence that covers the whole run, as JSON data.
 
     The latest caption is *open*: its end is not known until the next one begins. A *gap* between
-    two captions gets a caption that summarizes it. A caption that repeats is skipped for longer
-    and longer, and so becomes part of a gap.
+    two captions gets an entry that summarizes it for the timeline and the transcript, while the
+    previous caption stays on the screen. A caption that repeats is skipped for longer and longer,
+    and so becomes part of a gap.
 
     Args:
         arrivals: The delivered messages, which the captions of gaps count.
@@ -118,7 +142,6 @@ class Pacing:
     Attributes:
         captions: The captions that are final.
         last_change: The virtual time at which a public attribute last changed.
-        uncaptioned_changes: The times of the latest visible changes that have no caption.
     """
 
     def __init__(
@@ -130,9 +153,6 @@ class Pacing:
     ) -> None:
         self.captions: list[CaptionData] = []
         self.last_change = -1.0
-        self.uncaptioned_changes = deque(
-            [-1.0] * CHANGES_UNTIL_OUTDATED, maxlen=CHANGES_UNTIL_OUTDATED
-        )
         self._arrivals = arrivals
         self._message_names = message_names
         self._current_votes = votes
@@ -145,60 +165,60 @@ class Pacing:
 
         self._open_caption: CaptionData | None = None
         self._open_key_and_time = ("", -1.0)
-        self._open_is_new = False  # whether its template is shown for the first time
-        self._hold_until = 0.0  # the open caption stays at least until this virtual time
+        self._open_until = 0.0  # the open caption stays at least until this virtual time
 
         self._skipped_count = 0  # captions since the last final one
         self._gaps_split = 0
-        # The summaries that narrators passed to `labels_only`, with their times.
-        self._summaries: deque[tuple[float, Phrase]] = deque(maxlen=RECENT_SUMMARIES)
+        self._skips_since_summary = 0
+        self._summaries_shown = 0
+        self._last_explanations: dict[str, Phrase] = {}  # by the captions' key
         # When the latest important messages were sent, and when they arrived.
         self._recent_flights: deque[tuple[float, float]] = deque(maxlen=RECENT_FLIGHTS)
         self._typical_latency = 0.0
 
-    def add(
-        self, caption: Caption, time: float, cause_sent_at: float | None, last_due: float
-    ) -> None:
-        """Show or skip the caption of a step.
-
-        Args:
-            caption: The caption.
-            time: The virtual time of the step.
-            cause_sent_at: When the message that caused the step was sent, if there is one.
-            last_due: When the last of the messages that the step sent will arrive.
-        """
+    def add(self, caption: Caption, occasion: Occasion) -> None:
+        """Show or skip the caption of a step."""
+        time = occasion.time
+        cause_sent_at = occasion.cause_sent_at
         if cause_sent_at is not None and (
             caption.weight > LABELS_ONLY or caption.since is not None
         ):
             self._recent_flights.append((cause_sent_at, time))
 
-        if caption.weight == LABELS_ONLY:
-            self._add_labels_only(caption, time, last_due)
-            return
         key = caption.key or caption.words[0]
-        if (
-            caption.many
-            and self._open_caption is not None
-            and (key, time) == self._open_key_and_time
-        ):
-            self._merge_into_open(caption)
-            return
-        if self._repetitions.is_reached(key, caption.weight, self._playing_time):
-            self._add_repetition(caption, time, last_due)
-            return
+        is_simultaneous = self._open_caption is not None and (key, time) == self._open_key_and_time
+        if caption.weight == LABELS_ONLY:
+            self._add_labels_only(caption, occasion)
+        elif caption.many and is_simultaneous:
+            self._merge_into_open(caption, occasion)
+        elif self._repetitions.is_reached(key, caption.weight, self._playing_time):
+            self._add_repetition(caption, time, occasion.last_due)
+        else:
+            self._open(caption, key, occasion)
 
-        start = self._choose_start(caption, time, cause_sent_at)
+    def _open(self, caption: Caption, key: str, occasion: Occasion) -> None:
+        """Make the previous caption final, and show this one."""
+        time = occasion.time
+        last_due = occasion.last_due
+        start = self._choose_start(caption, time, occasion.cause_sent_at)
         follows_gap = self._finalize(start)
+        caption = self._without_known_explanation(caption, key)
         self._open_caption = _caption_data(caption, start, time, self._current_votes())
+        if occasion.seq >= 0:
+            self._open_caption["seq"] = occasion.seq
         self._assign_chapter(self._open_caption, caption, follows_gap)
         self._open_key_and_time = (key, time)
-        self._open_is_new = self._repetitions.record(
-            key, self._playing_time, is_fault=caption.kind == "fault"
-        )
+        self._repetitions.record(key, self._playing_time, is_fault=caption.kind == "fault")
         if not self.captions and not caption.labels and last_due <= time:
-            self._hold_until = math.inf  # an opening caption stays until something happens
+            self._open_until = math.inf  # an opening caption stays until something happens
         else:
-            self._hold_until = max(start, time, min(last_due, time + MAX_HOLD_SECONDS))
+            self._open_until = max(start, time, min(last_due, time + MAX_WAIT_SECONDS))
+
+    def _without_known_explanation(self, caption: Caption, key: str) -> Caption:
+        """Leave out an explanation that has no values, and that this caption also had last time."""
+        is_known = len(caption.why) == 1 and caption.why == self._last_explanations.get(key)
+        self._last_explanations[key] = caption.why
+        return replace(caption, why=()) if is_known else caption
 
     def tail(self, now: float) -> list[CaptionData]:
         """Return the captions that are not final yet, as they would be if the run ended now."""
@@ -206,19 +226,27 @@ class Pacing:
             return []
         return self._pending_captions(max(now, self._earliest_start()))
 
-    def _add_labels_only(self, caption: Caption, time: float, last_due: float) -> None:
-        self._add_later_votes(time)
-        if caption.words[0]:
-            self._summaries.append((time, caption.words))
-        if not self._attach_to_open(caption, time, last_due):
-            self._count_skipped(time)
+    def _add_labels_only(self, caption: Caption, occasion: Occasion) -> None:
+        """Handle a step without a sentence. After many of them, show its summary if it has one."""
+        self._add_later_votes(occasion.time)
+        if self._attach_to_open(caption, occasion.time, occasion.last_due):
+            return
+        summary_template = caption.words[0]
+        is_summary_due = self._skips_since_summary >= SKIPS_PER_SUMMARY * (
+            self._summaries_shown + 1
+        )
+        if summary_template and is_summary_due:
+            self._summaries_shown += 1
+            self._skips_since_summary = 0
+            self._open(replace(caption, weight=DETAIL), summary_template, occasion)
+        else:
+            self._count_skipped(occasion.time)
 
     def _add_repetition(self, caption: Caption, time: float, last_due: float) -> None:
         """Handle a caption that is skipped because it was shown too often."""
         if caption.weight == DETAIL and caption.kind == "step":
             # It reports a change of state, which makes the open caption outdated at once.
-            self.uncaptioned_changes += [time] * CHANGES_UNTIL_OUTDATED
-            self._hold_until = min(self._hold_until, time - EPSILON)
+            self._open_until = min(self._open_until, time - EPSILON)
         else:
             self._attach_to_open(caption, time, last_due)
         self._count_skipped(time)
@@ -244,8 +272,8 @@ class Pacing:
             return start
 
         self._record_latency(time - cause_sent_at)
-        if start - self._hold_until <= SAME_EXCHANGE_LATENCIES * self._typical_latency:
-            self._hold_until = start  # the open caption stays during the flight
+        if start - self._open_until <= SAME_EXCHANGE_LATENCIES * self._typical_latency:
+            self._open_until = start  # the open caption stays during the flight
         elif self._open_caption is not None:
             start = max(min(cause_sent_at, start), self._earliest_start())
         return start
@@ -259,26 +287,27 @@ class Pacing:
     def _count_skipped(self, time: float) -> None:
         """Count a skipped caption. Split a long gap now and then, so that it shows progress."""
         self._skipped_count += 1
+        self._skips_since_summary += 1
         if self._skipped_count >= SKIPS_PER_SUMMARY * (self._gaps_split + 1):
             self._gaps_split += 1
             self._finalize(max(time, self._earliest_start()) + EPSILON)
 
     def _attach_to_open(self, caption: Caption, time: float, last_due: float) -> bool:
-        """Add a skipped caption's labels to the open caption, and hold that a little longer.
+        """Add a skipped caption's labels to the open caption, and keep that open a little longer.
 
         Returns:
             False if no caption is open, or if the open one belongs to an earlier exchange.
         """
-        exchange_end = self._hold_until + SAME_EXCHANGE_LATENCIES * self._typical_latency
+        exchange_end = self._open_until + SAME_EXCHANGE_LATENCIES * self._typical_latency
         if self._open_caption is None or time > exchange_end:
             return False
-        longest_hold = self._open_caption["from"] + 2 * MAX_HOLD_SECONDS
-        self._hold_until = max(self._hold_until, min(last_due, longest_hold))
+        latest_end = self._open_caption["from"] + 2 * MAX_WAIT_SECONDS
+        self._open_until = max(self._open_until, min(last_due, latest_end))
         if caption.labels and len(self._open_caption.get("messages", ())) < MAX_LABELS:
             self._open_caption.setdefault("messages", []).extend(_label_pairs(caption))
         return True
 
-    def _merge_into_open(self, caption: Caption) -> None:
+    def _merge_into_open(self, caption: Caption, occasion: Occasion) -> None:
         """Extend the open caption to another node that does the same at the same instant."""
         merged = self._open_caption
         assert merged is not None
@@ -290,6 +319,8 @@ class Pacing:
         merged["words"] = [caption.many, [*subjects, subject], *other_values]
         merged["nodes"] = list(dict.fromkeys([*merged.get("nodes", ()), *caption.nodes]))
         merged["messages"] = [*merged.get("messages", ()), *_label_pairs(caption)][:MAX_LABELS]
+        if occasion.seq >= 0:
+            merged["seq"] = occasion.seq
         if merged.get("why") != list(caption.why):
             merged.pop("why", None)
         if "chapter" in merged:
@@ -320,7 +351,9 @@ class Pacing:
         """Make the captions up to `end` final, and return whether the last one is a gap."""
         pending_captions = self._pending_captions(end)
         self.captions += pending_captions
-        self._playing_time += sum(caption["seconds"] for caption in pending_captions)
+        self._playing_time += sum(
+            caption["seconds"] + caption.get("hold", 0.0) for caption in pending_captions
+        )
         self._final_until = end
         self._open_caption = None
         self._skipped_count = 0
@@ -333,44 +366,40 @@ class Pacing:
         if self._open_caption is None:
             return [self._gap_caption(start, end)] if start < end else []
 
-        open_end = min(max(self._hold_until, self._earliest_start()), end)
+        open_end = min(max(self._open_until, self._earliest_start()), end)
         negligible_gap = max(
             (open_end - start) / 2, NEGLIGIBLE_GAP_LATENCIES * self._typical_latency
         )
         if end - open_end <= negligible_gap:
             open_end = end
         caption = self._open_caption | {"to": open_end} | self._timing(self._open_caption, open_end)
+        text = f"{say(caption['words'])} {say(caption.get('why', ()))}"
+        caption["hold"] = round(reading_seconds(text), 2)
         if open_end == end:
             return [caption]
-
-        gap = self._gap_caption(open_end, end)
-        if "headline" in gap:
-            # A caption normally stays on the screen during the gap. Make up for that reading time.
-            caption["seconds"] = round(caption["seconds"] + LEAD_SECONDS, 2)
-        return [caption, gap]
+        return [caption, self._gap_caption(open_end, end)]
 
     def _timing(self, caption: CaptionData, end: float) -> dict[str, float]:
         """Return a caption's real "seconds", and the "lead": the part of them before its event."""
         if "at" not in caption:
-            return {"seconds": self._display_seconds(caption, caption["from"], end)}
+            return {"seconds": self._motion_seconds(caption, caption["from"], end)}
         # The lead is shorter if only a small part of the flight is left to show.
         virtual_lead = caption["at"] - caption["from"]
         lead = round(LEAD_SECONDS * virtual_lead / max(virtual_lead, self._typical_latency / 2), 2)
-        seconds = lead + self._display_seconds(caption, caption["at"], end)
+        seconds = lead + self._motion_seconds(caption, caption["at"], end)
         return {"lead": lead, "seconds": round(seconds, 2)}
 
-    def _display_seconds(self, caption: CaptionData, start: float, end: float) -> float:
-        """Return the real seconds needed to read a caption, and to see its messages travel."""
-        seconds = MIN_CAPTION_SECONDS
-        if self._open_is_new:
-            text = say(caption["words"]) + say(caption.get("why", ()))
-            seconds += READING_SECONDS_PER_CHARACTER * len(text)
+    def _motion_seconds(self, caption: CaptionData, start: float, end: float) -> float:
+        """Return the real seconds needed to see a caption's messages travel."""
+        if end - start <= 2 * EPSILON:
+            return NO_MOTION_SECONDS
+        seconds = MIN_FLIGHT_SECONDS if "messages" in caption else MIN_GAP_SECONDS
         for sent_at, arrived_at in self._recent_flights:
             fraction_in_flight = _overlap(sent_at, arrived_at, start, end) / (end - start)
             if fraction_in_flight > 0 and arrived_at <= end + EPSILON:
                 missing_seconds = MIN_FLIGHT_SECONDS - self._seconds_played(sent_at, arrived_at)
                 seconds = max(seconds, missing_seconds / fraction_in_flight)
-        return round(min(seconds, MAX_CAPTION_SECONDS), 2)
+        return round(min(seconds, MAX_MOTION_SECONDS), 2)
 
     def _seconds_played(self, start: float, end: float) -> float:
         """Return the real seconds that the latest final captions spend on a virtual period."""
@@ -387,26 +416,13 @@ class Pacing:
             seconds = min(MAX_QUIET_GAP_SECONDS + extra_seconds, MAX_BUSY_GAP_SECONDS)
         else:
             seconds = min(MIN_GAP_SECONDS + end - start, MAX_QUIET_GAP_SECONDS)
-        reading_seconds = max(seconds, MIN_CAPTION_SECONDS)
 
         gap: CaptionData = {"from": start, "to": end, "weight": DETAIL, "kind": "same"}
-        summary_time, summary = self._latest_summary(before=end)
-        if summary_time > start:
-            gap |= {"at": summary_time, "words": list(summary)}
-            return gap | {"seconds": round(reading_seconds, 2)}
-
         span = duration(end - start)
         arrivals = self._arrivals.between(start, end)
         has_changes = self.last_change > start
         traffic = self._describe_traffic(arrivals, span, has_changes)
-        if has_changes and self._outdates_previous_caption(start, end):
-            if self._skipped_count:
-                headline = "Similar steps follow for {}."
-            else:
-                headline = "The animation skips ahead by {}."
-            gap |= {"headline": True, "words": [headline, span], "why": traffic}
-            seconds = reading_seconds
-        elif traffic:
+        if traffic:
             gap["words"] = traffic
         elif has_changes:
             gap["words"] = ["Time advances by {}.", span]
@@ -414,12 +430,6 @@ class Pacing:
             template = "Nothing changes for {}." if arrivals else "Nothing happens for {}."
             gap |= {"kind": "quiet", "words": [template, span]}
         return gap | {"seconds": round(seconds, 2)}
-
-    def _latest_summary(self, before: float) -> tuple[float, Phrase]:
-        for time, summary in reversed(self._summaries):
-            if time < before:
-                return time, summary
-        return -math.inf, ()
 
     def _describe_traffic(self, arrivals: Counter[Any], span: str, has_changes: bool) -> list[Any]:
         """Return a phrase about the messages of a gap, which is empty if none is worth naming."""
@@ -438,11 +448,6 @@ class Pacing:
         else:
             template = "For {}, nothing changes. The nodes exchange {} message(s) ({})."
         return [template, span, counts_by_name.total(), names]
-
-    def _outdates_previous_caption(self, start: float, end: float) -> bool:
-        """Return whether a gap is so long and eventful that the previous caption must go."""
-        is_long = end - start > LONG_GAP_LATENCIES * self._typical_latency > 0
-        return is_long and self.uncaptioned_changes[0] > start
 
 
 def _caption_data(caption: Caption, start: float, time: float, votes: Votes) -> CaptionData:

@@ -21,7 +21,7 @@ from labkit.view.director.default_captions import (
 from labkit.view.director.focus import Focus
 from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
-from labkit.view.director.pacing import Pacing, Votes
+from labkit.view.director.pacing import Occasion, Pacing, Votes
 from labkit.view.director.templates import say
 
 # A step of `Focus.says` labels the messages that it sends, unless they would clutter the picture.
@@ -122,15 +122,11 @@ class Director:
         self._narrators.check_types(step)
         self._ranking.read(step)
         if self._watch_labels:
-            is_visible_change = self._call_focus(self._watch_labels.read, step)
-        else:
-            is_visible_change = bool(step.changed)
+            self._call_focus(self._watch_labels.read, step)
 
         captions = self._captions(step)
         if captions and self._focus.start <= step.time <= self._focus.end:
             self._add_captions(step, captions)
-        elif is_visible_change and (self._focus.says or step.time > self._focus.end):
-            self._pacing.uncaptioned_changes.append(step.time)
 
         if step.changed:
             self._pacing.last_change = step.time
@@ -167,7 +163,7 @@ class Director:
                 kind="violation" if mark["kind"] == "violation" else "step",
                 chapter=words,
             )
-            self._pacing.add(caption, mark["time"], cause_sent_at=None, last_due=0.0)
+            self._pacing.add(caption, Occasion(time=mark["time"]))
 
     def _choose_drawing(self, node: str) -> dict[str, Any] | None:
         """Draw the watched attribute, or else what a narrator asks for, or else a default."""
@@ -280,8 +276,11 @@ class Director:
         if step.sent and step.kind != "drop":
             last_due = max(flight.due or step.time for flight in step.sent)
         cause_sent_at = None if step.flight is None else step.flight.time
+        occasion = Occasion(
+            time=step.time, seq=step.seq, cause_sent_at=cause_sent_at, last_due=last_due
+        )
         for caption in captions:
-            self._pacing.add(caption, step.time, cause_sent_at, last_due)
+            self._pacing.add(caption, occasion)
 
     def _collect_votes(self) -> Votes:
         votes: Votes = {}

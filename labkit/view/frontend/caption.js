@@ -25,6 +25,9 @@ export class CaptionPanel {
     this.player = player;
     /** The small line above the headline. */
     this.overline = html("div", { class: "lk-when" });
+    this.timeSign = html("span", { class: "lk-time-passes" }, "time passes ▸▸");
+    /** Shrinks while the picture stands still, so that the animation does not seem to be stuck. */
+    this.readingBar = html("div", { class: "lk-reading-time" });
     this.headline = html("p", { class: "lk-words" });
     this.explanation = html("p", { class: "lk-why" });
     this.whyButton = button({
@@ -45,9 +48,10 @@ export class CaptionPanel {
     this.element = html(
       "div",
       { class: "lk-caption" },
-      this.overline,
+      html("div", { class: "lk-overline" }, this.overline, this.timeSign),
       this.headline,
       this.explanation,
+      this.readingBar,
       html("div", { class: "lk-asks" }, this.whyButton, this.whatIfButton),
       this.answerList,
       this.problems,
@@ -62,19 +66,27 @@ export class CaptionPanel {
     const keyMessage = isViolation || outcome ? -1 : this._keyMessage();
     this.element.hidden = this.player.isAtStep && !outcome && !this._isAboutLastStep(caption);
 
-    const key = [film.version, film.indexAt(time), keyMessage, isLagging, Boolean(outcome)].join();
+    const isOutdated = !isViolation && !outcome && this._isOutdated(caption);
+    const index = film.indexAt(time);
+    this.timeSign.hidden = !this.player.playing || !isGap(film.captions[index]);
+    this.readingBar.style.scale = `${this.player.unreadFraction.toFixed(3)} 1`;
+
+    const key = [film.version, index, keyMessage, isLagging, isOutdated, Boolean(outcome)].join();
     if (key === this._drawnKey && caption === this._drawnCaption) return;
     this._drawnKey = key;
 
     this.element.classList.toggle("lk-violated", isViolation);
     this.element.classList.toggle("lk-outcome", Boolean(outcome));
+    this.element.classList.toggle("lk-outdated", isOutdated);
     if (outcome) {
       this._drawText("Outcome", outcome.phrases.map(formatPhrase));
     } else if (isViolation && trace.layout === "compact") {
       // This layout is for reports, which have the verdict above the player.
       this._drawText("", ["Violated here", describeStep(trace, trace.stepAt(this.player.count))]);
+    } else if (isOutdated) {
+      this._drawText(`Earlier, at ${formatSeconds(eventTime(caption))}`, this._sentences(caption));
     } else {
-      this._drawText(this._overlineText(caption), this._sentences(caption));
+      this._drawText(this._chapterName(caption), this._sentences(caption));
     }
 
     this.whyButton.hidden = !caption || Boolean(outcome) || eventOfCaption(trace, caption) < 0;
@@ -139,6 +151,20 @@ export class CaptionPanel {
     setChildren(this.answerList, html("li", { class: "lk-note" }, note), items);
   }
 
+  /**
+   * Return whether any node has changed since a caption's step, so that its words may be untrue.
+   * @param {Caption | undefined} caption
+   */
+  _isOutdated(caption) {
+    if (!caption) return false;
+    const { trace, scene } = this.player;
+    const { seq } = caption;
+    const end = seq === undefined ? trace.countAt(eventTime(caption)) : trace.stepEnd(seq);
+    return scene.nodes.some(({ record }) =>
+      Object.values(record.changedAt).some((changeSeq) => changeSeq >= end)
+    );
+  }
+
   /** @param {Caption | undefined} caption */
   _isAboutLastStep(caption) {
     const { trace, scene: { mark, step: [start, end] } } = this.player;
@@ -152,8 +178,8 @@ export class CaptionPanel {
    * @returns {Caption | undefined}
    */
   _shownCaption() {
-    const { film, time, scene } = this.player;
-    if (scene?.mark?.kind !== "violation") return film.shownCaptionAt(time);
+    const { time, scene } = this.player;
+    if (scene?.mark?.kind !== "violation") return this.player.caption;
 
     const { label, nodes } = scene.mark;
     if (this._violationCaption?.words[1] !== label || this._violationCaption.from !== time) {
@@ -203,12 +229,23 @@ export class CaptionPanel {
     setText(this.overline, overline);
     this.headline.classList.toggle("lk-long", headline.length > LONG_HEADLINE_LENGTH);
     // No-break spaces keep "x = 7" on one line.
-    setText(this.headline, headline.replaceAll(" = ", "\u00a0=\u00a0"));
+    setChildren(this.headline, this._withLeadingName(headline.replaceAll(" = ", "\u00a0=\u00a0")));
     if (this.player.isLagging) {
-      setText(this.explanation, "The animation is waiting for the simulation to catch up.");
+      setChildren(this.explanation, "The animation is waiting for the simulation to catch up.");
     } else {
-      setText(this.explanation, explanation.join(" "));
+      setChildren(this.explanation, this._withLeadingName(explanation.join(" ")));
     }
+  }
+
+  /**
+   * Set off the id with which a sentence begins, so that its lower case is not taken for a mistake.
+   * @param {string} sentence
+   */
+  _withLeadingName(sentence) {
+    const { nodes, clients } = this.player.trace;
+    const [firstWord] = sentence.split(/'s\b|[\s,:]/, 1);
+    if (![...nodes, ...clients].includes(firstWord)) return [sentence];
+    return [html("span", { class: "lk-id" }, firstWord), sentence.slice(firstWord.length)];
   }
 
   /**
@@ -227,23 +264,16 @@ export class CaptionPanel {
   }
 
   /**
-   * Return the line above the headline. During a gap it says that nothing new happens, and
-   * otherwise it names the chapter. It never repeats the headline.
-   * @param {Caption | undefined} shownCaption
+   * Return the name of a caption's chapter, unless that would only repeat the headline.
+   * @param {Caption | undefined} caption
    */
-  _overlineText(shownCaption) {
-    const { film, time } = this.player;
-    const captionAtCursor = film.captions[film.indexAt(time)];
-    if (!captionAtCursor || shownCaption?.kind === "violation") return "";
-    if (!shownCaption && time <= film.start) return "";
-
-    const isShown = captionAtCursor === shownCaption;
-    const sentence = formatPhrase(captionAtCursor.words);
-    if (isGap(captionAtCursor)) return isShown ? "" : sentence;
-    if (!isShown) return "";
-
-    const chapter = film.chapters(time).findLast(({ from }) => from <= time);
-    const chapterName = formatPhrase(chapter?.name ?? []);
-    return sentence === chapterName || sentence === `${chapterName}.` ? "" : chapterName;
+  _chapterName(caption) {
+    if (!caption || caption.kind === "violation") return "";
+    const { film } = this.player;
+    const chapter = film.chapters(eventTime(caption)).findLast(({ from }) => from <= caption.from);
+    if (!chapter || isGap(film.captions[chapter.first])) return "";
+    const name = formatPhrase(chapter.name);
+    const sentence = formatPhrase(caption.words);
+    return sentence === name || sentence === `${name}.` ? "" : name;
   }
 }

@@ -15,13 +15,15 @@ const MAX_CHAIN_LENGTH = 6;
 export const SAME_INSTANT_SECONDS = 1e-4;
 
 /**
- * Find the event that a caption describes, among those of its nodes at its instant. Nodes that the
- * caption lists earlier are preferred, then state changes, then later events.
+ * Find the event that a caption describes. The caption of a loss or a mark does not name one, so it
+ * is sought among those of its nodes at its instant. Nodes that the caption lists earlier are
+ * preferred, then state changes, then later events.
  * @param {Trace} trace
  * @param {Caption} caption
  * @returns {number} The event's seq, or -1 if there is none.
  */
 export function eventOfCaption(trace, caption) {
+  if (caption.seq !== undefined) return caption.seq;
   const time = eventTime(caption);
   const nodes = caption.nodes ?? [];
   const lastSeq = trace.countAt(time + TIME_EPSILON) - 1;

@@ -371,7 +371,7 @@ export class Picture {
         votedFor: votedFor.get(id),
         voterCount: scene.counts.nodes,
         carry: hasCarry ? film.carries[id] : undefined,
-        appearance: node.up && hasColours ? appearanceOf(film, id, scene.time, node) : {},
+        appearance: node.up && hasColours ? appearanceOf(film, id, scene.count, node) : {},
         needsName: isOfFailure && scene.nodes.length <= MAX_NAMED_NODES,
         isCause: causeNodes.has(id),
         isSelected: selected?.type === "node" && selected.id === id,
@@ -390,7 +390,7 @@ export class Picture {
    */
   _drawClients(scene, { film, marked, causes }) {
     for (const [i, id] of this.trace.clients.entries()) {
-      const { text = "", colour } = appearanceOf(film, id, scene.time);
+      const { text = "", colour } = appearanceOf(film, id, scene.count);
       const shape = this.layers.clients.children[i];
       const isCause = causes.some(({ node }) => node === id);
       const shapeClasses = classes(

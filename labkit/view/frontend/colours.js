@@ -2,7 +2,7 @@
  * Chooses the text and colour that show a node's state. The data comes from
  * labkit/view/director/colours.py.
  */
-import { TIME_EPSILON, upperBound } from "./numbers.js";
+import { upperBound } from "./numbers.js";
 
 /** @import { Film } from "./film.js" */
 /** @import { SceneNode } from "./types.d.ts" */
@@ -21,14 +21,14 @@ const TINTS = ["tint1", "tint2", "tint3", "tint4"];
  * is one. Otherwise the colour follows the node's main attribute.
  * @param {Film} film
  * @param {string} id
- * @param {number} time
+ * @param {number} count How many events have happened.
  * @param {SceneNode} [node] Absent for a client.
  * @returns {Appearance}
  */
-export function appearanceOf({ watched, carries }, id, time, node) {
+export function appearanceOf({ watched, carries }, id, count, node) {
   if (watched) {
     const changes = watched[id] ?? [];
-    const latestIndex = upperBound(changes, time + TIME_EPSILON, ([changedAt]) => changedAt) - 1;
+    const latestIndex = upperBound(changes, count - 1, ([seq]) => seq) - 1;
     if (latestIndex < 0) return {};
     const [, text, colour] = changes[latestIndex];
     return { text, colour };

@@ -3,6 +3,7 @@ import { button, html, icon, setAttribute, setChildren } from "./dom.js";
 import { KEY_SUMMARY, showKeyHelp } from "./keys.js";
 import { clamp } from "./numbers.js";
 import { copyableCode, togglePopover } from "./popover.js";
+import { storePreference } from "./preference.js";
 import { UnitMenu } from "./stepper.js";
 import { formatGroups, plural } from "./words.js";
 
@@ -15,8 +16,8 @@ const PACE_FACTORS = [0.5, 1, 2, 4];
 const CONSTANT_SPEEDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
 
 export class Controls {
-  /** @type {boolean | null} Whether the play button was last drawn for a playing run. */
-  _drawnAsPlaying = null;
+  /** What the play button was last drawn to do. */
+  _drawnAction = "";
   /** Identifies what the row of faults was last drawn for. */
   _faultRowKey = "";
 
@@ -31,6 +32,17 @@ export class Controls {
       kind: "lk-play",
       onclick: () => player.togglePlay(),
     });
+    /** @type {HTMLInputElement} */
+    this.clickCheckbox = html("input", {
+      type: "checkbox",
+      onchange: () => this.chooseClicking(this.clickCheckbox.checked),
+    });
+    this.clickSwitch = html(
+      "label",
+      { class: "lk-by-click", title: "Wait at each caption until you press Next (A)" },
+      this.clickCheckbox,
+      "Click to advance",
+    );
     this.paceMenu = createPaceMenu(player);
     this.paceMenu.addEventListener("change", () => this._applyPace());
 
@@ -47,14 +59,12 @@ export class Controls {
       {
         class: "lk-controls",
         role: "toolbar",
-        "aria-label": "Step through",
+        "aria-label": "Single events",
         title: KEY_SUMMARY,
         hidden: true,
       },
-      button({ icon: "previous", title: "Previous caption (P)", onclick: () => player.jump(-1) }),
       button({ icon: "back", title: "Step back (←)", onclick: () => player.step(-1) }),
       button({ icon: "forward", title: "Step forward (→)", onclick: () => player.step(1) }),
-      button({ icon: "next", title: "Next caption (N)", onclick: () => player.jump(1) }),
       html("label", { class: "lk-pair" }, "by", this.unitMenu.element),
       this.nowButton,
       button({
@@ -70,7 +80,7 @@ export class Controls {
       }),
     );
     this.stepToggle = button({
-      text: "Step through",
+      text: "Single events",
       kind: "lk-plain",
       onclick: () => this.setStepping(!this.isStepping),
     });
@@ -97,6 +107,17 @@ export class Controls {
   }
 
   /**
+   * Switch between playing on and waiting at each caption, here and in later animations.
+   * @param {boolean} advancesByClick
+   */
+  chooseClicking(advancesByClick) {
+    const { player } = this;
+    storePreference(advancesByClick);
+    player.setAdvancesByClick(advancesByClick);
+    if (advancesByClick && player.isHolding) player.pause();
+  }
+
+  /**
    * Choose the next faster (1) or slower (-1) option within the pace menu's current group.
    * @param {Direction} direction
    */
@@ -118,16 +139,21 @@ export class Controls {
 
   draw() {
     const { player } = this;
-    if (player.playing !== this._drawnAsPlaying) {
-      this._drawnAsPlaying = player.playing;
-      const action = player.playing ? "Pause" : "Play";
-      setChildren(this.playButton, icon(player.playing ? "pause" : "play"));
-      setAttribute(this.playButton, "title", `${action} (Space)`);
-      setAttribute(this.playButton, "aria-label", action);
-    }
+    this._drawPlayButton();
+    this.clickCheckbox.checked = player.advancesByClick;
     if (this.isStepping) this.unitMenu.draw(player.unit);
     setAttribute(this.nowButton, "aria-pressed", player.atNow || player.drivesCluster);
     if (player.port) this._drawFaultRow();
+  }
+
+  _drawPlayButton() {
+    const action = playAction(this.player);
+    if (action === this._drawnAction) return;
+    this._drawnAction = action;
+    const content = action === "Next" ? "Next" : icon(action === "Pause" ? "pause" : "play");
+    setChildren(this.playButton, content);
+    setAttribute(this.playButton, "title", `${action} (Space)`);
+    setAttribute(this.playButton, "aria-label", action);
   }
 
   _applyPace() {
@@ -242,6 +268,15 @@ export class Controls {
       },
     });
   }
+}
+
+/**
+ * Return what a click on the play button does.
+ * @param {Player} player
+ */
+function playAction({ playing, advancesByClick, isOver }) {
+  if (playing) return "Pause";
+  return advancesByClick && !isOver ? "Next" : "Play";
 }
 
 /**

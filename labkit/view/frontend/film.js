@@ -2,7 +2,8 @@
  * The film of a run: its captions, and the mapping between virtual time and the real time that
  * playback takes. The director (labkit/view/director) writes the captions and decides their pace.
  *
- * A "position" is a moment of the film, in real seconds from its start.
+ * A "position" is a moment of the film, in real seconds of motion from its start. The time for
+ * which the picture stands still at each caption comes on top of that (see playback.js).
  */
 import { clamp, TIME_EPSILON, upperBound } from "./numbers.js";
 
@@ -16,7 +17,7 @@ const IDLE_RATE = 0.25;
  * @param {Caption | undefined} caption
  */
 export function isGap(caption) {
-  return caption?.kind === "quiet" || (caption?.kind === "same" && caption.at === undefined);
+  return caption?.kind === "quiet" || caption?.kind === "same";
 }
 
 /**
@@ -40,6 +41,16 @@ export function votesAt(caption, time) {
     tallies.set(id, { from: [...from, ...arrivedVoters], need });
   }
   return tallies;
+}
+
+/**
+ * Return whether the event that a caption describes has happened at a cursor.
+ * @param {Caption} caption
+ * @param {number} time
+ * @param {number} count
+ */
+function hasHappened(caption, time, count) {
+  return eventTime(caption) <= time + TIME_EPSILON && (caption.seq ?? -1) < count;
 }
 
 export class Film {
@@ -106,16 +117,28 @@ export class Film {
   }
 
   /**
-   * Return the caption whose words match the picture: the latest one whose event has happened.
+   * Return the latest caption whose event has happened.
    * @param {number} time
+   * @param {number} [count] How many events have happened. By default, all up to that time have.
    * @returns {Caption | undefined}
    */
-  shownCaptionAt(time) {
+  shownCaptionAt(time, count = Infinity) {
     const begunCaptions = this.captions.slice(0, this.indexAt(time) + 1);
-    return begunCaptions.findLast((caption) => {
-      if (caption.headline) return true;
-      return !isGap(caption) && eventTime(caption) <= time + TIME_EPSILON;
-    });
+    return begunCaptions.findLast((caption) =>
+      !isGap(caption) && hasHappened(caption, time, count)
+    );
+  }
+
+  /**
+   * Return the captions whose events have not happened yet.
+   * @param {number} time
+   * @param {number} count
+   */
+  captionsAfter(time, count) {
+    const remainingCaptions = this.captions.slice(Math.max(0, this.indexAt(time)));
+    return remainingCaptions.filter((caption) =>
+      !isGap(caption) && !hasHappened(caption, time, count)
+    );
   }
 
   /**
@@ -217,10 +240,10 @@ export class Film {
    * @param {number} index
    */
   _durationOf(index) {
-    const { from, to, seconds, kind } = this.captions[index];
+    const caption = this.captions[index];
+    const { from, to, seconds } = caption;
     const mayGrow = this._isOpenEnded && index === this.captions.length - 1;
-    const isIdle = kind === "quiet" || kind === "same";
-    return mayGrow && isIdle ? Math.max(seconds, (to - from) / IDLE_RATE) : seconds;
+    return mayGrow && isGap(caption) ? Math.max(seconds, (to - from) / IDLE_RATE) : seconds;
   }
 
   /**

@@ -1,7 +1,9 @@
 /*
  * Runs in the page that embeds a replay, and gives the replay's iframe the height of its content.
  * Its Python side is labkit/view/replay.py. Where the page runs no scripts, an estimate remains.
+ * It also keeps the reader's preference for the iframes, which may not store anything.
  */
+import { storedPreference, storePreference } from "./preference.js";
 
 /** A replay cannot push the rest of its page further away than this, in pixels. */
 const MAX_HEIGHT = 4000;
@@ -22,7 +24,19 @@ function fitFrame({ data, source }) {
   }
 }
 
+/** @param {MessageEvent} event */
+function keepPreference({ data, source }) {
+  // If this page may not store anything either, it would otherwise ask itself for ever.
+  if (source === globalThis.self) return;
+  if (data?.labkit === "store-preference") storePreference(data.advancesByClick === true);
+  if (data?.labkit !== "recall-preference") return;
+  const advancesByClick = storedPreference();
+  if (advancesByClick === null) return;
+  source?.postMessage({ labkit: "preference", advancesByClick }, { targetOrigin: "*" });
+}
+
 if (!Reflect.has(globalThis, INSTALLED)) {
   Reflect.set(globalThis, INSTALLED, true);
   globalThis.addEventListener("message", fitFrame);
+  globalThis.addEventListener("message", keepPreference);
 }

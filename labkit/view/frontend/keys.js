@@ -19,7 +19,12 @@ export const KEY_SUMMARY =
 
 /** @type {Shortcut[]} */
 const SHORTCUTS = [
-  { keys: [" "], label: "Space", description: "play, pause", run: (player) => player.togglePlay() },
+  {
+    keys: [" "],
+    label: "Space",
+    description: "play, pause, or go on to the next caption",
+    run: (player) => player.togglePlay(),
+  },
   {
     keys: ["ArrowRight"],
     label: "→",
@@ -60,6 +65,13 @@ const SHORTCUTS = [
     label: "Backspace",
     description: "back to where you were before a jump",
     run: (player) => player.debugger.goBack(),
+  },
+  {
+    keys: ["a"],
+    withDebugger: false,
+    label: "A",
+    description: "click to advance: wait at each caption, or stop doing so",
+    run: (player) => player.controls.chooseClicking(!player.advancesByClick),
   },
   {
     keys: ["e"],

@@ -21,6 +21,11 @@ export class PendingFaults {
     return this._requests.size;
   }
 
+  /** The first event that carries out a request, or Infinity if the kernel has sent none yet. */
+  get firstSeq() {
+    return Math.min(...[...this._requests.values()].map(({ seq }) => seq ?? Infinity));
+  }
+
   /**
    * @param {string} action
    * @param {Value[]} args

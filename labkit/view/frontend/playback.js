@@ -1,11 +1,12 @@
 /* Moves the cursor while the run plays, and keeps a live cluster running a little ahead of it. */
-import { eventTime, isGap } from "./film.js";
+import { eventTime } from "./film.js";
 import { clamp, TIME_EPSILON } from "./numbers.js";
 import { PendingFaults } from "./pending.js";
 import { Steps } from "./steps.js";
 
 /** @import { KernelPort } from "./port.js" */
 /** @import { Trace } from "./trace.js" */
+/** @import { Caption } from "./types.d.ts" */
 
 // A live cluster runs ahead of the cursor, because a caption's pace depends on what happens next.
 // Its lead is the larger of the next two amounts.
@@ -40,6 +41,13 @@ export class Playback extends Steps {
   /** @type {number | null} The timestamp of the previous animation frame since playback began. */
   lastFrameStamp = null;
   pendingFaults = new PendingFaults();
+  /** Whether playback pauses at each caption, until the reader asks for the next one. */
+  advancesByClick = false;
+
+  /** @type {Caption | undefined} The caption that playback has last given time to be read. */
+  _captionBeingRead;
+  /** The real seconds that are left of that time, at the normal pace. */
+  _readingSecondsLeft = 0;
 
   /** @type {number | null} The continuous time. With reduced motion, the cursor trails it. */
   _smoothTime = null;
@@ -71,9 +79,37 @@ export class Playback extends Steps {
     return this.count >= this.trace.length && this.time >= this.trace.now - TIME_EPSILON;
   }
 
+  /** Whether the animation has ended, so that Play starts it again. */
+  get isOver() {
+    if (!this.port) return this.atNow;
+    const outcome = this.film.outcomeAt(this.time);
+    return outcome !== null && outcome.to === undefined;
+  }
+
   /** The playback speed at the cursor, in virtual seconds per real second. */
   get rate() {
     return this.speed ?? this.film.rate(this.time) * this.paceFactor;
+  }
+
+  /** The caption to show. During playback, one that would only flash by is left out. */
+  get caption() {
+    if (this.playing) return this._captionBeingRead;
+    return this.film.shownCaptionAt(this.time, this.count);
+  }
+
+  /** Whether playback stands still, so that the caption can be read beside its own picture. */
+  get isHolding() {
+    return this.playing && this._readingSecondsLeft > 0 && this._followsFilm;
+  }
+
+  /** The fraction of the caption's reading time that is left. */
+  get unreadFraction() {
+    return this.isHolding ? this._readingSecondsLeft / this._captionBeingRead.hold : 0;
+  }
+
+  /** Whether playback has the film's own pace, and not a constant speed. */
+  get _followsFilm() {
+    return this.speed === null || this.reducedMotion;
   }
 
   /**
@@ -103,6 +139,9 @@ export class Playback extends Steps {
     this.pausedWhileDriving = false;
     this._smoothTime = null;
     this._position = null;
+    this._takeCaptionAtCursor();
+    const caption = this._captionBeingRead;
+    if (caption && eventTime(caption) === this.time) this._beginReading(caption);
     this.refresh();
   }
 
@@ -114,9 +153,7 @@ export class Playback extends Steps {
   /** Start playing, from the beginning if the animation is over. */
   play() {
     if (this.playing || this.disposed) return;
-    const outcome = this.film.outcomeAt(this.time);
-    const isOver = this.port ? outcome && outcome.to === undefined : this.atNow;
-    if (isOver) this.seek(0, 0);
+    if (this.isOver) this.seek(0, 0);
     this.showAlert(null);
     this._start({ drivesCluster: Boolean(this.port) });
   }
@@ -177,7 +214,16 @@ export class Playback extends Steps {
     const { film, trace } = this;
     film.setOpenEnded(this.drivesCluster);
 
-    const speedup = this.pendingFaults.size ? PENDING_FAULT_SPEEDUP : 1;
+    // A reader who has just injected a fault wants to see it, and has stopped reading.
+    const isHurrying = this.pendingFaults.size > 0;
+    const secondsLeft = this._readingSecondsLeft - elapsedSeconds * this.paceFactor;
+    this._readingSecondsLeft = isHurrying ? 0 : Math.max(0, secondsLeft);
+    if (this.isHolding) {
+      this._measureLag(false, elapsedSeconds);
+      return;
+    }
+
+    const speedup = isHurrying ? PENDING_FAULT_SPEEDUP : 1;
     const previousTime = this._smoothTime ?? this.time;
     let targetTime = this._timeAfter(previousTime, elapsedSeconds * speedup);
     // A lagging cluster sends its events in bursts. Playing at its average rate evens them out.
@@ -190,18 +236,24 @@ export class Playback extends Steps {
       elapsedSeconds,
     );
 
-    // A live animation pauses when it reaches its outcome.
-    const outcomeTime = film.outcome?.from ?? Infinity;
-    if (this.port && this.time < outcomeTime && smoothTime >= outcomeTime) {
-      this.seek(outcomeTime);
+    const stop = this._nextStop();
+    const outcomeTime = this._outcomeTime();
+    if (stop && eventTime(stop) <= smoothTime && eventTime(stop) < outcomeTime) {
+      this._stopAt(stop);
+      return;
+    }
+    if (smoothTime >= outcomeTime) {
+      this.seek(Math.max(this.time, outcomeTime));
       this.pause();
       return;
     }
 
-    const shownTime = this.reducedMotion ? this._lastCaptionTime(smoothTime) : smoothTime;
-    this.time = Math.max(this.time, shownTime);
-    this.count = trace.countAt(this.time);
-    this.furthestTime = Math.max(this.furthestTime, this.time);
+    if (!this.reducedMotion) this._glideTo(smoothTime, stop);
+    // At a constant speed the picture does not wait, so the caption that is next is the latest one.
+    if (!isHurrying && !this._readingSecondsLeft) {
+      const latestCaption = film.shownCaptionAt(this.time, this.count);
+      if (!isSameCaption(latestCaption, this._captionBeingRead)) this._beginReading(latestCaption);
+    }
     this.keepClusterAhead();
 
     if (smoothTime >= trace.now - TIME_EPSILON && !this.drivesCluster) {
@@ -219,6 +271,7 @@ export class Playback extends Steps {
     this._stalledFraction = 0;
     this._clusterRate = 0;
     this._previousNow = this.trace.now;
+    this._takeCaptionAtCursor(); // It has been on the screen during the pause.
     this.film.setOpenEnded(drivesCluster);
     this.keepClusterAhead();
     this.refresh();
@@ -232,7 +285,7 @@ export class Playback extends Steps {
    */
   _timeAfter(time, elapsedSeconds) {
     const { film } = this;
-    if (this.speed !== null && !this.reducedMotion) return time + elapsedSeconds * this.speed;
+    if (!this._followsFilm) return time + elapsedSeconds * this.speed;
 
     if (this._position === null || this._positionVersion !== film.version) {
       this._position = film.position(time);
@@ -243,13 +296,60 @@ export class Playback extends Steps {
     return film.timeAt(this._position);
   }
 
+  /** Return the time at which a live animation pauses to state its outcome, or Infinity. */
+  _outcomeTime() {
+    const { outcome } = this.film;
+    if (!this.port || !outcome) return Infinity;
+    // The cursor may have passed a final outcome before the kernel knew that nothing would follow.
+    const isFinal = outcome.to === undefined;
+    return isFinal || this.time < outcome.from ? outcome.from : Infinity;
+  }
+
+  /** Return the next caption at which the picture stands still, if there is one. */
+  _nextStop() {
+    if (!this._followsFilm && !this.advancesByClick) return undefined;
+    const captions = this.film.captionsAfter(this.time, this.count);
+    if (!this.pendingFaults.size) return captions[0];
+    const faultTime = this.trace.time[this.pendingFaults.firstSeq] ?? Infinity;
+    return captions.find((caption) => eventTime(caption) >= faultTime);
+  }
+
   /**
-   * Return the time of the last captioned event at or before a time.
-   * @param {number} time
+   * Move the cursor to just after a caption's step, and give the reader time for it.
+   * @param {Caption} caption
    */
-  _lastCaptionTime(time) {
-    const eventTimes = this.film.captions.filter((caption) => !isGap(caption)).map(eventTime);
-    return eventTimes.findLast((candidate) => candidate <= time) ?? 0;
+  _stopAt(caption) {
+    const time = Math.max(this.time, eventTime(caption));
+    // Further steps of the same instant must not be shown yet, or they would contradict the words.
+    const count = caption.seq === undefined ? undefined : this.trace.stepEnd(caption.seq);
+    this.seek(time, count);
+    this._beginReading(caption);
+    if (this.advancesByClick) this.pause();
+  }
+
+  /**
+   * Move the cursor forward within the motion between two captions.
+   * @param {number} time
+   * @param {Caption | undefined} nextStop
+   */
+  _glideTo(time, nextStop) {
+    this.time = Math.max(this.time, time);
+    this.furthestTime = Math.max(this.furthestTime, this.time);
+    // Captions of one instant get slightly later times, and their steps have to wait for them.
+    const count = this.trace.countAt(this.time);
+    if (count <= (nextStop?.seq ?? Infinity)) this.count = count;
+  }
+
+  /** @param {Caption | undefined} caption */
+  _beginReading(caption) {
+    this._captionBeingRead = caption;
+    this._readingSecondsLeft = caption?.hold ?? 0;
+  }
+
+  /** Keep the caption at the cursor, without waiting for it to be read. */
+  _takeCaptionAtCursor() {
+    this._captionBeingRead = this.film.shownCaptionAt(this.time, this.count);
+    this._readingSecondsLeft = 0;
   }
 
   /**
@@ -269,4 +369,13 @@ export class Playback extends Steps {
     this.isLagging =
       this._stalledFraction > (this.isLagging ? LAG_END_THRESHOLD : LAG_BEGIN_THRESHOLD);
   }
+}
+
+/**
+ * Compare two captions by their times, because an update from the kernel replaces the objects.
+ * @param {Caption | undefined} first
+ * @param {Caption | undefined} second
+ */
+function isSameCaption(first, second) {
+  return first?.from === second?.from;
 }

@@ -16,6 +16,7 @@ import { Legend } from "./legend.js";
 import { upperBound } from "./numbers.js";
 import { watchSize, watchTheme, watchVisibility } from "./page.js";
 import { Playback } from "./playback.js";
+import { watchPreference } from "./preference.js";
 import { RunStrip } from "./runs.js";
 import { CHANGE_HIGHLIGHT_SECONDS, LOSS_FADE_SECONDS, NOTE_SECONDS, scene } from "./scene.js";
 import { Timeline } from "./timeline.js";
@@ -112,14 +113,18 @@ export class Player extends Playback {
     this._assemblePage();
 
     this._theme = watchTheme(root, () => this.refresh());
+    const preference = watchPreference((isOn) => this.setAdvancesByClick(isOn));
     /** @type {(() => void)[]} The functions that remove the player's listeners. */
     this._cleanups = [
       this._theme.dispose,
+      preference.dispose,
       this._listenToKeys(),
       watchSize(root, () => this._resize()),
       watchVisibility(root, (isVisible) => {
         this._isVisible = isVisible;
-        if (isVisible) this.refresh();
+        this.lastFrameStamp = null;
+        if (isVisible) preference.recall();
+        this.refresh();
       }),
     ];
     this._resize();
@@ -171,6 +176,7 @@ export class Player extends Playback {
         { class: "lk-doors" },
         frame.menu.element,
         this.debugger?.keysButton ?? controls.stepToggle,
+        this.debugger ? null : controls.clickSwitch,
         controls.paceMenu,
       ),
       controls.stepToolbar,
@@ -183,6 +189,7 @@ export class Player extends Playback {
     const label = `${trace.title || "Cluster"}: the run, moment by moment. ${KEY_SUMMARY}`;
     root.dataset.layout = trace.layout;
     root.classList.toggle("lk-debugging", Boolean(this.debugger));
+    root.classList.toggle("lk-has-kernel", Boolean(this.port));
     root.classList.toggle("lk-steered", this.isSteered);
     root.tabIndex = -1;
     setAttribute(root, "role", "group");
@@ -295,6 +302,13 @@ export class Player extends Playback {
     this._glyphs = null;
     if (!otherTrace && this.session) this.session.compared = null;
     this.frame.resize({ force: true });
+    this.refresh();
+  }
+
+  /** @param {boolean} isOn Whether playback waits at each caption until Next is pressed. */
+  setAdvancesByClick(isOn) {
+    // A debugger has no captions, and the minimal layout has no switch to turn this off again.
+    this.advancesByClick = isOn && !this.debugger && this.trace.layout !== "minimal";
     this.refresh();
   }
 
@@ -430,16 +444,18 @@ export class Player extends Playback {
   /* --- Drawing --- */
 
   /**
-   * Request a drawing in the next animation frame.
+   * Request a drawing in the next animation frame. Off the screen there are no frames, so playback
+   * waits, and with it a live cluster.
    * @override
    */
   refresh() {
-    if (this.disposed || this._frameRequest) return;
+    if (this.disposed || this._frameRequest || !this._isVisible) return;
     this._frameRequest = requestAnimationFrame((timestamp) => this._onAnimationFrame(timestamp));
   }
 
   _resize() {
     this.frame.resize();
+    this.timeline.hideCutNames();
     this.refresh();
   }
 
@@ -457,7 +473,7 @@ export class Player extends Playback {
     if (this.playing) this.refresh();
 
     // The first and last frames of playback draw everything, which includes the Play button.
-    if (this._isVisible) this.draw(isFirstFrame || !this.playing, timestamp);
+    this.draw(isFirstFrame || !this.playing, timestamp);
   }
 
   /**
@@ -541,7 +557,7 @@ export class Player extends Playback {
    */
   _hasStoryMovedOn() {
     const roleChangeCount = upperBound(this.trace.roleChanges, this.count - 1);
-    const key = `${roleChangeCount} ${this.film.indexAt(this.time)}`;
+    const key = `${roleChangeCount} ${this.film.indexAt(this.time)} ${this.isHolding}`;
     const hasChanged = key !== this._storyKey;
     this._storyKey = key;
     return hasChanged;
@@ -565,10 +581,10 @@ export class Player extends Playback {
     this.timeline.drawBookmarks(this.bookmarks.inCurrentRun);
   }
 
-  /** Announce the outcome, and during playback each new caption. */
+  /** Announce the outcome, and each caption that playback reaches. */
   _announceCaption() {
     let phrase = this.film.outcomeAt(this.time)?.phrases[0];
-    if (this.playing) phrase ??= this.film.shownCaptionAt(this.time)?.words;
+    if (this.playing || this.advancesByClick) phrase ??= this.caption?.words;
     if (!phrase || String(phrase) === this._announcedPhrase) return;
     this._announcedPhrase = String(phrase);
     this.announce(formatPhrase(phrase));

@@ -69,7 +69,7 @@ export function scene(trace, time, options = {}) {
   const members = nodes.filter((node) => node.record.member);
   const leaders = nodes.filter((node) => node.look === "leader");
 
-  const captionedLosses = isCaptioned ? lossesInCaption(trace, time) : new Set();
+  const captionedLosses = isCaptioned ? lossesInCaption(trace, time, count) : new Set();
   const allFlights = flightsAt(trace, world, { time, count, fadeSeconds: fade, captionedLosses });
   const flights = sampleFlights(allFlights);
 
@@ -288,11 +288,12 @@ function flightsAt(trace, world, { time, count, fadeSeconds, captionedLosses }) 
  * Return the sends of the lost messages that the caption at a time is about.
  * @param {Trace} trace
  * @param {number} time
+ * @param {number} count
  * @returns {Set<number>}
  */
-function lossesInCaption(trace, time) {
+function lossesInCaption(trace, time, count) {
   if (trace.film.outcomeAt(time)) return new Set();
-  const caption = trace.film.shownCaptionAt(time);
+  const caption = trace.film.shownCaptionAt(time, count);
   if (caption?.kind !== "loss") return new Set();
   return new Set(caption.messages?.map(([id]) => trace.sendOf.get(id)));
 }

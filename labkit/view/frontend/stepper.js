@@ -8,7 +8,6 @@ import { html, setChildren } from "./dom.js";
 const BASIC_UNIT_NAMES = {
   event: "events",
   message: "messages",
-  moment: "captions",
   violation: "violations",
   bookmark: "bookmarks",
 };

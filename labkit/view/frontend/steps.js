@@ -99,10 +99,6 @@ export class Steps {
    * @param {Direction} direction
    */
   stepOnce(unit, direction) {
-    if (unit.kind === "moment") {
-      this.jump(direction);
-      return;
-    }
     this.pause();
     if (unit.kind === "event") this._stepByEvent(direction);
     else if (unit.kind === "bookmark") this.bookmarks.step(direction);

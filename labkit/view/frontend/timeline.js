@@ -15,11 +15,17 @@ const DRAG_THRESHOLD_PIXELS = 5;
 /** A timeline that scrolls shows the current chapter at this fraction of its width. */
 const SCROLL_ANCHOR = 0.4;
 
+/** A chapter's name takes two lines if it has more characters than this. */
+const MAX_ONE_LINE_LENGTH = 16;
+/** A longer name loses its last words, or one chapter would take up much of the timeline. */
+const MAX_NAME_LENGTH = 48;
+
 export class Timeline {
   /** @type {Chapter[]} The chapters that are shown. */
   _chapters = [];
   _currentIndex = -1;
-  // These identify what the blocks and the bookmarks' flags were last drawn for.
+  // These identify what the blocks, their names and the bookmarks' flags were last drawn for.
+  _namesKey = "";
   _blocksKey = "";
   _flagsKey = "";
 
@@ -44,7 +50,7 @@ export class Timeline {
         role: "slider",
         "aria-label": "Time",
         "aria-valuemin": 0,
-        onscroll: () => this._hideCutNames(),
+        onscroll: () => this.hideCutNames(),
       },
       this.flags,
       this.track,
@@ -81,6 +87,12 @@ export class Timeline {
     if (currentIndex !== this._currentIndex) {
       this._currentIndex = currentIndex;
       this._scrollTo(this._block(currentIndex));
+    }
+    // Measuring the names is slow, so it is done only when they may have moved.
+    const namesKey = `${currentIndex} ${this.track.textContent}`;
+    if (namesKey !== this._namesKey) {
+      this._namesKey = namesKey;
+      this.hideCutNames();
     }
 
     const chapter = this._chapters[currentIndex];
@@ -139,14 +151,13 @@ export class Timeline {
     this.element.scrollTo({ left, behavior: "instant" });
   }
 
-  /** Hide the name of a chapter that has scrolled so far that only the name's end would show. */
-  _hideCutNames() {
-    const { left } = this.element.getBoundingClientRect();
-    for (const block of this.track.children) {
-      block.toggleAttribute(
-        "data-cut",
-        block.firstElementChild.getBoundingClientRect().left < left,
-      );
+  /** Hide the names of the chapters that an edge of the timeline would cut. */
+  hideCutNames() {
+    const { left, right } = this.element.getBoundingClientRect();
+    const blocks = [...this.track.children];
+    const nameBoxes = blocks.map((block) => block.firstElementChild.getBoundingClientRect());
+    for (const [index, box] of nameBoxes.entries()) {
+      blocks[index].toggleAttribute("data-cut", box.left < left || box.right > right);
     }
   }
 
@@ -255,6 +266,26 @@ export class Timeline {
 function fillBlock(block, { kind, weight, heading, subheading }) {
   setAttribute(block, "class", `lk-chapter lk-chapter-${kind}`);
   block.style.flexGrow = weight.toFixed(2);
-  setText(block.firstChild, heading);
+  setText(block.firstChild, inTwoLines(heading));
   setText(block.lastChild, subheading);
+}
+
+/**
+ * Break a chapter's name into at most two lines of similar length. Its block is then made wide
+ * enough for them, so that no word is cut.
+ * @param {string} name
+ */
+function inTwoLines(name) {
+  if (name.length <= MAX_ONE_LINE_LENGTH) return name;
+  const words = name.split(" ");
+  const wordCount = words.length;
+  while (words.length > 1 && words.join(" ").length > MAX_NAME_LENGTH) words.pop();
+  if (words.length < wordCount) words.push("…");
+
+  const halfLength = words.join(" ").length / 2;
+  let firstLine = words.shift();
+  while (words.length > 1 && firstLine.length + words[0].length / 2 < halfLength) {
+    firstLine += ` ${words.shift()}`;
+  }
+  return `${firstLine}\n${words.join(" ")}`;
 }

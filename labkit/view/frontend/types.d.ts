@@ -209,7 +209,7 @@ export interface Story {
   /** The conclusion that the last frame shows. */
   outcome?: Outcome | null;
   /** For each node or client, every change in the result of the `watch` function. */
-  watched?: Record<string, [time: number, text: string, colour: string | null][]>;
+  watched?: Record<string, [seq: number, text: string, colour: string | null][]>;
 }
 
 /** A sentence, and the stretch of the run during which it is shown. */
@@ -218,7 +218,7 @@ export interface Caption {
   from: number;
   /** When it ends. */
   to: number;
-  /** How many real seconds it takes at the normal pace. */
+  /** How many real seconds the picture moves, at the normal pace. */
   seconds: number;
   /** What it describes. In "quiet" nothing changes; in "same" earlier steps repeat. */
   kind: "step" | "loss" | "fault" | "violation" | "quiet" | "same";
@@ -230,8 +230,10 @@ export interface Caption {
   at?: number;
   /** How many of the real seconds pass before `at`. */
   lead?: number;
-  /** Set on a "quiet" or "same" caption if the previous caption no longer fits the picture. */
-  headline?: boolean;
+  /** How many more real seconds the picture stands still at the event. A gap has none. */
+  hold?: number;
+  /** The last event of the step that it describes. A loss, a mark and a gap have none. */
+  seq?: number;
   /** The nodes that it concerns, the most important one first. */
   nodes?: string[];
   /** The messages that it concerns, each with the text of its label. */
@@ -459,7 +461,7 @@ export type Direction = 1 | -1;
 
 /** What the arrow keys step by. */
 export interface Unit {
-  /** "event", "message", "change", "moment" (a caption), "violation" or "bookmark". */
+  /** "event", "message", "change", "violation" or "bookmark". */
   kind: string;
   /** For messages: only those of this type. */
   type?: string;
