@@ -11,8 +11,8 @@ if TYPE_CHECKING:
     from jinja2 import Template
     from markupsafe import Markup
 
-# Maps each colour to its CSS variable, its value on a light page and its value on a dark page. The
-# palette follows Okabe and Ito, "Color Universal Design".
+# Maps each colour to its CSS variable, its value on a light page and its value on a dark page.
+# They are those of the player, and "Colours" in docs/views.md gives their meanings.
 COLOURS = {
     "text": ("t", "#1c2026", "#e8eaed"),
     "muted": ("m", "#5d6570", "#9aa4af"),
@@ -20,7 +20,7 @@ COLOURS = {
     "blue": ("b", "#0072b2", "#56b4e9"),
     "on-blue": ("o", "#ffffff", "#0d1a24"),
     "amber": ("a", "#b87a00", "#f0b429"),
-    "fault": ("f", "#b84300", "#ff8a4c"),
+    "fault": ("f", "#c22f1f", "#ff7d6e"),
     "page": ("p", "#f7f9fb", "#1d2126"),
     "soft": ("i", "#e4eef6", "#1f3242"),
     "fault-soft": ("w", "#fbe6dc", "#46291c"),

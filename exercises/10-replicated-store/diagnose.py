@@ -21,6 +21,7 @@ from labkit.authoring import (
     nested_values,
 )
 from labkit.authoring.key_value import Anomaly
+from labkit.view.director import join_names
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 RECENT_SECONDS = 2.0  # seconds before a missed deadline in which to look for its reason
@@ -256,7 +257,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
         past.connected(clerk, id) for id in contacted_nodes if id in SERVERS
     ):
         hint = (
-            f"{clerk} keeps trying {' and '.join(asked_servers)}, which it cannot reach. "
+            f"{clerk} keeps trying {join_names(asked_servers)}, which it cannot reach. "
             "After a timeout, try another server"
         )
         return Cause("asks-the-dead", hint)
@@ -276,7 +277,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
         ]
         return Cause("committed", hint, facts)
     if asked_servers and leader not in asked_servers:
-        receivers = " and ".join(asked_servers)
+        receivers = join_names(asked_servers)
         hint = f"{leader} is the leader, but {clerk} sends its request to {receivers}"
         fact = past.cite(leader, "raft.role", f"{leader} becomes the leader")
         return Cause("leader-not-asked", hint, [fact])

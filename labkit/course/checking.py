@@ -30,6 +30,7 @@ from labkit.course.unrun_edits import find_unrun_edit, open_notebook_path
 from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import markup
 from labkit.engine import debuggers
+from labkit.engine.descriptions import join_names
 from labkit.engine.quiet import Muted, aloud
 from labkit.errors import LabkitError
 from labkit.explore import last_failure
@@ -166,7 +167,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     result = _evaluate(exercise, find, program, seeds=None, failures={})
     lost_points = result.score < result.max
 
-    earlier_lab_names = " and ".join(earlier_labs(program))
+    earlier_lab_names = join_names(earlier_labs(program))
     if uses_own_labs:
         notes.append(
             f"this used your own solution to {earlier_lab_names}, but the grader uses the "

@@ -31,6 +31,7 @@ from labkit.course.kernel import (
 from labkit.course.progress import record_step
 from labkit.course.unrun_edits import find_unrun_edit
 from labkit.display import Card, markup
+from labkit.engine.descriptions import join_names
 from labkit.engine.quiet import noticing
 from labkit.engine.trace import Trace
 from labkit.engine.tracebacks import program_stack
@@ -278,7 +279,7 @@ def _is_shared_message(
 
 def _verdict(check: StepCheck, notebook: dict[str, Any], holds_reference: bool) -> StepVerdict:
     """Judge a step. `holds_reference` says that reference code still replaces the learner's."""
-    names = " and ".join(check.writes)
+    names = join_names(check.writes)
     if problem := find_failed_cell(check.writes, executed_cells(notebook), notebook):
         return StepVerdict(problem, wrong=True)
     if _is_unwritten(check, notebook):
@@ -413,7 +414,7 @@ def _card(
 ) -> StepCard:
     footer = ""
     if uses_reference:
-        names = escape(" and ".join(check.writes))
+        names = escape(join_names(check.writes))
         footer = f"<p>Until it passes, the cells below use the reference {names}.</p>"
 
     hints = _hints_html(check, verdict)

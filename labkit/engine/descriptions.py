@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -61,6 +62,8 @@ _SETTINGS_TEMPLATES = {
 
 # With less room than this, `brief` gives the size of a long collection instead of its first items.
 _MIN_LENGTH_FOR_ITEMS = 60
+# A sentence lists at most this many names, and then the number of the others.
+MAX_NAMES = 5
 
 
 def describe(event: Event, trace: Trace | None = None) -> str:
@@ -70,6 +73,10 @@ def describe(event: Event, trace: Trace | None = None) -> str:
         event: The event.
         trace: Its trace. With it, the text names the message that was delivered, dropped or held.
     """
+    return reword_twins(_describe(event, trace))
+
+
+def _describe(event: Event, trace: Trace | None) -> str:
     kind = event.kind
     if kind in _TEXT_TEMPLATES:
         return _TEXT_TEMPLATES[kind].format(node=event.node, data=event.data)
@@ -80,7 +87,7 @@ def describe(event: Event, trace: Trace | None = None) -> str:
         settings = _settings_text(event.data)
         return _SETTINGS_TEMPLATES[kind].format(node=event.node, settings=settings)
     if kind in ("deliver", "drop", "wait", "retime"):
-        return describe_in_transit(event, _message_text(event, trace))
+        return _describe_in_transit(event, _message_text(event, trace))
     if kind == "partition":
         return f"partition: {sides(event.data)}"
     if kind == "link":
@@ -90,7 +97,7 @@ def describe(event: Event, trace: Trace | None = None) -> str:
     return _describe_node_event(event)
 
 
-def describe_in_transit(event: Event, message: str) -> str:
+def _describe_in_transit(event: Event, message: str) -> str:
     """Describe a "deliver", "drop", "wait" or "retime" event, given the text of its message."""
     if event.kind == "deliver":
         return f"{event.node} receives {message} from {event.peer}"
@@ -137,6 +144,20 @@ def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:
         ids = list(group)
         group_texts.append(f"{len(ids)} nodes" if len(ids) > most else " ".join(ids))
     return " | ".join(group_texts)
+
+
+def join_names(names: Iterable[object]) -> str:
+    """Join names as in "n1, n2 and n3". A long list ends with "and 4 others"."""
+    texts = [str(name) for name in names]
+    if len(texts) > MAX_NAMES + 1:  # "and 1 others" would be no shorter than the name
+        texts = [*texts[:MAX_NAMES], f"{len(texts) - MAX_NAMES} others"]
+    parts = [", ".join(texts[:-1]), *texts[-1:]]
+    return " and ".join(part for part in parts if part)
+
+
+def reword_twins(text: str) -> str:
+    """Make the possessive of a twin's id readable: that of n1' becomes "n1's twin's"."""
+    return re.sub(r"(?<=\w)''s\b", "'s twin's", text)
 
 
 def id_list(ids: Sequence[str], most: int = 6) -> str:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from typing import Any
 
+from labkit.engine.descriptions import join_names
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 
@@ -49,7 +50,7 @@ class Difference:
         if first_text == second_text:  # Rounding or abbreviating has hidden the difference.
             first_text = json.dumps(self.first)
             second_text = json.dumps(self.second)
-        location_text = f" on {' and '.join(self.nodes)}" if self.nodes else ""
+        location_text = f" on {join_names(self.nodes)}" if self.nodes else ""
         return (
             f"event {self.seq}, at {self.time:.6g} s{location_text}\n"
             f"  one run:     {first_text}\n"

@@ -135,7 +135,8 @@ class Counterexample(Displayable):
         trace: Trace = self.run.trace
         if not trace.marks:
             trace.mark(self.violation.seq, self.violation.message)
-            trace.marks[0]["nodes"] = list(self.violation.nodes)
+            # A missed deadline is later than the last event before it, which carries the mark.
+            trace.marks[0] |= {"time": self.violation.time, "nodes": list(self.violation.nodes)}
         return trace
 
     @property

@@ -28,6 +28,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import NamedTuple
 
+from labkit.engine.descriptions import join_names
 from labkit.shared_memory.graph import FLUSH, STEP, Action, Graph
 from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
 
@@ -60,7 +61,7 @@ def find_deadlock(graph: Graph) -> Lasso | None:
     for component in components:
         stuck_processes = [process for process in range(graph.n) if component.is_stuck(process)]
         if stuck_processes and component.has_fair_cycle():
-            names = " and ".join(f"p{process}" for process in stuck_processes)
+            names = join_names(f"p{process}" for process in stuck_processes)
             wait_or_waits = "waits" if len(stuck_processes) == 1 else "wait"
             loop = component.cycle(component.entry, fair_to=range(graph.n))
             return Lasso(

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from labkit.engine.descriptions import join_names
 from labkit.shared_memory.memory import typed_key
 from labkit.shared_memory.process import CRITICAL, DONE, LocalState
 
@@ -86,7 +87,7 @@ def _check_mutual_exclusion(state: GlobalState) -> str | None:
     critical_processes = [f"p{me}" for me, phase in enumerate(state.phases) if phase == CRITICAL]
     if len(critical_processes) < 2:
         return None
-    return f"{' and '.join(critical_processes)} are in the critical section at the same time"
+    return f"{join_names(critical_processes)} are in the critical section at the same time"
 
 
 def _check_agreement(state: GlobalState) -> str | None:
@@ -101,7 +102,7 @@ def _check_validity(state: GlobalState) -> str | None:
     proposed_keys = {typed_key(value) for value in state.inputs}
     for me, decision in state.results.items():
         if typed_key(decision) not in proposed_keys:
-            proposals = " and ".join(sorted({repr(value) for value in state.inputs}))
+            proposals = join_names(sorted({repr(value) for value in state.inputs}))
             return f"p{me} decides {decision!r}, which no process proposed (only {proposals})"
     return None
 

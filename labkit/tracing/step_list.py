@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from labkit.engine.descriptions import brief, describe, describe_in_transit
+from labkit.engine.descriptions import DROP_REASONS, brief, describe, sides
 from labkit.engine.links import without_scope
 from labkit.engine.observation import NodeStepKind
 from labkit.engine.state import Event
@@ -259,7 +259,7 @@ class StepList:
         if event.kind in ("duplicate", "corrupt"):
             step = self._add_for(event, "fault", _without_subject(describe(event), event))
         else:
-            text = describe_in_transit(event, self._message_text(event))
+            text = _transit_text(event, self._message_text(event))
             step = self._add_for(event, "fault", text)
         step.node = "network"
         self._message_faults[event.id] = step.number
@@ -298,6 +298,10 @@ class StepList:
         elif event.kind == "link":
             step.node = "network"
             step.text = _link_text(event)
+        elif event.kind == "partition":
+            step.text = f"is partitioned: {sides(event.data)}"
+        elif event.kind == "heal":
+            step.text = "heals"
         self._faults[event.kind, event.node, event.peer] = step.number
         running_step = self._running_step
         if event.kind == "crash" and running_step is not None and running_step.node == event.node:
@@ -322,6 +326,16 @@ def _set_cause(step: RecordedStep, cause: int | None) -> None:
 def _without_subject(sentence: str, event: Event) -> str:
     sentence = sentence.removeprefix("the network ")
     return sentence.removeprefix(f"{event.node} ").removeprefix(f"{event.node}'s ")
+
+
+def _transit_text(event: Event, message: str) -> str:
+    """Say what the network does to a message, in a "drop" or a "retime" event."""
+    subject = f"{message} from {event.peer} to {event.node}"
+    if event.kind == "drop":
+        return f"loses {subject}: {DROP_REASONS.get(event.data, event.data)}"
+    if event.data == "deliver":
+        return f"delivers {subject} early"
+    return f"delays {subject} to {event.due:g} s"
 
 
 def _damage_text(event: Event) -> str:

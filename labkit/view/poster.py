@@ -351,15 +351,15 @@ def _flight_shapes(flight: DrawnFlight, places: dict[str, Place], radius: float)
 
     tail = f"M{x:.1f} {y:.1f}l{-18 * direction_x:.1f} {-18 * direction_y:.1f}"
     return (
-        f'<path d="{tail}" {ink(stroke="blue")} stroke-width="2"/>'
-        f'<circle cx="{x:.1f}" cy="{y:.1f}" r="5.5" {ink(fill="blue")}/>'
+        f'<path d="{tail}" {ink(stroke="muted")} stroke-width="2"/>'
+        f'<circle cx="{x:.1f}" cy="{y:.1f}" r="5.5" {ink(fill="muted")}/>'
     )
 
 
 def _node_shapes(node: SceneNode, radius: float) -> str:
     """Draw a node around the origin: a circle, with a crown if it leads or a cross if it's down."""
     if node.look == "leader":
-        style = ink(fill="blue")
+        style = ink(fill="muted" if node.paused else "blue")
     elif node.look == "candidate":
         style = f'{ink(stroke="amber")} fill="none" stroke-width="3.5" stroke-dasharray="6 4"'
     elif node.look == "member":
@@ -374,7 +374,7 @@ def _node_shapes(node: SceneNode, radius: float) -> str:
     elif node.look == "down":
         arm = f"{radius * 0.72:.1f}"
         cross = f"M-{arm} -{arm}L{arm} {arm}M{arm} -{arm}L-{arm} {arm}"
-        shapes += f'<path d="{cross}" {ink(stroke="fault")} stroke-width="2" opacity="0.6"/>'
+        shapes += f'<path d="{cross}" {ink(stroke="muted")} stroke-width="2" opacity="0.6"/>'
     return shapes
 
 

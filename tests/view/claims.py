@@ -213,8 +213,8 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} resumes.": lambda facts, node: facts.happened("resume", node),
     "{} is committed.": _committed,
     "{} entries are committed, up to {}.": lambda facts, _, said: _committed(facts, said),
-    "{} is chosen.": _chosen,
-    "{} is chosen, but {} was already chosen!": lambda facts, now, before: (
+    "The value {} is chosen.": _chosen,
+    "The value {} is chosen, but {} was already chosen!": lambda facts, now, before: (
         now != before and _chosen(facts, now)
     ),
     "{} accepts {}.": lambda facts, node, value: facts.of(node, "accepted_value") == value,
@@ -442,6 +442,9 @@ WHYS: dict[str, Callable[..., bool]] = {
         list(facts.all("phase").values()).count("critical") == 1
     ),
     "{} is in the critical section.": lambda facts, nodes: all(
+        facts.of(node, "phase") == "critical" for node in nodes
+    ),
+    "{} are in the critical section.": lambda facts, nodes: all(
         facts.of(node, "phase") == "critical" for node in nodes
     ),
     "All replicas now have this value.": lambda facts: all(

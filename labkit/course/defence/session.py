@@ -27,6 +27,7 @@ from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
 from labkit.course.defence.visible_state import recorded_state, replayed_state
 from labkit.display import STYLE, Card, markup
+from labkit.engine.descriptions import join_names
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.kernel import main_loop
@@ -360,7 +361,7 @@ def _details_html(question: DefenceQuestion) -> str:
 
 
 def _no_questions(exercise: Exercise) -> Card:
-    nodes = " and ".join(exercise.nodes)
+    nodes = join_names(exercise.nodes)
     return _card(
         f"There are no questions yet, because {nodes} did too little in these runs. Get a part of "
         f"check({exercise.name!r}) to pass."

@@ -31,8 +31,10 @@ class CriticalSectionNarrator(Narrator):
         _, phase = change
         nodes_inside = [other for other in self.run.state if self.get(other, "phase") == CRITICAL]
         if phase == TRYING:
-            if nodes_inside:
-                why: Phrase = ("{} is in the critical section.", nodes_inside)
+            if len(nodes_inside) > 1:
+                why: Phrase = ("{} are in the critical section.", nodes_inside)
+            elif nodes_inside:
+                why = ("{} is in the critical section.", nodes_inside)
             else:
                 why = ("The critical section is empty.",)
             return [Caption(("{} wants to enter the critical section.", node), why, nodes=[node])]

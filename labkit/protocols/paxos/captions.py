@@ -162,15 +162,15 @@ class PaxosNarrator(Narrator):
         if len(self._chosen_values) > 1:
             previous_value = short(self._chosen_values[-2])
             words: Phrase = (
-                "{} is chosen, but {} was already chosen!",
+                "The value {} is chosen, but {} was already chosen!",
                 short(value),
                 previous_value,
             )
             return [Caption(words, nodes=acceptors, weight=HEADLINE, labels=labels, chapter=words)]
-        words = ("{} is chosen.", short(value))
+        words = ("The value {} is chosen.", short(value))
         template = "{} of {} acceptors have accepted it, so every majority includes one of them."
         why = (template, len(acceptors), len(self.members))
-        title = ("{} is chosen", short(value))
+        title = ("The value {} is chosen", short(value))
         return [
             Caption(
                 words,

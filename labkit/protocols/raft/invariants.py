@@ -29,7 +29,7 @@ from labkit.check import (
     show,
 )
 from labkit.check.plain_data import hash_key
-from labkit.engine.descriptions import brief
+from labkit.engine.descriptions import brief, join_names
 from labkit.protocols.raft.diagnose import double_vote, miscounted, mismatch, no_leader, unseated
 
 # Seconds after which every connected server has heard from a new leader. Until then, an election
@@ -77,7 +77,7 @@ def _two_leaders(past: Past, step: Step) -> Violation | None:
         for arrival in _vote_arrivals(past, leader, term):
             assert arrival.message is not None
             evidence.append(cite(arrival.message, f"{arrival.message.sender} votes for {leader}"))
-    text = f"two leaders in term {term}: {' and '.join(leaders)}"
+    text = f"two leaders in term {term}: {join_names(leaders)}"
     return Violation(text, leaders, evidence=evidence, attributes=["term"])
 
 
@@ -222,7 +222,7 @@ def leader_within(seconds: float) -> Rule:
         leaders = [node for node in majority if past.state[node]["role"] == "leader"]
         when = f"{seconds:g} s after the last fault"
         if len(leaders) > 1:
-            text = f"{' and '.join(leaders)} are both leaders {when}"
+            text = f"{join_names(leaders)} are both leaders {when}"
             old_leader = min(leaders, key=lambda node: past.state[node]["term"] or 0)
             evidence = [
                 *_cite_higher_term(past, old_leader),

@@ -6,6 +6,7 @@ other programs. docs/captions.md explains how to write one.
 """
 
 from labkit.catalog.plugins import CaptionWarning
+from labkit.engine.descriptions import join_names
 from labkit.engine.values import plain
 from labkit.view.director.caption import (
     DETAIL,
@@ -32,7 +33,7 @@ from labkit.view.director.elements import (
 from labkit.view.director.focus import Focus, Label
 from labkit.view.director.narrator_set import narrators
 from labkit.view.director.stories import Director, story, transcript
-from labkit.view.director.templates import Phrase, duration, join_names, say, short
+from labkit.view.director.templates import Phrase, duration, say, short
 
 __all__ = [
     "DETAIL",

@@ -7,11 +7,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from labkit.engine.descriptions import join_names
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view.director.caption import NarratedStep, SendRecord
 from labkit.view.director.elements import Element, Tag
-from labkit.view.director.templates import join_names
 from labkit.view.parts import inner
 
 Label = str | tuple[str, str | None] | None  # a text, or a text and its colour

@@ -6,12 +6,10 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from labkit.engine.descriptions import brief
+from labkit.engine.descriptions import brief, join_names, reword_twins
 
 Phrase = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
 _PLACEHOLDER = re.compile(r"\{\}|\(s\)")
-# A caption shows at most this many names, and then the number of the others.
-MAX_NAMES = 5
 
 
 def say(words: Sequence[Any]) -> str:
@@ -45,16 +43,7 @@ def say(words: Sequence[Any]) -> str:
             return join_names(last_value)
         return str(last_value)
 
-    return _PLACEHOLDER.sub(fill, template)
-
-
-def join_names(names: Sequence[str]) -> str:
-    """Join names as in "n1, n2 and n3". A long list ends with "and 4 others"."""
-    names = [str(name) for name in names]
-    if len(names) > MAX_NAMES + 1:  # "and 1 others" would be no shorter than the name
-        names = [*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} others"]
-    parts = [", ".join(names[:-1]), *names[-1:]]
-    return " and ".join(part for part in parts if part)
+    return reword_twins(_PLACEHOLDER.sub(fill, template))
 
 
 def duration(seconds: float) -> str:

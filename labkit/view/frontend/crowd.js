@@ -32,7 +32,7 @@ const LOOK_COLORS = {
   leader: "blue",
   candidate: "amber",
   member: "ink",
-  down: "fault",
+  down: "muted",
   new: "line",
 };
 
@@ -146,7 +146,7 @@ export class Crowd {
     const dots = scene.nodes.map(({ look }, i) => ({
       look,
       shade: shadeOf(values[i], range),
-      color: attribute && look === "member" ? "blue" : LOOK_COLORS[look],
+      color: attribute && look === "member" ? "tint1" : LOOK_COLORS[look],
     }));
     this._updateDotLayer(dots, palette);
 

@@ -284,6 +284,7 @@ function nodeClasses(node, context) {
   const { carry } = context;
   return classes(
     `lk-node lk-${node.look}`,
+    node.paused && "lk-paused",
     context.isSelected && "lk-selected",
     context.isMarked && "lk-marked",
     context.isCause && "lk-lit",

@@ -25,7 +25,7 @@ const FULL_CIRCLE = 2 * Math.PI;
 /** @type {Record<string, string>} */
 const FAULT_SIGNS = { crash: "×", error: "!", restart: "↑", pause: "‖", resume: "▸" };
 /** @type {Record<Relation, string>} The palette's colour for each relation. */
-const RELATION_COLOURS = { here: "fault", past: "blue", future: "green", concurrent: "muted" };
+const RELATION_COLOURS = { here: "text", past: "tint1", future: "tint2", concurrent: "muted" };
 
 /**
  * Where things are in the diagram. All lengths are in CSS pixels.
@@ -189,7 +189,7 @@ function isPartitionOrHeal(kind) {
 function paintNodeLines(sheet, from, to) {
   const { ctx, trace, x, rowY, rowHeight, left, windowSeconds, palette } = sheet;
   const styles = {
-    down: { colour: palette.fault, width: 1.2, dash: [1.5, 5] },
+    down: { colour: palette.muted, width: 1.2, dash: [1.5, 5] },
     leader: { colour: palette.blue, width: Math.min(6, rowHeight * 0.5) },
     candidate: { colour: palette.amber, width: Math.min(4.5, rowHeight * 0.4), dash: [4, 2.5] },
     member: { colour: palette.line, width: 1.4 },

@@ -213,6 +213,14 @@ function formatSettings(settings) {
  * @returns {string}
  */
 export function describeEvent(trace, seq) {
+  return rewordTwins(eventClause(trace, seq));
+}
+
+/**
+ * @param {Trace} trace
+ * @param {number} seq
+ */
+function eventClause(trace, seq) {
   const node = trace.node[seq];
   const peer = trace.peer[seq];
   const data = trace.data[seq];
@@ -346,12 +354,21 @@ export function formatPhrase([template = "", ...values]) {
   let nextIndex = 0;
   /** @type {unknown} */
   let lastValue = null;
-  return template.replace(/\{\}|\(s\)/g, (placeholder) => {
+  const sentence = template.replace(/\{\}|\(s\)/g, (placeholder) => {
     if (placeholder === "(s)") return lastValue === 1 ? "" : "s";
     lastValue = values[nextIndex];
     nextIndex += 1;
     return Array.isArray(lastValue) ? joinNames(lastValue.map(String)) : String(lastValue);
   });
+  return rewordTwins(sentence);
+}
+
+/**
+ * Make the possessive of a twin's id readable: that of n1' becomes "n1's twin's".
+ * @param {string} text
+ */
+function rewordTwins(text) {
+  return text.replaceAll(/(?<=\w)''s\b/g, "'s twin's");
 }
 
 /**

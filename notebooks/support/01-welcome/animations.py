@@ -80,7 +80,10 @@ def _outcome(village: Cluster) -> tuple[str, str]:
     state = village.trace.at(village.now).state
     drops = list(village.trace.select("drop"))
     uninformed_nodes = [node for node in village.ids if not state.get(node, {}).get("heard")]
-    losses = f"Messages lost: {len(drops)} of {len(list(village.trace.select('send')))}."
+    sent_count = len(list(village.trace.select("send")))
+    losses = (
+        f"Messages lost: {len(drops)} of {sent_count}." if sent_count else "Nobody sent a message."
+    )
     if not uninformed_nodes:
         return "Everyone has heard the rumour.", losses
     if len(uninformed_nodes) > 1:

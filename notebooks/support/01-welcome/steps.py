@@ -20,6 +20,7 @@ from labkit.authoring import (
     cite,
     cite_stall,
 )
+from labkit.view.director import join_names
 
 ONE_HOUR = 3600.0  # seconds: longer than any reasonable timeout
 
@@ -59,7 +60,7 @@ def _find_uninformed_nodes(past: Past) -> Violation | None:
     if attempts and all(attempt.dropped for attempt in attempts):
         hint = "Messages get lost, so a node that knows the rumour must keep repeating it"
     return Violation(
-        f"{' and '.join(uninformed_nodes)} never heard the rumour",
+        f"{join_names(uninformed_nodes)} never heard the rumour",
         uninformed_nodes,
         hint,
         evidence=evidence,

@@ -23,6 +23,7 @@ from labkit.authoring import (
 )
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
+from labkit.view.director import join_names
 
 MORNINGS = range(1, 61)
 MAJORITY = 3  # of five
@@ -96,7 +97,7 @@ def _no_leader(past: Past) -> Violation | None:
     favourite = max(candidates, key=lambda node: len(voters(past, node)))
     other_votes = len(voters(past, favourite)) - 1
     if other_votes == 0:
-        text = f"{' and '.join(candidates)} asked for votes, but no server replied Yes"
+        text = f"{join_names(candidates)} asked for votes, but no server replied Yes"
         hint = "To reply to the sender, return a message from the handler: return Yes()"
         return Violation(
             text,

@@ -27,6 +27,7 @@ from labkit.authoring import (
 )
 from labkit.check import ClusterState
 from labkit.explore import Report, Script, SystemModel, explore, invariant
+from labkit.view.director import join_names
 
 from .whole_logs import AlmostRaft, Write
 
@@ -87,7 +88,7 @@ def _find_early_acknowledgement(past: Past, done: Envelope) -> Violation | None:
     if 2 * len(holders) > len(past.nodes):
         return None
     who_has_it = (
-        f"only {' and '.join(holders)} have it" if len(holders) > 1 else "no other server has it"
+        f"only {join_names(holders)} have it" if len(holders) > 1 else "no other server has it"
     )
     hint = "How many of the five servers must have the entry for it to survive the loss of any two?"
     text = f"{done.sender} told Ann that {show(guest)} is saved, but {who_has_it}"

@@ -28,6 +28,7 @@ from labkit.authoring import (
     show,
 )
 from labkit.protocols.gfs import Files
+from labkit.view.director import join_names
 
 from .poem import POEM
 
@@ -53,8 +54,8 @@ def check_placement(find: Callable[[str], Any]) -> str:
         for failed_servers in combinations(SERVERS, 2):
             if set(servers) <= set(failed_servers):
                 raise AssertionError(
-                    f"Page {page} of book {book} is on {' and '.join(servers)}. "
-                    f"If {' and '.join(failed_servers)} fail, it is lost"
+                    f"Page {page} of book {book} is on {join_names(servers)}. "
+                    f"If {join_names(failed_servers)} fail, it is lost"
                 )
 
     load = Counter(server for servers in places.values() for server in servers)

@@ -136,9 +136,12 @@ def check_quorum_size(find: Find) -> str:
         assert size <= n - f, (
             f"{call} returns {size}, but with {f} of the {n} nodes silent, only {n - f} can vote"
         )
+        overlap = f"of {n} nodes may not overlap at all"
+        if 2 * size > n:
+            overlap = f"may overlap in just {2 * size - n} of the {n} nodes, and {f} may lie"
         assert size in safe_sizes, (
-            f"{call} returns {size}. Two such quorums may overlap in just {max(0, 2 * size - n)} "
-            f"of the {n} nodes, and {f} may lie, so they need not share a correct node"
+            f"{call} returns {size}. Two such quorums {overlap}, so they need not share a "
+            "correct node"
         )
         assert size == safe_sizes[0], (
             f"{call} returns {size}. That works, but a smaller quorum does too"
