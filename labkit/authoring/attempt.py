@@ -36,12 +36,14 @@ class Move(NamedTuple):
         verb: "set", "press", "say", or the name of a fault.
         args: The positional arguments.
         options: The keyword arguments.
+        count: The number of events before it.
     """
 
     time: float
     verb: str
     args: tuple[Any, ...]
     options: Mapping[str, Any]
+    count: int
 
 
 class InFlight(NamedTuple):
@@ -94,7 +96,7 @@ class Attempt:
         ... )
         >>> stop = Challenge("stop", lambda: Cluster(Node, size=2), (goal,), controls=("crash",))
         >>> attempt = Attempt(stop)
-        >>> goal.solution(attempt)
+        >>> attempt.solve()
         >>> attempt.achievement
         'n1 is down.'
     """
@@ -193,6 +195,10 @@ class Attempt:
             self.achievement = sentence
             self.achieved_at = self.cluster.now
         return False
+
+    def solve(self) -> None:
+        """Make the moves of the goal's solution."""
+        self._guarded("solution", self.goal.solution, self)
 
     def rewound(self, time: float) -> Attempt:
         """Return a new attempt that has repeated this one up to a virtual `time`."""
@@ -311,7 +317,8 @@ class Attempt:
             *args: Its positional arguments.
             **options: Its keyword arguments.
         """
-        move = Move(time=self.cluster.now, verb=verb, args=args, options=options)
+        event_count = len(self.cluster.trace)
+        move = Move(time=self.cluster.now, verb=verb, args=args, options=options, count=event_count)
         if verb == "set":
             self._set(move)
         elif verb == "press":

@@ -2,10 +2,34 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
+from functools import cache
+from typing import Any
 
+from labkit.authoring.attempt import Attempt
 from labkit.authoring.challenge import Challenge
 from labkit.catalog import CourseError, Unit, current_course, import_file
+from labkit.course import sealed
+from labkit.course.challenge_game import Game
+from labkit.display import STYLE, Card, markup
+from labkit.view import Replay
+from labkit.view.fallback import NOTICE, Fallback
+from labkit.view.kernel import main_loop
+
+_STATIC_HTML = """
+<div class="labkit-result">
+  <style>{{ style|safe }}</style>
+  <div class="said">
+    {% for goal in goals %}
+      <p>{{ "Challenge" if loop.first else "Then" }}: <strong>{{ goal.text }}</strong></p>
+    {% endfor %}
+    <div style="max-width:520px">{{ picture|safe }}</div>
+    {{ notice|safe }}
+  </div>
+</div>
+"""
+_SOLVED_NOTICE = "<p>In a running notebook, this cluster is live, with a hint and a solution.</p>"
 
 
 def challenge(name: str) -> None:
@@ -15,9 +39,41 @@ def challenge(name: str) -> None:
         name: The challenge's name.
 
     Raises:
-        CourseError: There is no such challenge.
+        CourseError: There is no such challenge, or it needs a cell that has not been run.
+        LabkitError: One of the challenge's functions has failed.
     """
-    print(find_challenge(name).goals[0].text)
+    notebook = sys._getframe(1).f_globals
+
+    @cache  # Rewinding must repeat the same program, even if the notebook has redefined it.
+    def find(wanted: str) -> Any:
+        if wanted not in notebook:
+            raise CourseError(
+                f"This challenge needs {wanted}, which is not defined yet. Run the cells above in "
+                "order (Run ▸ Run All Above Selected Cell), then this one again."
+            )
+        return notebook[wanted]
+
+    game = Game(find_challenge(name), find)
+    loop = main_loop()
+    if loop is None:
+        print(_static_card(game.attempt, notice="").text)
+    elif sealed.solved():
+        from IPython.display import display
+
+        display(_static_card(game.attempt, _SOLVED_NOTICE))  # type: ignore[no-untyped-call]
+    else:
+        from labkit.course.challenge_view import ChallengeView
+
+        Fallback(ChallengeView(game, loop).box, _static_card(game.attempt, NOTICE))
+
+
+def _static_card(attempt: Attempt, notice: str) -> Card:
+    """Return the goals and the first frame, which give nothing away."""
+    goals = attempt.challenge.goals
+    focus = attempt.challenge.focus.for_any_run()
+    picture = Replay(attempt.cluster, at=float(attempt.start_time), **vars(focus)).poster()
+    html = markup(_STATIC_HTML, style=STYLE, goals=goals, picture=picture, notice=notice)
+    return Card(str(html), "Challenge: " + " ".join(goal.text for goal in goals))
 
 
 def challenges_of(unit: Unit) -> Sequence[Challenge]:

@@ -14,7 +14,7 @@ from urllib.parse import quote
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, current_course
 from labkit.course import progress
-from labkit.course.progress import Answer, DefenceState, PartScore, PassedStep, Record
+from labkit.course.progress import Answer, DefenceState, PartScore, PassedStep, ReachedGoal, Record
 from labkit.display import Card, markup
 
 _STYLE = """
@@ -95,8 +95,8 @@ class Status:
     Attributes:
         entry: The unit or the lab.
         title: The heading of its notebook.
-        counts: The counts of "tasks", "predictions" or "points". The first decides whether the
-            entry is complete.
+        counts: The counts of "tasks", "predictions", "challenges" or "points". The first
+            decides whether the entry is complete.
         updated: The Unix time of the latest work on it, or 0 if there has been none.
     """
 
@@ -146,7 +146,7 @@ def overview(path: str | None = None) -> Card:
     """
     course = current_course()
     entries = _entries_on_path(course, path)
-    records = _load_records(PartScore, PassedStep, Answer)
+    records = _load_records(PartScore, PassedStep, Answer, ReachedGoal)
     statuses = [_status(entry, records) for entry in entries if entry.notebook.is_file()]
     if not statuses:
         empty_notice = "This folder has no units or labs yet."
@@ -184,7 +184,7 @@ def reset_progress(what: int | str) -> None:
         CourseError: There is no such unit or lab.
     """
     course = current_course()
-    records = _load_records(PartScore, PassedStep, Answer, DefenceState)
+    records = _load_records(PartScore, PassedStep, Answer, ReachedGoal, DefenceState)
     if what != "all":
         entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
         records = _records_of(entry, records)
@@ -281,6 +281,9 @@ def _unit_counts(unit: Unit, records: Sequence[Record]) -> dict[str, Count]:
     if questions := _first_arguments(unit, "run_prediction"):
         answered_questions = {record.name for record in records if isinstance(record, Answer)}
         counts["predictions"] = Count(len(answered_questions), len(questions))
+    if challenges := _first_arguments(unit, "challenge"):
+        met_challenges = {record.name for record in records if isinstance(record, ReachedGoal)}
+        counts["challenges"] = Count(len(met_challenges), len(challenges))
     return counts
 
 
@@ -301,6 +304,7 @@ def _lab_counts(lab: Lab, records: Sequence[Record]) -> dict[str, Count]:
 def _records_of(entry: Unit | Lab, records: Sequence[Record]) -> list[Record]:
     """Select the records that were made in one unit or lab."""
     names: dict[type[Record], set[str]] = {
+        ReachedGoal: _first_arguments(entry, "challenge"),
         PassedStep: _first_arguments(entry, "step"),
         Answer: _first_arguments(entry, "run_prediction"),
     }

@@ -1,4 +1,4 @@
-"""The learner's progress: scores, passed tasks, and answers to questions.
+"""The learner's progress: scores, passed tasks, reached goals, and answers to questions.
 
 It is stored in `.progress/` in the course's folder, or in the folder that `LABKIT_PROGRESS` names.
 Each record is a file of its own and is replaced atomically, so kernels need no lock and a damaged
@@ -46,6 +46,10 @@ class PartScore(Record, frozen=True):
 
 class PassedStep(Record, frozen=True):
     """Records that the step called `name` has passed."""
+
+
+class ReachedGoal(Record, frozen=True):
+    """Records that the learner has reached a goal. `name` is its challenge, and `key` its text."""
 
 
 class Answer(Record, frozen=True):

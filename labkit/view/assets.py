@@ -27,6 +27,11 @@ def steering_style() -> str:
     return _read_bundle("steering.css")
 
 
+def challenge_style() -> str:
+    """Return the additional style sheet of a challenge's live view."""
+    return _read_bundle("challenge.css")
+
+
 def pack(text: str) -> str:
     """Deflate a text and encode it in base64. The frontend's `unpack.js` reverses this."""
     return base64.b64encode(zlib.compress(text.encode(), level=9)).decode()

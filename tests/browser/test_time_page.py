@@ -265,6 +265,8 @@ def test_node_fault_forms_send_their_settings(
 ):
     live_page.click(".lk-node[data-node=n2] .lk-ring")
     form = live_page.locator(f'[data-fold="{fold}"]')
+    expect(form).to_be_hidden()
+    live_page.get_by_text("More faults").click()
     form.locator("summary").click()
     for name, value in fields.items():
         form.locator(f"[name={name}]").fill(value)

@@ -17,7 +17,7 @@ def with_goal(**changes):
 
 def test_a_goal_is_reached_at_the_step_that_reaches_it_and_stays_reached():
     attempt = Attempt(COUNTING)
-    attempt.goal.solution(attempt)
+    attempt.solve()
     attempt.crash("n2")
     assert (attempt.achievement, attempt.achieved_at) == ("n2 and n3 disagree.", 1.5)
 

@@ -1,17 +1,15 @@
 """Every goal of every challenge of the course is as reachable as it claims to be."""
 
 import os
-from collections.abc import Callable
-from functools import cache
 from random import Random
 from typing import Any
 
 import pytest
 
 from labkit.authoring import Attempt, Challenge
-from labkit.catalog import Unit, cells, current_course
+from labkit.catalog import Unit, current_course
 from labkit.course.challenges import challenges_of
-from labkit.course.definitions import Cell, Definitions
+from tests.harness.challenges import finder
 from tests.harness.random_moves import attack
 
 # How often an impossible goal is attacked. An author sets this variable for a deeper search.
@@ -31,30 +29,6 @@ def goals(*, impossible: bool) -> list[Any]:
     ]
 
 
-@cache
-def code_cells(unit: Unit) -> list[Cell]:
-    notebook = cells.read(unit.solved)
-    sources = [cells.source_of(cell) for cell in notebook.cells if cell.cell_type == "code"]
-    return [Cell.parse("", source) for source in sources]
-
-
-@cache
-def finder(unit: Unit) -> Callable[[str], Any]:
-    """A `find` that executes only those statements of the solved notebook that a name needs."""
-    namespace: dict[str, Any] = {"__name__": "__main__"}
-    executed = set()
-
-    def find(name: str) -> Any:
-        for statement in Definitions(code_cells(unit)).select([name]):
-            if statement not in executed:
-                executed.add(statement)
-                cell = next(cell for cell in code_cells(unit) if statement in cell.statements)
-                exec(compile(cell.only([statement]), "a cell", "exec"), namespace)
-        return namespace[name]
-
-    return find
-
-
 def test_challenges_have_different_names():
     names = [challenge.name for _, challenge in CHALLENGES]
     assert len(names) == len(set(names))
@@ -63,7 +37,7 @@ def test_challenges_have_different_names():
 @pytest.mark.parametrize(("unit", "challenge", "index"), goals(impossible=False))
 def test_the_solution_reaches_the_goal_and_replays(unit: Unit, challenge: Challenge, index: int):
     attempt = Attempt(challenge, index, find=finder(unit))
-    attempt.goal.solution(attempt)
+    attempt.solve()
     assert attempt.achievement
 
     replay = attempt.rewound(attempt.cluster.now)
@@ -81,7 +55,7 @@ def test_doing_nothing_does_not_reach_the_goal(unit: Unit, challenge: Challenge,
 @pytest.mark.parametrize(("unit", "challenge", "index"), goals(impossible=True))
 def test_an_impossible_goal_withstands_attacks(unit: Unit, challenge: Challenge, index: int):
     closest = Attempt(challenge, index, find=finder(unit))
-    closest.goal.solution(closest)
+    closest.solve()
     assert closest.achievement is None
 
     # The closest attempt shows on which scale of time something happens.

@@ -162,6 +162,7 @@ class Director:
                 weight=HEADLINE,
                 kind="violation" if mark["kind"] == "violation" else "step",
                 chapter=words,
+                key=mark["label"],
             )
             self._pacing.add(caption, Occasion(time=mark["time"]))
 

@@ -79,7 +79,7 @@ export class CaptionPanel {
     this.element.classList.toggle("lk-outcome", Boolean(outcome));
     this.element.classList.toggle("lk-outdated", isOutdated);
     if (outcome) {
-      this._drawText("Outcome", outcome.phrases.map(formatPhrase));
+      this._drawText(outcome.heading ?? "Outcome", outcome.phrases.map(formatPhrase));
     } else if (isViolation && trace.layout === "compact") {
       // This layout is for reports, which have the verdict above the player.
       this._drawText("", ["Violated here", describeStep(trace, trace.stepAt(this.player.count))]);

@@ -167,7 +167,7 @@ export class Controls {
     const { groups, links } = player.scene;
     const { faultCount } = player.port;
     const isPast = player.inPast();
-    const canHeal = Boolean(groups) || [...links.values()].some((link) => link.cut || link.loss);
+    const canHeal = Boolean(groups) || [...links.values()].some((link) => link.cut || link.clog);
 
     const key = JSON.stringify([
       isPast,
@@ -185,7 +185,7 @@ export class Controls {
     setChildren(
       faultRow,
       player.isChoosingPartition ? this._partitionControls() : this._networkButtons(canHeal),
-      faultCount > 0 && this._exportButton(),
+      faultCount > 0 && player.offers("advanced") && this._exportButton(),
       isPast && html("small", { class: "lk-forks" }, forkNotice),
     );
     if (focusedName) {
@@ -215,9 +215,11 @@ export class Controls {
       title: "Heal the partition",
       onclick: () => player.fault("heal", []),
     });
-    return canHeal
-      ? [partitionButton, allLinksButton, healButton]
-      : [partitionButton, allLinksButton];
+    return [
+      player.offers("partition") && partitionButton,
+      player.offers("advanced") && allLinksButton,
+      canHeal && (player.offers("partition") || player.offers("link")) && healButton,
+    ];
   }
 
   /** Return the row's content while the reader picks the nodes of one side. */

@@ -5,12 +5,10 @@
 import { button, html } from "./dom.js";
 
 /** @import { Player } from "./player.js" */
-/** @import { SceneNode, Value, Values } from "./types.d.ts" */
+/** @import { Child, SceneNode, Value, Values } from "./types.d.ts" */
 
 /** The menu of a node's links has at most this many entries. */
 const MAX_LINK_OPTIONS = 200;
-/** The delay that the "Delay by" button suggests, in virtual seconds. */
-const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
 
 /**
  * One input of a form: a menu if it has `choices`, and otherwise a number.
@@ -27,6 +25,7 @@ const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
 /**
  * @typedef {object} Form
  * @property {string} action The name of the fault.
+ * @property {string} control The control that offers it. See `Player.offers`.
  * @property {string} title
  * @property {string} submitText
  * @property {string} [hint]
@@ -39,6 +38,7 @@ const PROBABILITY_RANGE = { min: 0, max: 1 };
 const NODE_FORMS = [
   {
     action: "slow",
+    control: "slow",
     title: "Slow",
     submitText: "Make slow",
     fields: [{
@@ -51,6 +51,7 @@ const NODE_FORMS = [
   },
   {
     action: "clock",
+    control: "clock",
     title: "Clock",
     submitText: "Change the clock",
     hint: "relative to its current time",
@@ -61,6 +62,7 @@ const NODE_FORMS = [
   },
   {
     action: "clock",
+    control: "advanced",
     title: "Clock, set",
     submitText: "Set the clock",
     fields: [
@@ -70,6 +72,7 @@ const NODE_FORMS = [
   },
   {
     action: "disk",
+    control: "advanced",
     title: "Disk",
     submitText: "Set the disk",
     hint: "empty fields stay unchanged",
@@ -92,6 +95,7 @@ const NODE_FORMS = [
 /** @type {Form} */
 const LINK_FORM = {
   action: "link",
+  control: "advanced",
   title: "Link",
   submitText: "Set the link",
   hint: "probabilities from 0 to 1; empty fields stay unchanged",
@@ -119,18 +123,20 @@ export function nodeFaultControls(player, node, otherIds) {
       title: `A partition with ${id} alone on one side`,
       onclick: () => player.fault("partition", [[id], otherIds]),
     });
-    networkControls.push(cutOffButton, linkMenu(player, id, otherIds));
+    if (player.offers("partition")) networkControls.push(cutOffButton);
+    if (player.offers("link")) networkControls.push(linkMenu(player, id, otherIds));
   }
 
-  const forms = NODE_FORMS.map((form) => {
+  const forms = NODE_FORMS.filter(({ control }) => player.offers(control)).map((form) => {
     /** @param {Values} options */
     const applyFault = (options) => player.fault(form.action, [id], options);
     return foldingForm(form, currentSettings(node, form.action), applyFault);
   });
+  const folds = forms.length > 0 && html("div", { class: "lk-folds" }, forms);
   return [
     html("div", { class: "lk-row" }, buttons, networkControls),
     forkNotice(player),
-    html("div", { class: "lk-folds" }, forms),
+    player.offers("advanced") ? fold("More faults", folds) : folds,
   ];
 }
 
@@ -139,6 +145,7 @@ export function nodeFaultControls(player, node, otherIds) {
  * @param {SceneNode} node
  */
 function stoppedNodeButtons(player, { id }) {
+  if (!player.offers("restart")) return [];
   const onclick = () => player.fault("restart", [id]);
   return [button({ text: "Restart", title: `Restart ${id}`, kind: "lk-primary", onclick })];
 }
@@ -170,7 +177,11 @@ function runningNodeButtons(player, { id, paused }) {
     kind: "lk-primary",
     onclick: () => player.fault("resume", [id]),
   });
-  return [crashButton, restartButton, paused ? resumeButton : pauseButton];
+  return [
+    player.offers("crash") && crashButton,
+    player.offers("restart") && restartButton,
+    player.offers("pause") && (paused ? resumeButton : pauseButton),
+  ];
 }
 
 /**
@@ -240,16 +251,18 @@ export function linkFaultControls(player, { from, to }, settings) {
   const clogButtonOptions = settings.clog
     ? { text: "Release", title: "Deliver all held messages", kind: "lk-primary" }
     : { text: "Clog", title: "Hold every message without dropping any" };
+  const isAdvanced = player.offers("advanced");
   return [
     html(
       "div",
       { class: "lk-row" },
       !isAllLinks && directionMenu,
       button({ ...cutButtonOptions, onclick: () => applyFault({ cut: !settings.cut }) }),
-      button({ ...clogButtonOptions, onclick: () => applyFault({ clog: !settings.clog }) }),
+      isAdvanced &&
+        button({ ...clogButtonOptions, onclick: () => applyFault({ clog: !settings.clog }) }),
     ),
     forkNotice(player),
-    html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, applyFault)),
+    isAdvanced && html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, applyFault)),
   ];
 }
 
@@ -281,23 +294,26 @@ export function messageFaultControls(player, messageId) {
     type: "number",
     min: 0,
     step: "any",
-    value: DEFAULT_MESSAGE_DELAY_SECONDS,
+    value: player.suggestedDelay,
     "aria-label": "Seconds of delay",
   });
   const delayButton = button({
     text: "Delay by",
     title: "Delay this message",
     onclick: () => {
-      const seconds = Number(delayInput.value) || DEFAULT_MESSAGE_DELAY_SECONDS;
+      const seconds = Number(delayInput.value) || player.suggestedDelay;
       player.fault("delay", [messageId], { seconds });
     },
   });
   const delayControls = html("span", { class: "lk-pair" }, delayButton, delayInput, "s");
 
-  return [
-    html("div", { class: "lk-row" }, deliverButton, dropButton, duplicateButton, delayControls),
-    forkNotice(player),
+  const controls = [
+    player.offers("deliver") && deliverButton,
+    player.offers("drop") && dropButton,
+    player.offers("duplicate") && duplicateButton,
+    player.offers("delay") && delayControls,
   ];
+  return [html("div", { class: "lk-row" }, controls), forkNotice(player)];
 }
 
 /** @param {Player} player */
@@ -336,8 +352,16 @@ function foldingForm({ title, submitText, hint, fields }, settings, applyFault) 
     if (Object.keys(options).length) applyFault(options);
   });
 
+  return fold(title, form);
+}
+
+/**
+ * @param {string} title
+ * @param {Child} content What a click on the title shows.
+ */
+function fold(title, content) {
   const summary = html("summary", { tabindex: 0 }, title);
-  return html("details", { class: "lk-fold", "data-fold": title }, summary, form);
+  return html("details", { class: "lk-fold", "data-fold": title }, summary, content);
 }
 
 /**

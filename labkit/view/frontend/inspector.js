@@ -283,7 +283,7 @@ export class Inspector {
   _linkButtons(from, to) {
     return html(
       "div",
-      { class: "lk-row" },
+      { class: "lk-row lk-jumps" },
       button({ text: `Next message ${from} → ${to}`, onclick: () => this._stepByLink(from, to) }),
       button({
         text: `${to} → ${from}`,
@@ -310,7 +310,7 @@ export class Inspector {
       canInjectFault && messageFaultControls(this.player, trace.id[send]),
       definitionList(fields, "lk-fields"),
       definitionList(messageHistory(trace, send, scene.count)),
-      html("div", { class: "lk-row" }, this._messageButtons(send)),
+      html("div", { class: "lk-row lk-jumps" }, this._messageButtons(send)),
     );
   }
 

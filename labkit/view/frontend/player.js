@@ -30,7 +30,10 @@ import { formatPhrase } from "./words.js";
 /** @import { Handlers, Scene, Selection, Unit, Value, Values } from "./types.d.ts" */
 
 /** The faults whose first argument is the id of a message. */
-const MESSAGE_FAULTS = new Set(["drop", "delay", "duplicate", "deliver"]);
+export const MESSAGE_FAULTS = new Set(["drop", "delay", "duplicate", "deliver"]);
+
+/** The delay that the "Delay by" button suggests, in virtual seconds. */
+const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
 
 /** A frame advances playback by at most this many real seconds, so a late frame skips nothing. */
 const MAX_FRAME_SECONDS = 0.1;
@@ -42,6 +45,7 @@ const MAX_FRAME_SECONDS = 0.1;
  * @property {number} [run] This run's number in that tree.
  * @property {boolean} [isSteered] Whether it is the view of a debugging session.
  * @property {number | null} [speed] As for `setPace`.
+ * @property {number} [paceFactor] As for `setPace`.
  * @property {string[] | null} [views] The names of the views to open.
  * @property {(names: string[]) => void} [onviews] Called when the reader opens or closes a view.
  * @property {Bookmark[]} [bookmarks] The bookmarks of all runs. The player modifies this list.
@@ -77,6 +81,7 @@ export class Player extends Playback {
    */
   constructor(root, trace, options = {}) {
     super(trace, options.port ?? null, options.speed ?? null);
+    this.paceFactor = options.paceFactor ?? 1;
     this.root = root;
     this.session = options.session ?? null;
     this.runNumber = options.run ?? 0;
@@ -149,6 +154,7 @@ export class Player extends Playback {
       clickNode: (id) => this._clickNode(id),
       fault: (action, args) => this.fault(action, args),
       whyNoFaults: () => this.whyNoFaults(),
+      offers: (control) => this.offers(control),
       stepBy: (unit, direction) => this.stepBy(unit, direction),
     };
   }
@@ -243,6 +249,19 @@ export class Player extends Playback {
   /** Return why no fault can be injected, or null if one can. */
   whyNoFaults() {
     return this.port ? null : "this is a recording";
+  }
+
+  /**
+   * Return whether a live view has a control. Only that of a challenge lacks some.
+   * @param {string} _control The name of a fault, or "advanced" for what no challenge offers.
+   */
+  offers(_control) {
+    return true;
+  }
+
+  /** The virtual seconds by which the reader is invited to delay a message. */
+  get suggestedDelay() {
+    return DEFAULT_MESSAGE_DELAY_SECONDS;
   }
 
   /**

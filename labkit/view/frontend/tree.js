@@ -103,7 +103,7 @@ export class RunTree {
   _openPlayer(run, options) {
     this._onRunHidden(this.current);
     this.current = run;
-    this.player = new Player(this.root, this.trace(run), {
+    this.player = this._createPlayer(this.trace(run), {
       run,
       session: this,
       bookmarks: this.bookmarks,
@@ -161,6 +161,14 @@ export class RunTree {
   }
 
   /* --- For subclasses to override --- */
+
+  /**
+   * @param {Trace} trace
+   * @param {PlayerOptions} options
+   */
+  _createPlayer(trace, options) {
+    return new Player(this.root, trace, options);
+  }
 
   /** Called when the player has drawn its whole page. */
   onDrawn() {}

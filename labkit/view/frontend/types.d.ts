@@ -284,6 +284,9 @@ export interface Outcome {
   to?: number;
   /** The headline, followed by the details. */
   phrases: Phrase[];
+  /** In a challenge: why the picture stops, and the small line above the headline. */
+  kind?: "reached" | "impossible" | "idle" | "over";
+  heading?: string;
 }
 
 /** Consecutive captions that form one block of the timeline. */
@@ -545,6 +548,8 @@ export interface Handlers {
   fault: (action: string, args: Value[]) => void;
   /** Return why no fault can be injected, or null if one can. */
   whyNoFaults: () => string | null;
+  /** Return whether a live view has a control, such as "partition". */
+  offers: (control: string) => boolean;
   /** Choose what the arrow keys step by, and take a step if a direction is given. */
   stepBy: (unit: Unit, direction?: Direction) => void;
 }
@@ -612,7 +617,11 @@ export interface WidgetModel<State, Message = unknown> {
 export type LiveModel = WidgetModel<
   {
     /** `steered` says what opened the view of a debugging session. */
-    header: TraceHeader & { steered?: "cell" | "replay"; is_of_failure?: boolean };
+    header: TraceHeader & {
+      steered?: "cell" | "replay";
+      is_of_failure?: boolean;
+      is_challenge?: boolean;
+    };
     speed: number | null;
     views: string[];
     _css: string;
@@ -621,7 +630,14 @@ export type LiveModel = WidgetModel<
 >;
 
 /** Any message from the kernel. */
-export type KernelMessage = EventsMessage | MoreMessage | ForkedMessage | GoMessage | StatusMessage;
+export type KernelMessage =
+  | EventsMessage
+  | MoreMessage
+  | ForkedMessage
+  | GoMessage
+  | StatusMessage
+  | AttemptMessage
+  | ChallengeMessage;
 
 /** A moment of one of the runs. */
 export interface Cursor {
@@ -706,6 +722,10 @@ export interface EventsMessage {
   fault_count?: number;
   /** Why the request failed. */
   error: string | null;
+  /** In a challenge: the readings that are new. */
+  readings?: Reading[];
+  /** In a challenge: all times at which a parameter changes. */
+  changes?: number[];
   /** In answer to "hello": the time at which the view opens. */
   open_at?: number;
   /** In answer to "hello": whether the cursor stays there, instead of playing on to the end. */
@@ -737,3 +757,59 @@ export interface ForkedMessage {
   /** Why the fork failed. */
   error: string | null;
 }
+
+/** A challenge's status line, and whether each of its actions is enabled, from a time on. */
+export interface Reading {
+  time: number;
+  status: string;
+  enabled: boolean[];
+}
+
+/** What the learner can do in an attempt at a challenge. */
+export interface ChallengeOffer {
+  /** The names of the faults, and the labels of the actions. */
+  controls: string[];
+  actions: string[];
+  /** The virtual seconds that the control "delay" suggests. */
+  delay: number;
+  /** Whether any slider can be moved. */
+  has_sliders: boolean;
+  hint: string;
+  /** The position of the goal among the challenge's goals, from 0, and their number. */
+  goal: number;
+  goal_count: number;
+  /** Whether the attempt began as "Show me". */
+  is_helped: boolean;
+  /** What "Show me" says, each at a time and after a number of events. */
+  remarks: { time: number; count: number; text: string }[];
+}
+
+/** The texts below a challenge's timeline. Each may be empty. */
+export interface ChallengeNotes {
+  /** Why the goal is impossible. */
+  explanation: string;
+  /** What the learner should know about the latest move. */
+  notice: string;
+}
+
+/** A new run of a challenge, which replaces the current one. */
+export interface AttemptMessage {
+  type: "attempt";
+  run: number;
+  header: TraceHeader;
+  /** How many events it shares with the run before it. */
+  shared: number;
+  /** Where the cursor goes. */
+  time: number;
+  offer: ChallengeOffer;
+  notes: ChallengeNotes;
+}
+
+/** The other messages of a challenge: a slider was moved, the notes changed, or a request failed. */
+export type ChallengeMessage =
+  & { run?: undefined }
+  & (
+    | { type: "slid"; name: string; position: number }
+    | { type: "notes"; notes: ChallengeNotes }
+    | { type: "refused"; error: string }
+  );

@@ -1,4 +1,5 @@
 /* The entry point of the live view, an anywidget. Its Python side is labkit/view/live.py. */
+import { ChallengeSession } from "./challenge.js";
 import { html } from "./dom.js";
 import { Session } from "./session.js";
 import { SteeredSession } from "./steering.js";
@@ -24,6 +25,17 @@ function hideOwnRecordings(viewId) {
   return () => globalThis.removeEventListener("message", listener);
 }
 
+/**
+ * @param {LiveModel} model
+ * @param {HTMLElement} root
+ */
+function createSession(model, root) {
+  const header = model.get("header");
+  if (header.is_challenge) return new ChallengeSession(model, root);
+  if (header.steered) return new SteeredSession(model, root);
+  return new Session(model, root);
+}
+
 export default {
   /**
    * @param {{model: LiveModel, el: HTMLElement}} widget
@@ -39,8 +51,7 @@ export default {
     host.attachShadow({ mode: "open" }).append(html("style", {}, model.get("_css")), root);
     el.append(host);
 
-    const isSteered = Boolean(model.get("header").steered);
-    const session = isSteered ? new SteeredSession(model, root) : new Session(model, root);
+    const session = createSession(model, root);
     const stopHidingRecordings = hideOwnRecordings(session.header.run);
     return () => {
       stopHidingRecordings();

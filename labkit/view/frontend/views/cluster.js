@@ -29,14 +29,14 @@ export const clusterView = {
  * @param {Handlers} handlers
  * @returns {Panel}
  */
-function detailedPanel(trace, { clickNode, select, fault, whyNoFaults, palette }) {
+function detailedPanel(trace, { clickNode, select, fault, whyNoFaults, offers, palette }) {
   const picture = new Picture(trace, {
     onnode: clickNode,
     onmessage: (seq) => select({ type: "message", id: seq }),
     onclear: () => select(null),
     onlink: (link) => select({ type: "link", id: link }),
     onsplit: (groups) => fault("partition", groups),
-    maySplit: () => !whyNoFaults(),
+    maySplit: () => !whyNoFaults() && offers("partition"),
     palette,
   });
   const holder = html("div", { class: "lk-canvas" }, picture.parts);

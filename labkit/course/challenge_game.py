@@ -1,0 +1,262 @@
+"""A learner's progress through one challenge: the goal, the attempt on screen, and its story."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
+
+from labkit.authoring.attempt import Attempt, Move
+from labkit.authoring.challenge import Challenge
+from labkit.course import progress
+from labkit.view.live import OUTCOME_DELAY
+
+# An impossible goal is explained after this many attempts, or after this many moves in all of them.
+# By then the learner has had several ideas, and has not yet given up.
+ATTEMPTS_BEFORE_EXPLANATION = 3
+MOVES_BEFORE_EXPLANATION = 10
+# Under a heavy load, the run ends before its horizon if this many events follow the last move.
+MAX_UNATTENDED_EVENTS = 100_000
+
+
+class Reading(NamedTuple):
+    """The status line, and whether each action is enabled, from a virtual time on."""
+
+    time: float
+    status: str
+    enabled: list[bool]
+
+
+class Stop(NamedTuple):
+    """A moment at which the picture pauses.
+
+    Attributes:
+        kind: "reached", "impossible", "idle" if nothing can happen without a move, or "over".
+        time: The virtual time.
+        heading: The small line above the sentences.
+        sentences: The headline, and what follows it.
+    """
+
+    kind: str
+    time: float
+    heading: str
+    sentences: tuple[str, ...]
+
+
+class Game:
+    """The state of a challenge's view, apart from its widgets.
+
+    Args:
+        challenge: The challenge.
+        find: Looks up a name in the notebook.
+
+    Attributes:
+        attempt: The attempt on screen. It runs ahead of the picture.
+        readings: Its readings so far, in order.
+        is_helped: Whether it began as "Show me", so that it is not the learner's own.
+        script: The moves that "Show me" has yet to make.
+        explanation: Why the goal is impossible, once that may be said, or else "".
+        notice: What the learner should know about the latest move, or "".
+    """
+
+    def __init__(self, challenge: Challenge, find: Callable[[str], Any] | None = None):
+        self.challenge = challenge
+        self._find = find
+        self.choose_goal(0)
+
+    # --- beginning an attempt
+
+    def choose_goal(self, goal_index: int) -> None:
+        """Begin the first attempt at the goal with this `goal_index`."""
+        self._begin(Attempt(self.challenge, goal_index, find=self._find))
+        self.explanation = ""
+        self._attempt_count = 0
+        self._move_count = 0
+
+    def start_again(self) -> None:
+        """Begin a new attempt, with the parameters with which the learner's last one began."""
+        self._count_attempt()
+        self._begin(self._new_attempt(self._own_values))
+
+    def show_solution(self) -> None:
+        """Begin an attempt that makes the solution's moves as it runs."""
+        solved = self._new_attempt({})
+        solved.solve()
+        own_values = self._own_values
+        self._begin(self._new_attempt(solved.initial_values))
+        self._own_values = own_values
+        self.is_helped = True
+        self.script = deque(solved.moves)
+        self._script_end = solved.cluster.now
+
+    def _new_attempt(self, values: Mapping[str, Any]) -> Attempt:
+        return Attempt(self.challenge, self.attempt.goal_index, values=values, find=self._find)
+
+    def _begin(self, attempt: Attempt) -> None:
+        self.attempt = attempt
+        self.readings: list[Reading] = []
+        self.is_helped = False
+        self.notice = ""
+        self._own_values = attempt.initial_values
+        self.script: deque[Move] = deque()
+        self._script_end: float | None = None
+        self._has_uncounted_moves = False
+        self._is_achievement_seen = False
+        self._read()
+
+    # --- moving and running
+
+    def move(self, time: float, verb: str, *args: Any, **options: Any) -> None:
+        """Make a move at a virtual `time`, and forget what came after that time.
+
+        Args:
+            time: The moment on screen.
+            verb: As for `Attempt.make`.
+            *args: As for `Attempt.make`.
+            **options: As for `Attempt.make`.
+        """
+        attempt = self.attempt
+        time = max(time, attempt.start_time)
+        restarts = verb == "set" and self.challenge.parameter(args[0]).apply is None
+        if restarts:
+            self._restart_with(*args, time=time)
+            return
+
+        takes_moves_back = any(move.time > time for move in attempt.moves)
+        if time < attempt.cluster.now:
+            attempt = attempt.rewound(time)
+        was_achieved = attempt.achievement is not None
+        attempt.make(verb, *args, **options)
+
+        if takes_moves_back:
+            self._count_attempt()
+        self.attempt = attempt
+        self.readings = [reading for reading in self.readings if reading.time <= time]
+        self.notice = ""
+        self.script.clear()
+        self._script_end = None
+        self._is_achievement_seen = self._is_achievement_seen and was_achieved
+        self._read()
+        self._count_move()
+
+    def _restart_with(self, name: str, value: Any, *, time: float) -> None:
+        """Change a parameter that cannot be applied to a running cluster."""
+        self.challenge.check_value(name, value)
+        attempt = self._new_attempt(self.attempt.values_at(time) | {name: value})
+        self._count_attempt()
+        self._begin(attempt)
+        parameter = self.challenge.parameter(name)
+        self.notice = f"{parameter.label} is now {parameter.text(value)}: the cluster starts again."
+        self._count_move()
+
+    def step(self, limit: float) -> bool:
+        """Run on a little, at most to the virtual time `limit`. Return False if the run is over."""
+        attempt = self.attempt
+        cluster = attempt.cluster
+        while self.script and self.script[0].time <= cluster.now:
+            move = self.script.popleft()
+            attempt.make(move.verb, *move.args, **move.options)
+            self._read()
+
+        target = min(limit, self._end().time)
+        if self.script:
+            target = min(target, self.script[0].time)
+        # Playback stands still at single steps, so each needs a reading. At a constant speed it
+        # does not, and there may be thousands of steps in a second.
+        if self.challenge.speed is None and cluster.loop.heap:
+            target = min(target, cluster.loop.heap[0][0])
+        if target <= cluster.now:
+            return False
+        attempt.advance(target)
+        self._read()
+        return True
+
+    def _read(self) -> None:
+        attempt = self.attempt
+        reading = Reading(
+            time=attempt.cluster.now,
+            status=attempt.status,
+            enabled=[attempt.can_press(action.label) for action in self.challenge.actions],
+        )
+        if not self.readings or reading[1:] != self.readings[-1][1:]:
+            self.readings.append(reading)
+
+    # --- stops
+
+    def next_stop(self) -> Stop | None:
+        """Return where the picture must pause, as far as the run has got."""
+        attempt = self.attempt
+        end = self._end()
+        has_ended = attempt.cluster.now >= end.time and not self.script
+        if attempt.achievement is None or attempt.achieved_at is None:
+            return end if has_ended else None
+        if self._is_achievement_seen and has_ended and end.time > attempt.achieved_at:
+            return end
+        return self._achievement(attempt.achievement, attempt.achieved_at)
+
+    def _achievement(self, sentence: str, time: float) -> Stop:
+        if self.is_helped:
+            advice = "To do it yourself, press “Start again”."
+            return Stop("reached", time, "Shown to you", (sentence, advice))
+        return Stop("reached", time, "✓ Goal reached", (sentence,))
+
+    def _end(self) -> Stop:
+        """Return where the run ends unless somebody acts."""
+        attempt = self.attempt
+        cluster = attempt.cluster
+        if self._script_end is not None:
+            time = self._script_end + OUTCOME_DELAY
+            if attempt.goal.impossible:
+                return Stop("impossible", time, "The closest attempt", ("It cannot be done.",))
+            return Stop("over", time, "Your turn", ("Press “Start again”, and do it yourself.",))
+
+        last_move = attempt.moves[-1] if attempt.moves else None
+        attended_until = last_move.time if last_move else attempt.start_time
+        if not cluster.loop.heap:
+            last_event = cluster.trace[-1].time
+            time = max(attended_until, last_event) + OUTCOME_DELAY
+            return Stop("idle", time, "Your move", ("Nothing more happens until you act.",))
+
+        time = attended_until + self.challenge.horizon
+        if len(cluster.trace) - (last_move.count if last_move else 0) > MAX_UNATTENDED_EVENTS:
+            time = min(time, cluster.now)
+        advice = "Make a move, go back on the timeline, or start again."
+        return Stop("over", time, "Your move", ("The cluster waits for you.", advice))
+
+    def arrive(self) -> None:
+        """Note that the picture has reached the next stop."""
+        stop = self.next_stop()
+        if stop is None:
+            return
+        if stop.kind == "reached":
+            self._is_achievement_seen = True
+            if not self.is_helped:
+                record = progress.ReachedGoal(name=self.challenge.name, key=self.attempt.goal.text)
+                self.notice = progress.save(record)
+        elif stop.kind == "impossible":
+            self.explanation = self.attempt.goal.impossible
+        elif stop.kind == "over":
+            self._count_attempt()
+
+    @property
+    def was_reached(self) -> bool:
+        """Whether the learner has ever reached the current goal."""
+        record = progress.load(progress.ReachedGoal, self.challenge.name, self.attempt.goal.text)
+        return record is not None
+
+    # --- the learner's effort
+
+    def _count_move(self) -> None:
+        self._has_uncounted_moves = True
+        self._move_count += 1
+        if self._move_count >= MOVES_BEFORE_EXPLANATION:
+            self.explanation = self.attempt.goal.impossible
+
+    def _count_attempt(self) -> None:
+        """Count an attempt that has ended, unless the learner did nothing in it."""
+        if not self._has_uncounted_moves:
+            return
+        self._has_uncounted_moves = False
+        self._attempt_count += 1
+        if self._attempt_count >= ATTEMPTS_BEFORE_EXPLANATION:
+            self.explanation = self.attempt.goal.impossible

@@ -1,0 +1,148 @@
+"""Drives a challenge in a notebook as a learner does."""
+
+import json
+from typing import Any
+
+from playwright.sync_api import Locator, Page, expect
+
+from labkit.course.challenge_game import Game
+from labkit.course.challenge_view import ChallengeView
+from labkit.view import assets
+
+# A challenge plays in real time, and its kernel shares the processor with other tests.
+PATIENCE_MILLISECONDS = 60_000
+
+# Renders the widget with a model whose kernel is the function `answer`, which returns the replies.
+_MOUNT = """async ({script, values}) => {
+  const widget = await import(URL.createObjectURL(new Blob([script], {type: "text/javascript"})));
+  const listeners = new Set();
+  const model = {
+    get: (name) => values[name],
+    on: (_, listener) => listeners.add(listener),
+    off: (_, listener) => listeners.delete(listener),
+    async send(request) {
+      const {replies, goal} = JSON.parse(await window.answer(JSON.stringify(request)));
+      document.querySelector("#goal").innerHTML = goal;
+      for (const reply of replies) [...listeners].forEach((listener) => listener(reply));
+    },
+  };
+  widget.default.render({model, el: document.querySelector(".labkit-widget")});
+}"""
+_PAGE = """<!DOCTYPE html><html lang="en" style="color-scheme:light dark"><title>A challenge</title>
+<main class="labkit-widget"><div id="goal"></div></main></html>"""
+
+
+class ViewWithoutKernel(ChallengeView):
+    """A view that returns its replies instead of sending them."""
+
+    def __init__(self, game: Game):
+        self.sent: list[dict[str, Any]] = []
+        super().__init__(game, loop=None)
+
+    def send(self, content, buffers=None):
+        self.sent.append(content)
+
+    def ask(self, request: dict[str, Any]) -> list[dict[str, Any]]:
+        """Answer a request, and return everything that was sent since the last one."""
+        self.answer(request)
+        replies = self.sent
+        self.sent = []
+        return replies
+
+
+def show_without_jupyter(page: Page, game: Game) -> "ChallengePage":
+    """Show a challenge on an empty page, with this process as its kernel. It has no sliders."""
+    view = ViewWithoutKernel(game)
+
+    def answer(request: str) -> str:
+        replies = view.ask(json.loads(request))
+        return json.dumps({"replies": replies, "goal": view.box.children[0].value})
+
+    page.expose_function("answer", answer)
+    page.set_content(_PAGE)
+    values = {name: getattr(view, name) for name in ("header", "speed", "views", "_css")}
+    page.evaluate(_MOUNT, {"script": assets.script("widget.js"), "values": values})
+    return ChallengePage(page)
+
+
+class ChallengePage:
+    """The challenge with this position among those on a page.
+
+    Attributes:
+        box: The goal, the sliders and the player.
+    """
+
+    def __init__(self, page: Page, position: int = 0):
+        self.page = page
+        self.box = page.locator(".labkit-widget:has(.labkit-goal)").nth(position)
+        self.box.scroll_into_view_if_needed(timeout=PATIENCE_MILLISECONDS)
+        expect(self.button("Show me")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
+
+    def button(self, label: str) -> Locator:
+        """The button with exactly this text."""
+        return self.box.get_by_role("button", name=label, exact=True)
+
+    def node(self, id: str) -> Locator:
+        return self.box.locator(f".lk-node[data-node='{id}']")
+
+    def move(self, target: Locator, key: str | None = None) -> None:
+        """Click something that makes a move, or press a `key` on it, and wait for the new run."""
+        old_player = self.box.locator(".lk-story").element_handle()
+        if key is None:
+            target.click()
+        else:
+            target.press(key)
+        self.page.wait_for_function(
+            "old => !old.isConnected", arg=old_player, timeout=PATIENCE_MILLISECONDS
+        )
+
+    def press(self, label: str) -> None:
+        """Click an action, "Show me", "Start again", "Next goal" or "Heal"."""
+        self.move(self.button(label))
+
+    def on_node(self, id: str, label: str) -> None:
+        """Click a node, and then a button of its menu, such as "Crash"."""
+        self.node(id).locator(".lk-ring").click()
+        self._choose(label)
+
+    def on_message(self, text: str, label: str) -> None:
+        """Choose a message such as "Vote n1 → n2" while paused, and then a button of its menu."""
+        self.box.locator(".lk-flying button", has_text=text).first.click()
+        self._choose(label)
+
+    def _choose(self, label: str) -> None:
+        self.move(self.box.locator(".lk-inspector").get_by_role("button", name=label, exact=True))
+
+    def split(self, *ids: str) -> None:
+        """Partition these nodes from the others."""
+        self.button("Partition").click()
+        for id in ids:
+            self.node(id).locator(".lk-ring").click()
+        self.press("Split")
+
+    def slider(self, label: str) -> Locator:
+        return self.box.locator(".widget-slider", has_text=label)
+
+    def slide(self, label: str, steps: int) -> None:
+        """Move a slider by a number of values, with the keyboard."""
+        for _ in range(abs(steps)):
+            handle = self.slider(label).get_by_role("slider")
+            self.move(handle, "ArrowRight" if steps > 0 else "ArrowLeft")
+
+    def play(self, speed: float | None = None) -> None:
+        """Play, if paused. A `speed` of the menu, such as 5, makes waiting shorter."""
+        if speed is not None:
+            self.box.locator(".lk-pace").select_option(f"even {speed:g}")
+        if self.box.locator(".lk-play").get_attribute("aria-label") != "Pause":
+            self.box.locator(".lk-play").click()
+
+    def play_until(self, target: Locator) -> None:
+        """Play until something is on the screen, and pause."""
+        self.play()
+        target.first.wait_for(state="attached", timeout=PATIENCE_MILLISECONDS)
+        self.box.locator(".lk-timeline").press(" ")
+
+    def expect_stop(self, heading: str) -> None:
+        """Wait for the picture to pause under a heading, such as "Goal reached"."""
+        expect(self.box.locator(".lk-when")).to_contain_text(heading, timeout=PATIENCE_MILLISECONDS)
+        expect(self.box.locator(".lk-play")).not_to_have_attribute("aria-label", "Pause")
