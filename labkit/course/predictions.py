@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ast
 import asyncio
-import io
 import linecache
 import sys
 from base64 import b64encode
@@ -22,15 +21,12 @@ from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view import Replay
+from labkit.view.figures.style import themed_svg
 from labkit.view.kernel import main_loop
 from labkit.view.question import Question, QuestionPanel
 
 # The relative error up to which a typed number counts as close to the answer.
 CLOSE_RELATIVE_ERROR = 0.1
-# Inserted into a figure's SVG. On a dark page it inverts the brightness and keeps the hues.
-_DARK_MODE_STYLE = (
-    b"<style>@media (prefers-color-scheme:dark){svg{filter:invert(1) hue-rotate(180deg)}}</style>"
-)
 
 _REVEALED_HTML = """
 <div class="labkit-result">
@@ -283,7 +279,5 @@ def _render_evidence(show: Any) -> str:
 
 
 def _render_figure(figure: Any) -> str:
-    buffer = io.BytesIO()
-    figure.savefig(buffer, format="svg", metadata={"Date": None})
-    svg = buffer.getvalue().replace(b"<defs>", _DARK_MODE_STYLE + b"<defs>", 1)
+    svg = themed_svg(figure).encode()
     return f'<img class="figure" alt="" src="data:image/svg+xml;base64,{b64encode(svg).decode()}">'

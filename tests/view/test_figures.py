@@ -4,9 +4,11 @@ import re
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import matplotlib
 import pytest
+from IPython.core.formatters import DisplayFormatter
 from matplotlib.colors import to_hex
 
 from labkit import Cluster
@@ -74,3 +76,16 @@ def test_suspicions_are_drawn_in_the_suspects_lane_and_marked_true_or_false():
 def test_the_suspicions_figure_refuses_nodes_without_a_failure_detector():
     with pytest.raises(LabkitError, match="no node has the attribute suspects"):
         suspicions(ring_run())
+
+
+def test_a_figure_in_a_notebook_turns_dark_on_a_dark_page(monkeypatch):
+    import matplotlib.pyplot as plt
+
+    shell = SimpleNamespace(display_formatter=DisplayFormatter())
+    monkeypatch.setattr("IPython.get_ipython", lambda: shell)
+    monkeypatch.setattr("matplotlib_inline.backend_inline.set_matplotlib_formats", lambda: None)
+    with matplotlib.rc_context():
+        figures.use_style()
+        bundle, _ = shell.display_formatter.format(plt.figure())
+    assert '<svg class="labkit-figure"' in bundle["image/svg+xml"]
+    assert "(prefers-color-scheme:dark){.labkit-figure{filter:invert" in bundle["image/svg+xml"]

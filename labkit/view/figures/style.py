@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.trace import Trace
@@ -9,6 +10,7 @@ from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
 
 # These can be told apart with any colour vision: Okabe and Ito, "Color Universal Design", 2008.
 COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#000000")
@@ -17,11 +19,20 @@ LINES = ("-", "--", "-.", ":", (0, (5, 1, 1, 1, 1, 1)), (0, (7, 2)), (0, (1, 3))
 GREY = "#767676"
 FAULT = "#d55e00"
 
+# On a dark page, this inverts a figure's brightness and keeps its hues. It names a class, because
+# some hosts put the SVG straight into the page, where the rule would reach every other picture.
+_FIGURE_CLASS = "labkit-figure"
+_DARK_STYLE = (
+    "<style>@media (prefers-color-scheme:dark)"
+    f"{{.{_FIGURE_CLASS}{{filter:invert(1) hue-rotate(180deg)}}}}</style>"
+)
+
 
 def use_style() -> None:
     """Set matplotlib's defaults to labkit's colours and sizes.
 
-    In a notebook, figures are then shown as SVG, which is the same each time a cell is run.
+    In a notebook, figures are then shown as SVG, which follows the theme, and is the same each
+    time a cell is run.
     """
     import matplotlib as mpl
     from cycler import cycler
@@ -44,8 +55,19 @@ def use_style() -> None:
         from matplotlib_inline.backend_inline import set_matplotlib_formats
     except ImportError:
         return
-    if get_ipython() is not None:  # type: ignore[no-untyped-call]
-        set_matplotlib_formats("svg", metadata={"Date": None})
+    shell = get_ipython()  # type: ignore[no-untyped-call]
+    if shell is not None:
+        set_matplotlib_formats()  # none of matplotlib's own, which are white on a dark page
+        formatter = shell.display_formatter.formatters["image/svg+xml"]
+        formatter.for_type("matplotlib.figure.Figure", themed_svg)
+
+
+def themed_svg(figure: Figure) -> str:
+    """Return a `figure` as SVG that turns dark on a dark page."""
+    buffer = io.StringIO()
+    figure.savefig(buffer, format="svg", bbox_inches="tight", metadata={"Date": None})
+    svg = buffer.getvalue().replace("<svg ", f'<svg class="{_FIGURE_CLASS}" ', 1)
+    return svg.replace("<defs>", f"{_DARK_STYLE}<defs>", 1)
 
 
 def axes(ax: Axes | None, width: float, height: float) -> Axes:
