@@ -1,30 +1,19 @@
-"""The tasks on load balancing and retry storms accept other answers, and explain wrong ones."""
+"""The tasks and the challenges on load balancing and retry storms."""
 
-import asyncio
+import math
 
-import ipywidgets as widgets
 import pytest
-import traitlets
 
-from labkit.catalog import import_file
+from labkit import Cluster
+from labkit.authoring import Attempt
 from labkit.course.steps import find_step
-from labkit.protocols.load_balancing.nodes.policies import RoundRobin
-from tests.harness.suites import COURSE
+from labkit.units.retry_storms import challenges as storm
+from labkit.units.retry_storms.service import Customers, Pause, TicketServer
+from labkit.units.spreading_the_load import challenges as shop
 
 
-def observed(
-    widget=widgets.FloatSlider, passed=lambda change: change["new"], names="value", **options
-):
-    """Make a `load_control` whose widget calls `set_load(passed(change))`."""
-
-    def load_control(set_load):
-        control = widget(
-            **({"min": 0.1, "max": 1.2} | options if "options" not in options else options)
-        )
-        control.observe(lambda change: set_load(passed(change)), names=names)
-        return widgets.HBox([widgets.Label("Load"), control])
-
-    return load_control
+def first_to_fit_the_formula(rate, work, target):
+    return next(n for n in range(1, 999) if work / (1 - rate * work / n) <= target)
 
 
 def unexpired(waiting, now):
@@ -46,10 +35,9 @@ def judge(step, answer):
     ("step", "answer"),
     [
         (
-            "load control",
-            observed(widgets.IntSlider, lambda change: change.new / 100, min=10, max=120),
+            "enough servers",
+            lambda rate, work, target: math.ceil(rate * work / (1 - work / target)),
         ),
-        ("load control", observed(widgets.Dropdown, options=[0.5, 0.9, 1.1])),
         (
             "two looks",
             lambda servers, length, random: min(random.choices(servers, k=2), key=length),
@@ -66,13 +54,10 @@ def test_another_correct_answer_passes(step, answer):
 @pytest.mark.parametrize(
     ("step", "answer", "expected"),
     [
-        ("load control", lambda set_load: None, "Return the slider"),
-        ("load control", lambda set_load: widgets.FloatSlider(), "set_load was not called"),
-        ("load control", observed(passed=lambda change: change), "not a number"),
-        ("load control", observed(names=traitlets.All), "not a number"),
-        ("load control", observed(passed=lambda change: 0.5), "Wherever the slider is"),
-        ("load control", observed(max=1.0), "must reach 0.5 and 1.1"),
-        ("load control", observed(max=120), "A load of 90% is 0.9"),
+        ("enough servers", lambda rate, work, target: rate * work, "Return a positive int"),
+        ("enough servers", lambda rate, work, target: math.ceil(rate * work), "takes 5.00 s"),
+        ("enough servers", lambda rate, work, target: 9, "8 would be enough"),
+        ("enough servers", first_to_fit_the_formula, "grow without limit"),
         (
             "two looks",
             lambda servers, length, random: min(servers, key=length),
@@ -117,12 +102,45 @@ def test_the_reported_goodput_does_not_exceed_the_capacity():
     )
 
 
-def test_the_live_shop_follows_its_control():
-    async def orders_in_a_minute(load):
-        (unit,) = (unit for unit in COURSE.units if unit.name == "spreading-the-load")
-        cluster, set_load = import_file(unit, "live").live_shop(RoundRobin)
-        await asyncio.to_thread(set_load, load)
-        cluster.run(60.0)
-        return cluster.nodes["crowd"].asked
+@pytest.mark.parametrize(
+    ("policy", "limit"),
+    [
+        ("random", shop.ROUND_ROBIN_LIMIT),
+        ("round robin", shop.ROUND_ROBIN_LIMIT),
+        ("least connections", shop.BEST_LIMIT),
+    ],
+)
+def test_the_uneven_shop_turns_orders_away_at_every_load_above_the_limit(policy, limit):
+    (challenge,) = shop.CHALLENGES
+    for load in challenge.parameter("load").values:
+        if load > limit:
+            attempt = Attempt(challenge, 1, values={"load": load, "policy": policy})
+            assert attempt.run(
+                until=lambda cluster: cluster.nodes["crowd"].refused, limit=shop.TRIAL_SECONDS
+            )
 
-    assert asyncio.run(orders_in_a_minute(1.25)) == pytest.approx(600, rel=0.15)
+
+def test_the_storm_does_not_end_at_the_next_load_above_the_goal():
+    attempt = Attempt(*storm.CHALLENGES, values={"load": storm.HIGHEST_SAFE_LOAD + 10})
+    attempt.press(storm.PAUSE_BUTTON)
+    assert not attempt.run(until=storm.has_recovered)
+
+
+def test_a_recovery_at_a_low_load_does_not_count_for_a_higher_one():
+    attempt = Attempt(*storm.CHALLENGES, values={"load": 10})
+    attempt.press(storm.PAUSE_BUTTON)
+    assert attempt.run(until=storm.has_recovered)
+    assert "Try a higher one" in attempt.status
+
+    attempt.set("load", storm.NORMAL_LOAD)
+    attempt.run(5.0)
+    assert attempt.achievement is None
+
+
+def test_a_reply_to_an_attempt_that_has_timed_out_serves_nobody():
+    cluster = Cluster(nodes={"apps": Customers, "server": TicketServer}, seed=1, latency=0.05)
+    cluster.run(0.0)
+    cluster.send("server", "server", Pause(seconds=2.5))
+    cluster.run(3.0)
+    assert cluster.nodes["apps"].late_replies > 0
+    assert cluster.nodes["apps"].served == 0

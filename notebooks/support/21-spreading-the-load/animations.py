@@ -12,9 +12,52 @@ from typing import Any
 from labkit import Cluster
 from labkit.protocols.load_balancing import Request
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import (
+    Element,
+    Item,
+    Label,
+    NarratedStep,
+    Queue,
+    Records,
+    SendRecord,
+    Tag,
+    join_names,
+)
 
-LONG_QUEUE = 3  # the number of waiting orders from which a queue is drawn in red
+LONG_QUEUE = 3  # the number of waiting orders from which a queue gets a caption
+
+
+def label(node: str, state: Mapping[str, Any]) -> Label:
+    """Say whether a server is working."""
+    if "queue" not in state:
+        return "", None
+    if not state["active"]:
+        return "idle", None
+    return "busy", "amber" if state["queue"] else None
+
+
+def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw each server's queue, and the orders that went wrong."""
+    if "queue" in state:
+        return [Queue([Item()] * state["queue"], title="waiting")]
+    if "served" not in state:
+        return []
+    outcomes = [Item(f"{state['served']} served", colour="green")]
+    if state["refused"]:
+        outcomes.append(Item(f"{state['refused']} turned away", colour="red"))
+    if state["failed"]:
+        outcomes.append(Item(f"{state['failed']} failed", colour="red"))
+    return [Records(outcomes, stacked=True)]
+
+
+def tag(flight: SendRecord) -> Tag | None:
+    """Make the orders stand out, and the replies that are bad news."""
+    tags = {
+        "Request": Tag(),
+        "Busy": Tag("full", colour="red"),
+        "Failed": Tag("error", colour="red"),
+    }
+    return tags.get(flight.name)
 
 
 def busy(cluster: Cluster) -> Replay:
@@ -29,31 +72,38 @@ def busy(cluster: Cluster) -> Replay:
         f"{orders[busiest_server] - 1} orders are waiting at {busiest_server}.",
         f"Idle at the same moment: {join_names(idle_servers) or 'none'}.",
     )
-    title = "Do equal turns give equal queues?"
-    start = max(0.0, cluster.now - 4)
     return Replay(
         cluster,
-        title=title,
-        watch=_queue_label,
+        title="Do equal turns give equal queues?",
+        watch=label,
+        draw=draw,
+        messages=tag,
         says={"queue": _queue_caption},
-        start=start,
+        start=max(0.0, cluster.now - 4),
         outcome=outcome,
     )
 
 
 def stale(cluster: Cluster, start: float) -> Replay:
     """Between two reports, all orders go to the server that had the shortest queue."""
+
+    def draw_with_report(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "reported" in state:
+            return [_draw_counts(state["reported"], "orders, as last reported")]
+        return draw(node, state)
+
     orders_by_server = _count_dispatched_orders(cluster, start)
     server, count = orders_by_server.most_common(1)[0]
     outcome = (
         f"{server} got {count} of the last {orders_by_server.total()} orders.",
         "Its queue was empty in the latest report.",
     )
-    title = "Where does the herd go?"
     return Replay(
         cluster,
-        title=title,
-        watch=_queue_label,
+        title="Where does the herd go?",
+        watch=label,
+        draw=draw_with_report,
+        messages=tag,
         says={"queue": _queue_caption},
         start=start,
         outcome=outcome,
@@ -63,20 +113,39 @@ def stale(cluster: Cluster, start: float) -> Replay:
 def faulty(cluster: Cluster, start: float) -> Replay:
     """A server that fails every order at once attracts more than its share."""
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return ("fails at once", "violet") if node == "s1" else _queue_label(node, state)
+    def label_with_fault(node: str, state: Mapping[str, Any]) -> Label:
+        return ("disk full", "red") if node == "s1" else label(node, state)
 
-    orders_by_server = _count_dispatched_orders(cluster, start)
+    def draw_with_counts(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "open" in state:
+            return [_draw_counts(state["open"], "unanswered orders")]
+        return draw(node, state)
+
+    def caption_failure(step: NarratedStep) -> str:
+        if step.node == "balancer":
+            return "s1 fails an order at once, so it looks least busy."
+        return "The customer gets an error."
+
+    orders_by_server = _count_dispatched_orders(cluster, 0.0)
     outcome = (
         f"The faulty server s1 got {orders_by_server['s1']} of {orders_by_server.total()} orders.",
         "A fair share is a quarter.",
     )
-    says = {
-        "Failed": lambda step: "s1 fails an order at once, so its queue is empty again.",
-        "queue": _queue_caption,
-    }
-    title = "Which server looks least busy?"
-    return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)
+    return Replay(
+        cluster,
+        title="Which server looks least busy?",
+        watch=label_with_fault,
+        draw=draw_with_counts,
+        messages=tag,
+        says={"Failed": caption_failure, "queue": _queue_caption},
+        start=start,
+        outcome=outcome,
+    )
+
+
+def _draw_counts(counts: Mapping[str, int], title: str) -> Records:
+    """Draw the number of orders that the balancer believes each server to have."""
+    return Records([f"{server}: {count}" for server, count in counts.items()], title=title)
 
 
 def queues(cluster: Cluster) -> dict[str, int]:
@@ -92,14 +161,6 @@ def _count_dispatched_orders(cluster: Cluster, start: float) -> Counter[str | No
     return Counter(
         event.peer for event in sent if event.time >= start and isinstance(event.data, Request)
     )
-
-
-def _queue_label(node: str, state: Mapping[str, Any]) -> Label:
-    if "queue" not in state:
-        return "", None
-    if not state["active"]:
-        return "idle", "green"
-    return f"{state['queue']} waiting", "red" if state["queue"] >= LONG_QUEUE else "amber"
 
 
 def _queue_caption(step: NarratedStep) -> str | None:

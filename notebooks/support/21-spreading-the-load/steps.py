@@ -1,18 +1,19 @@
 """Checks for the tasks of the unit "Load balancing".
 
-The tasks: a control for the load, and the power of two choices.
+The tasks: the number of servers for a response time, and the power of two choices.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+import math
+from collections.abc import Callable, Sequence
 from random import Random
 from statistics import fmean
 from typing import Any
 
 from labkit.authoring import StepCheck
 
-from .queueing import at_random, simulate
+from .queueing import WORK, at_random, simulate
 
 SERVERS = 100
 LOAD = 0.9
@@ -21,56 +22,56 @@ ORDERS = 20_000
 # the long run.
 TARGET_RESPONSE_SECONDS = 1.6
 
+BUSY_DAY_RATE = 7.2  # orders a second
+PROMISED_SECONDS = 1.0
+# Rows of: orders a second, seconds of work for each, and the target in seconds. No count of servers
+# meets a target exactly, so rounding errors cannot change an answer.
+SHOPS = (
+    (BUSY_DAY_RATE, WORK, PROMISED_SECONDS),
+    (BUSY_DAY_RATE, WORK, 0.6),
+    (BUSY_DAY_RATE, WORK, 8.0),
+    (0.3, 1.0, 2.0),
+    (40.0, 0.25, 1.0),
+    (950.0, 0.1, 0.35),
+)
 
-def _controls(widget: Any) -> Iterator[tuple[Any, str, list[Any]]]:
-    """Yield each slider or menu in a widget, the attribute that moves it, and values to try."""
-    if hasattr(widget, "options"):
-        yield widget, "index", list(range(len(widget.options)))
-    elif hasattr(widget, "step") and hasattr(widget, "min"):
-        yield widget, "value", [widget.min, widget.max]
-    for child in getattr(widget, "children", ()):
-        yield from _controls(child)
 
+def check_server_count(find: Callable[[str], Any]) -> str:
+    """Check the learner's numbers of servers with the formula, and simulate one of them."""
+    servers_needed = find("servers_needed")
+    for rate, work, target in SHOPS:
+        count = servers_needed(rate, work, target)
+        call = f"servers_needed({rate:g}, {work:g}, {target:g}) returned {count!r:.60}"
+        assert isinstance(count, int) and count > 0, f"{call}. Return a positive int."
 
-def check_control(find: Callable[[str], Any]) -> str:
-    """Move the learner's control as a browser does, and look at what `set_load` gets."""
-    loads: list[Any] = []
-    widget = find("load_control")(lambda load: loads.append(load))
-    controls = list(_controls(widget))
-    assert controls, (
-        f"load_control returned {widget!r:.60}. Return the slider, so that the next cell can "
-        "display it."
-    )
-    slider, attribute, positions = controls[0]
-    loads.clear()
-    # Setting the position that it already has notifies nobody, so the first one is tried again.
-    for position in [*positions, positions[0]]:
-        slider.set_state({attribute: position})
-    assert loads, (
-        "We moved your slider, but set_load was not called. Does the slider have an observer?"
-    )
-    for load in loads:
-        assert isinstance(load, int | float), (
-            f"set_load got {load!r:.60}, which is not a number. "
-            'Observe only names="value", and pass on change["new"].'
+        utilisation = rate * work / count
+        assert utilisation < 1, (
+            f"{call}. Their utilisation would be {utilisation:.0%}, so the queues would grow "
+            "without limit. The formula holds only below 100%."
+        )
+        seconds = _response_time(rate, work, count)
+        assert seconds <= target, (
+            f"{call}. At their utilisation of {utilisation:.0%}, an order takes {seconds:.2f} s."
+        )
+        assert _response_time(rate, work, count - 1) > target, (
+            f"{call}, but {count - 1} would be enough."
         )
 
-    low = min(loads)
-    high = max(loads)
-    assert low < high, (
-        f"Wherever the slider is, set_load gets {low:g}. Pass it the slider's new value."
+    count = servers_needed(BUSY_DAY_RATE, WORK, PROMISED_SECONDS)
+    utilisation = BUSY_DAY_RATE * WORK / count
+    simulated = fmean(simulate(at_random, count, utilisation, ORDERS).times)
+    return (
+        f"To answer within {PROMISED_SECONDS:g} s on average, the shop needs {count} servers on "
+        f"its busiest day, each idle {1 - utilisation:.0%} of the time. In a simulation, an order "
+        f"then takes {simulated:.1f} s."
     )
-    assert high <= 2, (
-        f"set_load got {high:g}, which means {high:.0%}. A load of 90% is 0.9, and the most is 2."
-    )
-    assert low <= 0.5 and high >= 1.1, (
-        f"Your control goes from {low:g} to {high:g}. It must reach 0.5 and 1.1."
-    )
-    step = (high - low) * slider.step / (slider.max - slider.min) if attribute == "value" else 0.0
-    assert step < 0.11, (
-        f"Your slider moves the load in steps of {step:g}. Use steps of at most 0.1."
-    )
-    return f"Your control sets the load from {low:.0%} to {high:.0%}. Try it in the next cell."
+
+
+def _response_time(rate: float, work: float, count: int) -> float:
+    """Return the mean response time of `count` M/M/1 queues that share the orders evenly."""
+    if count <= rate * work:
+        return math.inf
+    return work / (1 - rate * work / count)
 
 
 def check_two_choices(find: Callable[[str], Any]) -> str:
@@ -129,6 +130,6 @@ def _explain_slowness(decisions: list[tuple[dict[int, int], int]]) -> str:
 
 
 STEPS = (
-    StepCheck("load control", ("load_control",), check_control),
+    StepCheck("enough servers", ("servers_needed",), check_server_count),
     StepCheck("two looks", ("choose",), check_two_choices),
 )

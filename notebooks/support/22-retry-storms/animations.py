@@ -7,49 +7,132 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep
+from labkit.view.director import (
+    Countdown,
+    Element,
+    Gauge,
+    Item,
+    Label,
+    NarratedStep,
+    Queue,
+    Records,
+    SendRecord,
+    Tag,
+)
 from labkit.view.figures.style import LINES, axes, use_style
 
-# Requests a second. It is also the longest queue that is served within a client's timeout of 1 s.
-CAPACITY = 10
+from .service import CAPACITY, TIMEOUT, Customers
+
 BIN_SECONDS = 4  # seconds over which the timeline averages
+# The sending rate at which its bar is full. A storm at the normal load reaches about 24.
+FULL_SENDING_RATE = 3 * CAPACITY
+LEAD_SECONDS = 1.0  # of normal service, before the pause
+
+
+def label(node: str, state: Mapping[str, Any]) -> Label:
+    """Say how many customers were served, and what the server is doing."""
+    if "line" not in state:
+        return f"{state['served']} served", None
+    if state["pause"]:
+        return "paused", None
+    if not state["active"]:
+        return "idle", None
+    if state["is_too_late"]:
+        return "wasted work", "red"
+    return "serving", "green"
+
+
+def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw the server's queue, and what the customers send and get."""
+    if "line" in state:
+        return _draw_server(state)
+    return _draw_customers(state)
+
+
+def _draw_server(state: Mapping[str, Any]) -> list[Element]:
+    waiting = [Item(since=sent_at, retry=is_retry) for sent_at, is_retry in state["line"]]
+    elements: list[Element] = [Queue(waiting, patience=TIMEOUT)]
+    if state["pause"]:
+        start, end = state["pause"]
+        elements.append(Countdown("pause", start=start, end=end))
+    return elements
+
+
+def _draw_customers(state: Mapping[str, Any]) -> list[Element]:
+    rate = state["sending_rate"]
+    sending = Gauge(
+        round(rate),
+        maximum=FULL_SENDING_RATE,
+        title=f"sent a second (capacity {CAPACITY})",
+        threshold=CAPACITY,
+        colour="red" if round(rate) > CAPACITY else None,
+    )
+    in_time = Item("✓", colour="green")
+    too_late = Item("✕", colour="red")
+    replies = [in_time if was_in_time else too_late for was_in_time in state["were_in_time"]]
+    elements: list[Element] = [sending, Records(replies, title="latest replies: in time?")]
+
+    if state["budget"] is not None:
+        budget = Gauge(state["budget"], maximum=Customers.BURST, title="retry budget", threshold=1)
+        elements.append(budget)
+    if state["refused_retries"]:
+        elements.append(Records([Item(f"retries refused: {state['refused_retries']}", "red")]))
+    return elements
+
+
+def tag(flight: SendRecord) -> Tag | None:
+    """Mark the retries, and the replies that nobody waits for."""
+    if flight.name == "TimedRequest":
+        return Tag(retry=flight.message["is_retry"])
+    if flight.name != "TimedResponse" or flight.due is None:
+        return None
+    if flight.due >= flight.message["sent_at"] + TIMEOUT:
+        return Tag("too late", colour="red")
+    return Tag(colour="green")
 
 
 def outage(cluster: Cluster, title: str) -> Replay:
-    """The server's queue, from just before its pause to the end of the run."""
-    paused_at = next(cluster.trace.select("pause")).time
-    resumed_at = next(cluster.trace.select("resume")).time
+    """The service, from just before the server's pause to the end of the run."""
+    states = cluster.trace.select("state", node="server")
+    paused_at, resumed_at = next(event.data["pause"] for event in states if event.data.get("pause"))
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "queue" not in state:
-            return f"{state['served']} served", None
-        return f"{state['queue']} waiting", "red" if state["queue"] >= CAPACITY else "green"
+    def caption_pause(step: NarratedStep) -> str:
+        if step.changed["pause"]:
+            return "The server pauses. Requests keep coming."
+        return "The server resumes, with the oldest request."
 
-    def queue(step: NarratedStep) -> str | None:
-        if step.time > resumed_at + 1.5 and step.changed["queue"] >= 3 * CAPACITY:
-            return "The server is healthy, but its queue is far longer than a client will wait."
-        if step.time > resumed_at and step.changed["queue"] == 0:
-            return "The queue is empty again."
+    def caption_rate(step: NarratedStep) -> str | None:
+        # A second after the pause, so that the reader has seen the first wasted replies.
+        if step.time > resumed_at + 1 and step.changed["sending_rate"] > 2 * CAPACITY:
+            return "Requests come twice as fast as the server can work."
         return None
 
-    final_queue_length = cluster.nodes["server"].queue
-    backlog = cluster.trace.at(resumed_at + 0.001).state["server"]["queue"]
+    def caption_success(step: NarratedStep) -> str | None:
+        return "Replies arrive in time again." if step.time > resumed_at else None
+
+    backlog = cluster.trace.at(resumed_at).state["server"]["queue"]
+    final_length = cluster.nodes["server"].queue
+    verb = "grown" if final_length > backlog else "shrunk"
     outcome = (
-        (
-            f"{cluster.now - resumed_at:.0f} s after the pause, "
-            f"the queue length is {final_queue_length}."
-        ),
-        f"When the pause ended, it was {backlog}.",
+        f"The queue has {verb} from {backlog} to {final_length}.",
+        f"The pause ended {cluster.now - resumed_at:.0f} s ago.",
     )
-    views = ["cluster", "load"]
-    says = {"queue": queue}
+    says = {
+        "pause": caption_pause,
+        "retries": "After a second without a reply, customers retry (↻).",
+        "refused_retries": "The budget is used up. It refuses further retries.",
+        "late_replies": "Its reply is too late: that work was wasted.",
+        "sending_rate": caption_rate,
+        "served": caption_success,
+    }
     return Replay(
         cluster,
         title=title,
-        views=views,
-        watch=watch,
-        says=says,
-        start=paused_at - 0.1,
+        watch=label,
+        draw=draw,
+        messages=tag,
+        says=says,  # type: ignore[arg-type]
+        start=paused_at - LEAD_SECONDS,
         outcome=outcome,
     )
 

@@ -1,0 +1,155 @@
+"""The challenge of the unit "Load balancing": how much load can each policy carry?
+
+Every change restarts the shop, so that all policies get the same customers. A test tries every
+setting, and confirms the highest loads that are stated here.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster, on
+from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from labkit.protocols.load_balancing import Crowd, Request, Server, by, shop
+from labkit.protocols.load_balancing.nodes.policies import LeastConnections, Random, RoundRobin
+from labkit.view.director import Countdown, Element, Focus, Label
+
+from . import animations
+
+POLICIES = {"random": Random, "round robin": RoundRobin, "least connections": LeastConnections}
+SEED = 1
+ROOM = 8  # the orders that may wait at a server
+SLOWNESS = 3  # how many times as long the old server takes
+# Long enough for an overloaded queue to overflow, and at `SPEED` short enough to try many settings.
+TRIAL_SECONDS = 120
+SPEED = 10.0
+
+# The highest loads on the slider that the shop carries, in orders a second. Round robin is limited
+# to 4 times what the old server can do, which is 2.7. No policy can exceed the capacity of 6.7.
+ROUND_ROBIN_LIMIT = 2
+BEST_LIMIT = 6
+
+
+class SmallServer(Server):
+    """A server that turns an order away when its queue is full."""
+
+    ROOM = ROOM
+
+
+class OldServer(SmallServer):
+    """A server that takes longer for each order."""
+
+    @on(Request)
+    def request(self, msg, sender):
+        """Queue an order, with the longer service time."""
+        return super().request(Request(number=msg.number, work=SLOWNESS * msg.work), sender)
+
+
+def uneven_shop(load: int, policy: str) -> Cluster:
+    """Return a shop that has just opened, and gets `load` orders a second."""
+
+    class Customers(Crowd):
+        RATE = load
+
+    servers = [SmallServer, SmallServer, SmallServer, OldServer]
+    nodes = shop(by(POLICIES[policy]), crowd=Customers, server=servers)
+    return Cluster(nodes=nodes, seed=SEED, latency=0.05)
+
+
+def label(node: str, state: Mapping[str, Any]) -> Label:
+    """Mark the old server, and a full queue."""
+    if state.get("queue") == ROOM:
+        return "full", "red"
+    if node == "s4":
+        return "slow", None
+    return animations.label(node, state)
+
+
+def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw the shop, and the time for which it must still keep up."""
+    elements = animations.draw(node, state)
+    if node == "crowd" and not state["refused"]:
+        elements.append(Countdown("two minutes", start=0.0, end=TRIAL_SECONDS))
+    return elements
+
+
+def has_kept_up(cluster: Cluster) -> bool:
+    """Return whether the trial is over, and nobody has been turned away."""
+    return cluster.now >= TRIAL_SECONDS and not cluster.nodes["crowd"].refused
+
+
+def status(cluster: Cluster, load: int) -> str:
+    """Say how the trial is going."""
+    if cluster.nodes["crowd"].refused:
+        return f"At {load} a second, orders were turned away. Try another setting."
+    if has_kept_up(cluster):
+        return f"The shop has kept up with {load} a second. Is that the most?"
+    return f"Nobody has been turned away in {cluster.now:.0f} of {TRIAL_SECONDS} s."
+
+
+def round_robin_at_its_limit(cluster: Cluster, load: int) -> str | None:
+    """The first goal."""
+    if load < ROUND_ROBIN_LIMIT or not has_kept_up(cluster):
+        return None
+    return (
+        f"Round robin carries only {load} orders a second, although the servers could do 6.7. "
+        "It gives s4 a quarter of the orders, so the slowest server sets the limit for all."
+    )
+
+
+def shop_at_its_limit(cluster: Cluster, load: int, policy: str) -> str | None:
+    """The second goal."""
+    if load < BEST_LIMIT or not has_kept_up(cluster):
+        return None
+    return (
+        f"With {policy}, the same servers carry {load} orders a second, 90% of their capacity. "
+        "Nobody told the balancer that s4 is slow: its unanswered orders show it."
+    )
+
+
+def find_the_limit_of_round_robin(attempt: Attempt) -> None:
+    """Run round robin at the highest load that the old server can bear."""
+    attempt.set("load", ROUND_ROBIN_LIMIT)
+    attempt.say("s4 does 2 orders in 3 seconds. At this load it gets 1.5.")
+    attempt.run(TRIAL_SECONDS + 1)
+
+
+def use_least_connections(attempt: Attempt) -> None:
+    """Run least connections just below the shop's capacity."""
+    attempt.set("policy", "least connections")
+    attempt.set("load", BEST_LIMIT)
+    attempt.say("Each order goes to the server that has the fewest.")
+    attempt.run(TRIAL_SECONDS + 1)
+
+
+CHALLENGES = (
+    Challenge(
+        name="one slow server",
+        cluster=uneven_shop,
+        goals=(
+            Goal(
+                "Find the highest load at which round robin turns nobody away for two minutes.",
+                reached=round_robin_at_its_limit,
+                hint="s4 needs 1.5 s for an order. What share of the orders does it get?",
+                solution=find_the_limit_of_round_robin,
+                settings={"policy": "round robin"},
+            ),
+            Goal(
+                "Now choose the policy too, and find the highest load that the shop can carry.",
+                reached=shop_at_its_limit,
+                hint="Which policy notices a long queue? And how many orders a second can the "
+                "four servers do together?",
+                solution=use_least_connections,
+            ),
+        ),
+        parameters=(
+            Parameter("load", "Load", values=range(1, 9), default=5, unit="orders a second"),
+            Parameter("policy", "Policy", values=tuple(POLICIES), default="round robin"),
+        ),
+        focus=Focus(watch=label, draw=draw, messages=animations.tag),
+        speed=SPEED,
+        status=status,
+        horizon=TRIAL_SECONDS + 5,
+    ),
+)
