@@ -5,12 +5,23 @@ Each is named after the cell that shows it.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import (
+    Element,
+    Item,
+    Label,
+    NarratedStep,
+    Records,
+    SendRecord,
+    Tag,
+    join_names,
+)
+
+TINTS = {"go": "tint1", "turn": "tint2"}
 
 
 def places(cluster: Cluster) -> Replay:
@@ -34,6 +45,7 @@ def places(cluster: Cluster) -> Replay:
         {"Drive": caption_drive},
         _first_order_time(cluster),
         _describe_agreement(cluster),
+        draw=_draw_moves,
     )
 
 
@@ -58,6 +70,7 @@ def explore(cluster: Cluster) -> Replay:
         {"place": caption_apply, "way": caption_apply},
         start,
         _describe_agreement(cluster),
+        draw=_draw_moves,
     )
 
 
@@ -130,14 +143,65 @@ def where(cluster: Cluster) -> Replay:
 
 
 def _replay_rover(
-    cluster: Cluster, title: str, says: dict[str, Any], start: float, outcome: Any
+    cluster: Cluster,
+    title: str,
+    says: dict[str, Any],
+    start: float,
+    outcome: Any,
+    *,
+    draw: Callable[[str, Mapping[str, Any]], list[Element]] | None = None,
 ) -> Replay:
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "done" in state:
-            return f"done: {state['done']}", None
-        return f"at {state['place']} m" if "place" in state else None
+    return Replay(
+        cluster,
+        title=title,
+        watch=_label,
+        draw=draw or _draw_log,
+        messages=_tag,
+        says=says,
+        start=start,
+        outcome=outcome,
+    )
 
-    return Replay(cluster, title=title, watch=watch, says=says, start=start, outcome=outcome)
+
+def _label(node: str, state: Mapping[str, Any]) -> Label:
+    if "done" in state:
+        return f"{state['done']} done", None
+    if "place" not in state:
+        return None
+    return f"at {state['place']} m", "blue" if state.get("role") == "leader" else None
+
+
+def _draw_moves(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw what a computer has told the rover to do, in order."""
+    if "moves" not in state:
+        return []
+    return [Records([Item(move, colour=TINTS.get(move)) for move in state["moves"]])]
+
+
+def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw the orders in a log, by their numbers if they have any."""
+    if "log" not in state:
+        return []
+    items = []
+    for index, entry in enumerate(state["log"], start=1):
+        command = entry["command"]
+        if command is None:  # the entry with which a leader begins its term
+            continue
+        text = command if isinstance(command, str) else f"#{command[0]}"
+        if index > state["commit_index"]:
+            items.append(Item(text, colour="amber", tentative=True))
+        else:
+            items.append(Item(text, colour="green"))
+    return [Records(items, title="log")]
+
+
+def _tag(flight: SendRecord) -> Tag | None:
+    message = flight.message
+    if flight.name == "Drive":
+        return Tag(colour=TINTS.get(message["order"]))
+    if flight.name == "There":
+        return Tag(f"at {message['place']} m")
+    return None
 
 
 def _first_order_time(cluster: Cluster) -> float:

@@ -10,15 +10,14 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import Element, Item, Label, NarratedStep, Records, Tally, join_names
+
+# A tint for the old and for the new configuration, by its size.
+TINTS = {3: "tint1", 5: "tint2"}
 
 
 def five(cluster: Cluster) -> Replay:
     """The old and the new configuration each have a majority."""
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        members = state["members"][-1] if state.get("members") else ()
-        return f"list of {len(members)}" if node in members and len(members) > 2 else None
 
     def caption_new_members(step: NarratedStep) -> str | None:
         if cluster.trace.at(step.time).state[step.node]["role"] != "leader":
@@ -30,7 +29,7 @@ def five(cluster: Cluster) -> Replay:
         if step.changed["role"] != "leader":
             return None
         size = len(cluster.trace.at(step.time).state[step.node]["members"][-1])
-        return f"{step.node} is elected by a majority of the {size}-server configuration."
+        return f"{step.node} is elected by a majority of {size} servers."
 
     leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]
     if len(leaders) == 2:
@@ -40,7 +39,8 @@ def five(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Can the membership change in one step?",
-        watch=watch,
+        watch=_label,
+        draw=_draw_configuration,
         outcome=outcome,
         says={
             "add": "Two new servers start.",
@@ -49,3 +49,28 @@ def five(cluster: Cluster) -> Replay:
         },
         start=next(cluster.trace.select("add")).time,
     )
+
+
+def _label(node: str, state: Mapping[str, Any]) -> Label:
+    if "role" not in state:
+        return None
+    colours = {"leader": "blue", "candidate": "amber"}
+    return state["role"], colours.get(state["role"])
+
+
+def _draw_configuration(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw whom a server takes for the members, and which of them follow it if it leads."""
+    members = state["members"][-1] if state.get("members") else []
+    if node not in members or len(members) not in TINTS:
+        return []
+    items = [Item(member, colour=TINTS[len(members)]) for member in members]
+    elements: list[Element] = [Records(items, title="members")]
+    if state["role"] == "leader":
+        up_to_date = [
+            member
+            for member in members
+            if member == node or state["match_index"].get(member) == len(state["log"])
+        ]
+        quorum = len(members) // 2 + 1
+        elements.append(Tally(up_to_date, needed=quorum, out_of=len(members), title="have its log"))
+    return elements

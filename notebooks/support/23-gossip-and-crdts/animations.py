@@ -8,9 +8,21 @@ from typing import Any
 from labkit import Cluster, Message, Node, on
 from labkit.protocols.crdt import Add, Remove, SetReplica, Value
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep, join_names
+from labkit.view.director import (
+    Element,
+    Gauge,
+    Item,
+    Label,
+    NarratedStep,
+    Records,
+    SendRecord,
+    Tag,
+    join_names,
+    short,
+)
 
 VISITORS = {"north": 4, "east": 3, "south": 2}
+MAX_TAG_LENGTH = 30  # the state of the model answer fits, and a learner's may be much longer
 
 
 def morning(door: type[Node], visitor: Message) -> Cluster:
@@ -18,7 +30,8 @@ def morning(door: type[Node], visitor: Message) -> Cluster:
 
     Then the network heals, until the doors agree.
     """
-    museum = Cluster(nodes=dict.fromkeys(VISITORS, door), seed=3, latency=0.05)
+    # The latency varies, so that the merges of a round happen one after the other.
+    museum = Cluster(nodes=dict.fromkeys(VISITORS, door), seed=3, latency=(0.02, 0.05))
     museum.partition(*({name} for name in VISITORS))
     museum.run(0.05)
     for name, number in VISITORS.items():
@@ -41,16 +54,28 @@ def doors(museum: Cluster) -> Replay:
     visitor_total = sum(VISITORS.values())
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        visitors = state.get("visitors")
-        return f"{visitors} visitors", "green" if visitors == visitor_total else "amber"
+        visitors = state["visitors"]
+        if visitors == visitor_total:
+            return f"says {visitors}", "green"
+        has_lost_its_own = visitors < VISITORS[node]
+        return f"says {visitors}", "red" if has_lost_its_own else None
+
+    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        title = f"counted, of {visitor_total} visitors"
+        return [
+            Gauge(state["visitors"], maximum=visitor_total, title=title),
+            Records(_entries(state["state"]), title="state"),
+        ]
+
+    def tag(flight: SendRecord) -> Tag | None:
+        if "state" not in flight.message:
+            return None
+        return Tag(short(", ".join(_entries(flight.message["state"])), MAX_TAG_LENGTH))
 
     def caption_merge(step: NarratedStep) -> str:
         before = step.before["visitors"]
         after = step.changed["visitors"]
-        return (
-            f"The {step.node} door hears from the {step.sender} door, and goes from {before} to "
-            f"{after}."
-        )
+        return f"{step.node.title()} hears from {step.sender}, and goes from {before} to {after}."
 
     outcome = f"{visitor_total} visitors have entered. Of the three doors, {counts(museum)}."
     title = "Does every visitor count?"
@@ -58,10 +83,16 @@ def doors(museum: Cluster) -> Replay:
         museum,
         title=title,
         watch=watch,
+        draw=draw,
+        messages=tag,
         says={"visitors": caption_merge},
         start=0.99,
         outcome=outcome,
     )
+
+
+def _entries(door_state: Mapping[str, float]) -> list[str]:
+    return [f"{key} {round(value, 2)}" for key, value in door_state.items()]
 
 
 class Items(Message):
@@ -75,6 +106,7 @@ class UnionPhone(Node):
 
     def start(self) -> None:
         self.value: list[Any] = []
+        self.removed: list[Any] = []  # only for the picture: the merge does not use it
         self.every(self.ROUND, lambda: self.broadcast(Items(self.value)))
 
     @on(Add)
@@ -84,6 +116,7 @@ class UnionPhone(Node):
     @on(Remove)
     def remove(self, msg: Remove, sender: str) -> None:
         self.value = [item for item in self.value if item != msg.element]
+        self.removed.append(msg.element)
 
     @on(Items)
     def merge(self, msg: Items, sender: str) -> None:
@@ -128,14 +161,8 @@ def shopping(phone: type[Node], *updates: tuple[str, str, str]) -> Cluster:
 def lists(phones: Cluster, title: str) -> Replay:
     """Two lists change during a partition, and are merged.
 
-    An observed-remove set is shown with its live tags.
+    An observed-remove set is shown with its live tags and its tombstones.
     """
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if payload := state.get("payload"):
-            live_tags = sorted(payload["added"].keys() - payload["removed"])
-            return ", ".join(f"{payload['added'][tag]} ({tag})" for tag in live_tags) or "nothing"
-        return ", ".join(state.get("value", ())) or "nothing"
 
     def changed(step: NarratedStep) -> str:
         name = step.node.title()
@@ -160,8 +187,44 @@ def lists(phones: Cluster, title: str) -> Replay:
     says = {"payload": changed, "value": changed}
     start = next(phones.trace.select("partition")).time + 0.001
     return Replay(
-        phones, title=title, watch=watch, says=says, start=start, outcome=" ".join(final_lists)
+        phones,
+        title=title,
+        watch=lambda node, state: ("", None),
+        draw=_draw_list,
+        messages=_tag_list,
+        says=says,
+        start=start,
+        outcome=" ".join(final_lists),
     )
+
+
+def _draw_list(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "payload" not in state:
+        items = [
+            Item(f"{item} (was removed)", colour="red") if item in state["removed"] else Item(item)
+            for item in state["value"]
+        ]
+        return [Records(items, title="list", stacked=True)]
+
+    live_items = []
+    tombstones = []
+    for tag, item in sorted(state["payload"]["added"].items()):
+        if tag in state["payload"]["removed"]:
+            tombstones.append(f"✕ {item}, tag {tag}")
+        else:
+            live_items.append(f"{item}, tag {tag}")
+    return [
+        Records(live_items, title="list", stacked=True),
+        Records(tombstones, title="tombstones", stacked=True),
+    ]
+
+
+def _tag_list(flight: SendRecord) -> Tag | None:
+    if flight.name == "Items":
+        return Tag(", ".join(flight.message["items"]))
+    if flight.name == "State":
+        return Tag("tags and tombstones")
+    return None
 
 
 def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
@@ -177,11 +240,15 @@ def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         return ("knows", "green") if state.get("news") else ("", None)
 
-    def caption_round(step: NarratedStep) -> str:
-        return (
-            f"After round {int(step.time)}, "
-            f"{count_informed(step.time + 0.1)} of {size} guides know."
-        )
+    # A round's messages arrive at one instant. Its caption belongs to the last guide that learns.
+    last_to_learn = {
+        event.time: event.node for event in guides.trace.select("state") if event.data.get("news")
+    }
+
+    def caption_round(step: NarratedStep) -> str | None:
+        if step.node != last_to_learn[step.time]:
+            return None
+        return f"After round {int(step.time)}, {count_informed(step.time)} of {size} guides know."
 
     sent_count = sum(event.time >= 1 for event in guides.trace.select("send"))
     outcome = (
@@ -190,5 +257,11 @@ def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
     )
     title = "How many rounds until every guide knows?"
     return Replay(
-        guides, title=title, watch=watch, says={"news": caption_round}, start=0.95, outcome=outcome
+        guides,
+        title=title,
+        watch=watch,
+        messages=lambda flight: Tag(colour="green") if flight.name == "Rumour" else None,
+        says={"news": caption_round},
+        start=0.95,
+        outcome=outcome,
     )

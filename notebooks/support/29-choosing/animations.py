@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit.view import Replay
-from labkit.view.director import Label, NarratedStep
+from labkit.view.director import Element, Label, NarratedStep, Records, SendRecord, Tag
 
-from .choice import Choice
+from .choice import Choice, region_of
 from .experiments import simulate
 from .workload import Workload
 
@@ -24,11 +24,9 @@ def fire(choice: Choice, workload: Workload) -> Replay:
         if event.data.get("role") == "primary"
     )
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "writes" not in state:
-            return None
-        colour = "green" if state["role"] == "primary" else "blue"
-        return f"{state['role']}: {state['writes']} orders", colour
+    regions: dict[str, list[str]] = {}
+    for node in cluster.ids:
+        regions.setdefault(region_of(node).title(), []).append(node)
 
     def caption_write(step: NarratedStep) -> str | None:
         if step.node == primary and step.changed["writes"] == acknowledged_count:
@@ -37,7 +35,7 @@ def fire(choice: Choice, workload: Workload) -> Replay:
 
     def caption_takeover(step: NarratedStep) -> str | None:
         if step.time == promotion_time:
-            return f"{backup} hears nothing from the primary, and takes over."
+            return f"{backup} hears nothing more, and takes over."
         return None
 
     summary = (
@@ -48,8 +46,34 @@ def fire(choice: Choice, workload: Workload) -> Replay:
     return Replay(
         cluster.fork(at=promotion_time + 0.001),
         title="Does the backup have every confirmed order?",
-        watch=watch,
+        watch=_label,
+        draw=_draw_orders,
+        messages=_tag,
+        groups=regions,
         says={"writes": caption_write, "role": caption_takeover},
         start=outcome.struck - 0.002,
         outcome=summary,
     )
+
+
+def _label(node: str, state: Mapping[str, Any]) -> Label:
+    if "role" not in state:
+        return "", None
+    return state["role"], "blue" if state["role"] == "primary" else None
+
+
+def _draw_orders(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "writes" not in state:
+        return []
+    numbers = [str(number) for number in range(1, state["writes"] + 1)]
+    # They stay in the picture after the fire, so that the reader can compare the two logs.
+    return [Records(numbers, title="orders", durable=True)]
+
+
+def _tag(flight: SendRecord) -> Tag | None:
+    if flight.name == "Done":
+        return Tag("confirmed", colour="green")
+    if flight.name == "Ship" and flight.message["entries"]:
+        newest = flight.message["start"] + len(flight.message["entries"])
+        return Tag(f"order {newest}")
+    return None
