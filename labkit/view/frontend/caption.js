@@ -257,7 +257,8 @@ export class CaptionPanel {
     if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
     if (!film.captions.length) {
       const hint = port ? "Press play to run the cluster." : "This trace is empty.";
-      return ["Nothing has happened yet", hint];
+      // A recording that is taken over at its first frame has skipped the run's beginning.
+      return [port && trace.now > 0 ? trace.title : "Nothing has happened yet", hint];
     }
     // The title sets the scene if it asks a question, or if the film skips the run's beginning.
     return [trace.title.endsWith("?") || film.start ? trace.title : "The run begins."];
