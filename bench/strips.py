@@ -1,7 +1,8 @@
 """`python -m bench.strips`: four frames of each animation of some units, to look at.
 
 It also prints what a reader could not read: text that is tiny, cut, clipped or covered, and
-captions that are too fast. A unit is executed again only if a Python source has changed.
+captions that are too fast. It reports recordings that cannot be taken over, too. A notebook is
+executed again only if it or a Python source has changed.
 """
 
 import argparse
@@ -119,7 +120,8 @@ def main() -> int:
         projector = Projector(browser.new_page(color_scheme="dark" if options.dark else "light"))
         for name, animation in animations:
             print(f"{name}, animation {animation.number}: {animation.title}", flush=True)
-            for problem in projector.inspect(animation):
+            problems = [*projector.inspect(animation), animation.take_over_problem]
+            for problem in filter(None, problems):
                 print(f"  - {problem}")
                 has_problems = True
             if options.out:

@@ -108,6 +108,8 @@ function isScrolledAway(line, element, root) {
 }
 
 function canScroll(element) {
+  // Nobody scrolls a caption while it plays.
+  if (element.matches(".lk-beside")) return false;
   return ["auto", "scroll"].includes(getComputedStyle(element).overflowX);
 }
 

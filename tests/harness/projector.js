@@ -33,8 +33,12 @@ let opening = null;
 /** @type {Shot[]} */
 let shots = [];
 
-/** Show a recording, and find out what its player shows when. */
-export async function load(recording) {
+/**
+ * Show a recording, and find out what its player shows when.
+ * @param {object} recording
+ * @param {boolean} isChallenge Whether its picture gets the room that it has in a challenge.
+ */
+export async function load(recording, isChallenge) {
   player?.dispose();
   const root = document.createElement("div");
   root.className = "labkit-view";
@@ -43,6 +47,7 @@ export async function load(recording) {
   const trace = new Trace(recording);
   trace.append(recording.events, recording.now);
   player = new Player(root, trace, { speed: recording.speed, views: recording.views });
+  if (isChallenge) root.classList.add("lk-challenge", "lk-has-kernel");
   if (recording.at.seq === null) player.seek(recording.at.time);
   else player.goTo(recording.at.seq);
   opening = currentMoment();
@@ -70,7 +75,7 @@ function playThrough() {
     const explanation = captionPanel.explanation.textContent;
     const last = playedShots.at(-1);
     if (last?.headline !== headline || last.explanation !== explanation) {
-      const caption = film.outcomeAt(player.time) ? null : film.shownCaptionAt(player.time);
+      const caption = film.outcomeAt(player.time) ? null : player.caption;
       playedShots.push({ headline, explanation, caption, moments: [] });
     }
     playedShots.at(-1).moments.push(currentMoment());

@@ -22,6 +22,7 @@ NOTEBOOK_SIZE = {"width": 900, "height": 646}
 _PAGE = """<!DOCTYPE html>
 <html lang="en"><meta charset="utf-8"><link rel="icon" href="data:,">
 <link rel="stylesheet" href="frontend/index.css">
+<link rel="stylesheet" href="frontend/challenge.css">
 <style>*, ::before, ::after { transition: none !important; animation: none !important }</style>
 <body class="labkit-page" style="margin: 0"></body></html>
 """
@@ -64,13 +65,13 @@ class Projector:
         page.evaluate("async () => { window.projector = await import('./harness/projector.js'); }")
 
     def inspect(self, animation: Animation) -> list[str]:
-        """Show an animation, and return a sentence for each thing that is wrong with it."""
-        self._page.evaluate("json => projector.load(JSON.parse(json))", animation.recording)
+        """Show an animation, and return a sentence for each thing that cannot be read."""
+        self._page.evaluate(
+            "([json, isChallenge]) => projector.load(JSON.parse(json), isChallenge)",
+            [animation.recording, animation.is_challenge],
+        )
         inspection = "problemsAtBothEnds" if animation.is_challenge else "problems"
-        problems: list[str] = self._page.evaluate(f"projector.{inspection}()")
-        if animation.take_over_problem:
-            problems.append(animation.take_over_problem)
-        return problems
+        return list(self._page.evaluate(f"projector.{inspection}()"))
 
     @contextmanager
     def styled(self, css: str) -> Iterator[None]:

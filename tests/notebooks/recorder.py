@@ -98,7 +98,7 @@ def _pictures_of_challenges(notebook_name: str) -> Iterator[dict[str, Any]]:
         for index, goal in enumerate(challenge.goals):
             attempt = Attempt(challenge, index, find=shell().user_ns.__getitem__)
             opening_time = float(attempt.cluster.now)
-            goal.solution(attempt)
+            attempt.solve()
             replay = Replay(
                 attempt.cluster,
                 at=opening_time,
