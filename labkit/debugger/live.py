@@ -271,13 +271,13 @@ class SessionView(LiveView):
         document = rerun.trace.document()
         return drawn_values(document | {"debugger": counterexample.picture["debugger"]})
 
-    def _story(self, run: int, have: int = 0) -> dict[str, Any]:
+    def _story(self, run: int, have: int = 0, read: int = 0) -> dict[str, Any]:
         rerun = self._runs[run].cluster
         violation = self._session.case.judge(rerun).violation
         if violation is not None and len(rerun.trace) and not rerun.trace.marks:
             rerun.trace.mark(min(violation.seq, len(rerun.trace) - 1), violation.message)
             rerun.trace.marks[0] |= {"time": violation.time, "nodes": list(violation.nodes)}
-        return super()._story(run, have)
+        return super()._story(run, have, read)
 
     def _outcome(self, run: int) -> dict[str, Any] | None:
         """Return where the animation pauses: at the violation, or when nothing more happens."""

@@ -37,7 +37,10 @@ GOLDEN_ANGLE = 2.4  # radians
 
 
 def positions(
-    nodes: Sequence[str], edges: list[list[str]] | None, events: dict[str, list[Any]] | None = None
+    nodes: Sequence[str],
+    edges: list[list[str]] | None,
+    events: dict[str, list[Any]] | None = None,
+    groups: Mapping[str, Sequence[str]] | None = None,
 ) -> list[Place]:
     """Return a place for each node, in order, with coordinates from -1 to 1.
 
@@ -45,13 +48,17 @@ def positions(
         nodes: The nodes' ids.
         edges: The links, or None if the cluster is fully connected.
         events: The run's events as columns. Only the first `LAYOUT_EVENTS` are read.
+        groups: The nodes that must stay together, by the title of their frame.
     """
-    if edges:
+    places = None
+    if groups:
+        places = _place_groups(nodes, [list(members) for members in groups.values()])
+    elif edges:
         places = _place_by_links(nodes, edges)
-    else:
-        places = _place_by_names(nodes)
-        if not places and events:
-            places = _place_by_traffic(nodes, events)
+    elif named_groups := groups_by_name(nodes):
+        places = _place_in_rows(nodes, list(named_groups.values()))
+    elif events:
+        places = _place_by_traffic(nodes, events)
     return places or _place_on_rings(len(nodes))
 
 
@@ -59,26 +66,49 @@ def _rounded_place(x: float, y: float) -> Place:
     return round(x, DECIMALS), round(y, DECIMALS)
 
 
-def _place_by_names(nodes: Sequence[str]) -> list[Place] | None:
-    """Give each group of servers a row, if names such as a1, a2, a3, b1, b2, b3 show the groups.
+def groups_by_name(nodes: Sequence[str]) -> dict[str, list[str]]:
+    """Return the groups that names such as a1, a2, a3, b1, b2, b3 show, by their titles.
 
-    Next to three groups or more, a few other nodes, such as their controller, stand in a column
-    on the left. The result is None if the names do not fit this pattern.
+    Next to three groups or more there may be a few other nodes, such as their controller.
+    The result is empty if the names do not fit this pattern.
     """
     nodes_by_prefix: dict[str, list[str]] = defaultdict(list)
     for node in nodes:
         nodes_by_prefix[node.rstrip("0123456789")].append(node)
-    groups = []
-    ungrouped = []
-    for members in nodes_by_prefix.values():
-        if len(members) >= MIN_GROUP_SIZE:
-            groups.append(members)
-        else:
-            ungrouped += members
+    groups = {
+        f"group {prefix}": members
+        for prefix, members in nodes_by_prefix.items()
+        if len(members) >= MIN_GROUP_SIZE
+    }
+    ungrouped = _ungrouped(nodes, groups.values())
     min_groups = 3 if ungrouped else 2
     if len(groups) < min_groups or len(ungrouped) > MAX_COLUMN_SIZE:
-        return None
+        return {}
+    return groups
 
+
+def _ungrouped(nodes: Sequence[str], groups: Iterable[list[str]]) -> list[str]:
+    grouped = {node for members in groups for node in members}
+    return [node for node in nodes if node not in grouped]
+
+
+def _place_groups(nodes: Sequence[str], groups: list[list[str]]) -> list[Place] | None:
+    """Place an author's groups side by side, or in rows if they are too wide for that."""
+    if len(groups) > 2 and any(len(members) >= MIN_GROUP_SIZE for members in groups):
+        return _place_in_rows(nodes, groups)
+    tiers = list(groups)
+    if ungrouped := _ungrouped(nodes, groups):
+        # Between two groups, their links to the other nodes cross neither frame.
+        tiers.insert(1 if len(groups) == 2 else 0, ungrouped)
+    if len(tiers) == 1:
+        return None
+    circular_tiers = {tier for tier, members in enumerate(tiers) if members in groups}
+    return _place_in_columns(nodes, dict(enumerate(tiers)), circular_tiers)
+
+
+def _place_in_rows(nodes: Sequence[str], groups: list[list[str]]) -> list[Place]:
+    """Give each group a row. The other nodes stand in a column on the left."""
+    ungrouped = _ungrouped(nodes, groups)
     places: dict[str, Place] = {}
     for row, node in enumerate(ungrouped):
         places[node] = _rounded_place(-1.0, (2 * row + 1) / len(ungrouped) - 1)
@@ -89,7 +119,7 @@ def _place_by_names(nodes: Sequence[str]) -> list[Place] | None:
     for row, members in enumerate(groups):
         top = (2 - stagger) * row / (len(groups) - 1) - 1
         for column, node in enumerate(members):
-            x = left + (1 - left) * column / (len(members) - 1)
+            x = left + (1 - left) * column / max(1, len(members) - 1)
             y = top + stagger if column % 2 else top
             places[node] = (x, round(y, DECIMALS))
     return [places[node] for node in nodes]

@@ -21,6 +21,7 @@ import traitlets
 from labkit.errors import LabkitError
 from labkit.view import assets
 from labkit.view.director import Director, Focus
+from labkit.view.director.drawing_rows import without_first_events
 from labkit.view.kernel import main_loop, shell
 from labkit.view.layout import LAYOUT_EVENTS, Place, positions
 from labkit.view.replay import Replay
@@ -247,7 +248,7 @@ class LiveView(anywidget.AnyWidget):
         now = self._runs[run].cluster.now
         self._send_events(
             run,
-            request | {"captions": 0},
+            request | {"captions": 0, "read": 0},
             runs=self._runs.described(),
             stay=self._stays_at_opening,
             open_at=now if self._open_at is None else self._open_at,
@@ -310,7 +311,7 @@ class LiveView(anywidget.AnyWidget):
             "answers": request["type"],
             "start": start,
             "columns": columns,
-            "story": self._story(run, have=request.get("captions") or 0),
+            "story": self._story(run, request.get("captions") or 0, request.get("read") or 0),
             "length": len(trace),
             "now": cluster.now,
             "faults": str(faults),
@@ -324,13 +325,13 @@ class LiveView(anywidget.AnyWidget):
         """Place the nodes. The result may change until the run has `LAYOUT_EVENTS` events."""
         trace = self._cluster.trace
         first_events = trace.columns(0, min(len(trace), LAYOUT_EVENTS))
-        return positions(trace.nodes, trace.edges, first_events)
+        return positions(trace.nodes, trace.edges, first_events, self._focus.groups)
 
-    def _story(self, run: int, have: int = 0) -> dict[str, Any]:
-        """Return the story of a run, for a player that already has its first `have` captions."""
+    def _story(self, run: int, have: int = 0, read: int = 0) -> dict[str, Any]:
+        """Return the story of a run, without what the player has (see `Director.since`)."""
         if run not in self._directors:
             self._directors[run] = self._make_director(run)
-        return self._directors[run].since(have) | {"outcome": self._outcome(run)}
+        return self._directors[run].since(have, read) | {"outcome": self._outcome(run)}
 
     def _outcome(self, run: int) -> dict[str, Any] | None:
         """Return a run's final outcome if nothing more can happen, or else the focus's, if any."""
@@ -402,10 +403,11 @@ def _story_of_window(story: dict[str, Any], left_out: dict[str, Any]) -> dict[st
     for caption in captions:
         if "seq" in caption:
             caption["seq"] = max(0, caption["seq"] - offset)
-    window = story | {"captions": captions}
+    drawings = without_first_events(story["drawings"], offset)
+    window = story | {"captions": captions, "drawings": drawings}
     if "watched" in story:
         window["watched"] = {
-            node: [[seq - offset, *label] for seq, *label in rows]
+            node: [[max(0, seq - offset), *label] for seq, *label in rows]
             for node, rows in story["watched"].items()
         }
     return window
@@ -437,8 +439,7 @@ def show_live(
             down where something happens.
         at: The virtual time at which the view opens. The default is `start`, or else now.
         layout: "full", "compact" or "minimal", as for `Replay`.
-        **focus: `title`, `watch`, `says`, `start`, `end` and `outcome`, as described for
-            `labkit.view.director.Focus`.
+        **focus: The options of `labkit.view.director.Focus`, such as `title`, `watch` and `draw`.
 
     Raises:
         LabkitError: A view is unknown, or the run has not reached the time `at`.

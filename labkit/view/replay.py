@@ -110,8 +110,7 @@ class Replay:
             the linearization points, or the operation that cannot be linearized.
         layout: "full", "compact" (a small picture, for a report that states the verdict itself) or
             "minimal" (no controls but Play).
-        **focus: `title`, `watch`, `says`, `start`, `end` and `outcome`, as described for
-            `labkit.view.director.Focus`.
+        **focus: The options of `labkit.view.director.Focus`, such as `title`, `watch` and `draw`.
 
     Attributes:
         document: The run as JSON data.
@@ -162,6 +161,8 @@ class Replay:
         if focus:
             self._focus.check(Trace.from_document(document))
             document["title"] = self._focus.title or document["title"]
+        if self._focus.groups:
+            document["positions"] = positions(document["nodes"], None, groups=self._focus.groups)
 
         if verdict is not None:
             document["verdict"] = verdict_document(verdict, document)
@@ -290,6 +291,11 @@ class Replay:
             edges = document.get("edges")
             document["positions"] = positions(document["nodes"], edges, document["events"])
         document["drawn_values"] = drawn_values(document)
+        if document["drawn_values"]:
+            # In the picture of a failure, a node's lines of values take the place of its elements.
+            rows = document["story"].get("drawings", [])
+            rows = [row for row in rows if row[1] not in document["drawn_values"]]
+            document["story"] = document["story"] | {"drawings": rows}
 
         if isinstance(self.at, int):
             opens_at: dict[str, Any] = {"seq": self.at, "time": 0}

@@ -108,13 +108,13 @@ window.FakeModel = class {
 
   /** Return the new captions that have begun, and the view's last one, which may have grown. */
   story({ run, captions: viewCaptionCount = 0 }) {
-    const { captions, carries, problems } = this.stories[run];
+    const { captions, ...otherParts } = this.stories[run];
     const now = Math.max(0, this.known[run]);
     const begun = captions
       .filter((caption) => caption.from < now)
       .map((caption) => ({ ...caption, to: Math.min(caption.to, now) }));
     const start = Math.max(0, Math.min(viewCaptionCount, begun.length) - 1);
-    return { start, captions: begun.slice(start), carries, problems };
+    return { ...otherParts, outcome: null, start, captions: begun.slice(start) };
   }
 
   /** Answer a request with a batch of events. `overrides` replaces fields of the answer. */

@@ -131,18 +131,21 @@ def test_a_violation_is_captioned_even_if_its_time_was_rounded_down(page: Page, 
     assert "waits" in page.inner_text(".lk-words")
 
 
-def test_votes_are_drawn_around_a_candidate(raft: Page):
+def test_a_candidates_votes_are_counted_towards_the_quorum(raft: Page):
     seek_to(raft, "n4 needs one more vote")
-    expect(raft.locator(".lk-node[data-node=n4] .lk-pip-has")).to_have_count(2)
-    expect(raft.locator(".lk-node[data-node=n4] .lk-pip-needs")).to_have_count(1)
-    expect(raft.locator(".lk-node[data-node=n4]")).to_contain_text("2 of 3 votes")
+    expect(raft.locator("[data-panel=n4] .lk-tally .lk-block-sure")).to_have_text(["n2", "n4"])
+    expect(raft.locator("[data-panel=n4] .lk-tally .lk-block-open")).to_have_count(3)
+    expect(raft.locator("[data-panel=n4] .lk-card-note")).to_have_text("2, needs 3")
+    expect(raft.locator(".lk-node[data-node=n4]")).to_have_attribute(
+        "aria-label", re.compile(r"votes: n2, n4 \(3 needed\)")
+    )
 
 
 def test_log_entries_below_a_node_are_dashed_until_committed(raft: Page):
     seek_to(raft, "n4 appends x = 7 to its log")
-    expect(raft.locator(".lk-node[data-node=n4] .lk-block-open")).to_have_text("x=7")
+    expect(raft.locator("[data-panel=n4] .lk-records .lk-block-open")).to_have_text("x=7")
     seek_to(raft, "n4, the leader, crashes")
-    expect(raft.locator(".lk-node[data-node=n1] .lk-block-sure")).to_have_text("x=7")
+    expect(raft.locator("[data-panel=n1] .lk-records .lk-block-sure")).to_have_text("x=7")
 
 
 def test_clicking_a_chapter_seeks_to_it(raft: Page):
@@ -204,7 +207,8 @@ def test_the_player_fits_one_screen_without_overlaps(page: Page, tmp_path, size)
 
 OVERLAPS = """() => {
   const all = ['.lk-header', '.lk-when', '.lk-words', '.lk-why', '.lk-asks', '.lk-play',
-    '.lk-timeline', '.lk-doors', '.lk-ring', '.lk-carry', '.lk-label', '.lk-client'].flatMap(kind =>
+    '.lk-timeline', '.lk-doors', '.lk-ring', '.lk-element', '.lk-label rect',
+    '.lk-client'].flatMap(kind =>
       [...document.querySelectorAll(kind)]
         .map(element => [kind, element.textContent, element.getBoundingClientRect()]));
   const found = [];
@@ -220,9 +224,7 @@ OVERLAPS = """() => {
     }
     const across = Math.min(a.right, b.right) - Math.max(a.left, b.left);
     const down = Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top);
-    // A message may fly over the blocks below a node.
-    const flies = (kind === '.lk-carry' && other === '.lk-label');
-    if (!flies && Math.min(across, down) > 2) found.push(`${kind} ${text} / ${other} ${words}`);
+    if (Math.min(across, down) > 2) found.push(`${kind} ${text} / ${other} ${words}`);
   }));
   return found;
 }"""
@@ -242,14 +244,14 @@ def test_a_banks_undecided_transaction_is_dashed(page: Page, tmp_path):
     cluster.crash("coordinator")
     cluster.run(0.01)
     page.goto(Replay(cluster.trace, at=cluster.now).save(tmp_path / "banks.html").as_uri())
-    expect(page.locator(".lk-node[data-node=oslo] .lk-block-open")).to_have_text("1.1?")
+    expect(page.locator("[data-panel=oslo] .lk-records .lk-block-open")).to_have_text("1.1?")
 
 
 def test_a_shared_memory_shows_its_registers(page: Page, tmp_path):
     cluster = run_together(Peterson, 2, seed=1)
     cluster.run(1.0)
     page.goto(Replay(cluster.trace, at=1.0).save(tmp_path / "memory.html").as_uri())
-    expect(page.locator(".lk-node[data-node=memory] .lk-block")).to_have_count(3)
+    expect(page.locator("[data-panel=memory] .lk-records .lk-block")).to_have_count(3)
     expect(page.locator(".lk-words")).to_contain_text(re.compile(r"^p\d "))
 
 

@@ -11,7 +11,8 @@ from labkit.errors import LabkitError
 from labkit.protocols.raft import Raft as Changeable
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
-from labkit.view.director import Director, say, story, transcript
+from labkit.view.director import Director, Focus, say, story, transcript
+from labkit.view.director.drawing_rows import elements_after
 from tests.view import election
 from tests.view.story_runs import EVERY, leader, run
 
@@ -187,12 +188,30 @@ def test_a_violation_is_the_last_caption_of_a_run_that_stops_there():
     assert last["kind"] == "violation" and say(last["words"]) == "n1 and n3 lead term 2"
 
 
-def test_votes_are_counted_around_a_candidate():
-    captions = story(elections(4).trace)["captions"]
-    needs = next(
-        caption for caption in captions if caption["words"][0] == "{} needs one more vote to win."
-    )
-    assert needs["votes"] == {"n4": {"from": ["n2", "n4"], "need": 3}}
+def tallies_of(node: str, told: dict) -> list[tuple[list[str], int]]:
+    """Return the voters and the quorum of each tally that is drawn at a node, in order."""
+    return [
+        (element["voters"], element["needed"])
+        for _, subject, content in told["drawings"]
+        if subject == node
+        for element in content
+        if element and element["kind"] == "tally" and "title" in element
+    ]
+
+
+@pytest.mark.parametrize("says", [{}, {"role": "{node} is {role}."}])
+def test_a_candidates_votes_are_counted_up_to_the_quorum_whoever_writes_the_captions(says):
+    assert tallies_of("n4", story(elections(4).trace, Focus(says=says)))[:3] == [
+        (["n4"], 3),
+        (["n2", "n4"], 3),
+        (["n2", "n4", "n5"], 3),
+    ]
+
+
+def test_a_proposers_promises_and_then_its_acceptances_are_counted():
+    tallies = tallies_of("n1", story(run("paxos", 1).trace))
+    assert [len(voters) for voters, _ in tallies] == [0, 1, 2, 3, 4, 5, 1, 2, 3, 4, 5]
+    assert {needed for _, needed in tallies} == {3}
 
 
 def test_only_members_count_towards_a_majority():
@@ -206,30 +225,18 @@ def test_only_members_count_towards_a_majority():
 
 
 def test_votes_are_counted_when_they_arrive():
-    cluster = run("two-phase commit", 1)
-    asks = next(
-        caption
-        for caption in story(cluster.trace)["captions"]
-        if caption["words"][0].startswith("{} asks the participants")
-    )
-    votes = asks["votes"]["n1"]
-    assert votes["from"] == [] and votes["need"] == 4
-    assert len(votes["later"]) == 3, "the fourth decides, and is told with the decision"
-    assert all(asks["from"] < at <= asks["to"] for _, at in votes["later"])
+    tallies = tallies_of("n1", story(run("two-phase commit", 1).trace))
+    assert [(len(voters), needed) for voters, needed in tallies[:4]] == [
+        (count, 4) for count in range(4)
+    ]
 
 
 def test_drawings_use_the_attribute_names_of_each_program():
-    assert story(elections(4).trace)["carries"]["n1"] == {
-        "kind": "log",
-        "of": "log",
-        "upto": "commit_index",
-    }
+    trace = run("paxos", 1).trace
+    [records] = elements_after(story(trace)["drawings"], len(trace))["n2"]
+    assert records["items"] == [{"text": "accepted_value = apples"}]
     gossip = story(run("gossip", 1).trace)["carries"]["n5"]
     assert gossip == {"kind": "fill", "of": "rumours", "has": "fire"}
-    assert story(run("paxos", 1).trace)["carries"]["n2"] == {
-        "kind": "cells",
-        "of": "accepted_value",
-    }
     assert story(played(Player).trace)["carries"]["n1"] == {
         "kind": "text",
         "of": "rallies",

@@ -7,6 +7,7 @@ from typing import Any
 
 from labkit.view.director import (
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -32,8 +33,8 @@ class RegisterNarrator(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "tag" in message or message["$"].lower() in ("query", "read", "write")
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="value")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return self.cells(node, "value", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "invoke":

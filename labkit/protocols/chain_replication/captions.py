@@ -8,6 +8,7 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -88,8 +89,8 @@ class ChainServerNarrator(Narrator):
     types = {"role": str}
     minor = ("predecessor", "successor", "sent")
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="store")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return self.cells(node, "store", state)
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"].lower() in ("update", "ack", "copy")

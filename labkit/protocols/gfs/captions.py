@@ -8,9 +8,11 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
+    Records,
     SendRecord,
     short,
 )
@@ -25,11 +27,12 @@ class ChunkServerNarrator(Narrator):
     fields = {"Push": ("data",), "Write": ("handle",), "Apply": ("handle",)}
     minor = ("versions",)
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        drawing = self.shows(node, "cells", of="chunks")
-        if drawing:
-            drawing["keys"] = True  # only the chunks' handles, so that there is room for many
-        return drawing
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        chunks = self.get(node, "chunks", state)
+        if not isinstance(chunks, list | dict):
+            return []
+        # Only the chunks' handles are drawn, so that there is room for many.
+        return [Records([str(handle) for handle in chunks])]
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Push", "Write", "Apply", "Clone", "Data", "Garbage")
@@ -107,8 +110,8 @@ class MasterNarrator(Narrator):
     types = {"files": dict[str, list], "replicas": dict[str, list[str]]}
     minor = ("versions", "replicas")
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="files")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return self.cells(node, "files", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "start":

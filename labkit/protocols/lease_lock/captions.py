@@ -8,6 +8,7 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -122,8 +123,8 @@ class FencingNarrator(Narrator):
             return True
         return all(self.name(node, item, attributes) for item in self.names)
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="value")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return self.cells(node, "value", state)
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "token" in message and message["$"].lower() in ("fetch", "store", "write")

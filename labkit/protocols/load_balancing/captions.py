@@ -7,9 +7,12 @@ from typing import Any
 
 from labkit.view.director import (
     Caption,
+    Element,
+    Item,
     NarratedStep,
     Narrator,
     Phrase,
+    Queue,
     RunState,
     SendRecord,
     duration,
@@ -72,8 +75,13 @@ class LoadBalancingNarrator(Narrator):
             and message["$"].lower() in (*_ANSWER_KINDS, "request", "order")
         )
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "queue", of="queue") or self.shows(node, "cells", of="open")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        if self.name(node, "queue", state) is None:
+            return self.cells(node, "open", state)
+        queue = self.get(node, "queue", state)
+        if isinstance(queue, list | dict):
+            return [Queue([Item()] * len(queue))]
+        return [Queue([Item()] * queue)] if isinstance(queue, int) else []
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "crash":

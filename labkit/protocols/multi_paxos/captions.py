@@ -6,7 +6,16 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from labkit.protocols.raft.captions import entry_words
-from labkit.view.director import HEADLINE, Caption, NarratedStep, Narrator, Phrase, labels_only
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Element,
+    NarratedStep,
+    Narrator,
+    Phrase,
+    labels_only,
+    log_records,
+)
 
 
 class MultiPaxosNarrator(Narrator):
@@ -32,8 +41,9 @@ class MultiPaxosNarrator(Narrator):
         "leader",
     )
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "log", of="log")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        entries = self.get(node, "log", state)
+        return [log_records(entries)] if isinstance(entries, list) else []
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"Heartbeat": "heartbeats", "Accepted": ""}.get(message["$"])

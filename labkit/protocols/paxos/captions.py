@@ -8,17 +8,28 @@ from typing import Any, NamedTuple
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
     RunState,
     SendRecord,
+    Tally,
     labels_only,
     short,
 )
 
 _PROMISE_EXPLANATION = ("An acceptor that makes a promise rejects all lower ballots.",)
 _MUST_ADOPT_TEMPLATE = "{} had already accepted this value, so the proposer must adopt it."
+_POLL_TITLES = {"promise": "promises", "accepted": "accepted"}  # by the name of the reply
+
+
+class _Poll(NamedTuple):
+    """The acceptors that have answered one phase of a proposer's ballot."""
+
+    title: str
+    ballot: Any
+    voters: list[str]
 
 
 class PaxosNarrator(Narrator):
@@ -37,6 +48,7 @@ class PaxosNarrator(Narrator):
         super().__init__(run)
         # For each proposer in phase 1: its ballot, and the acceptors that have promised it.
         self._open_ballots: dict[str, tuple[Any, list[str]]] = {}
+        self._polls: dict[str, _Poll] = {}  # by proposer
         self._chosen_values: list[Any] = []  # more than one value only in an incorrect program
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
@@ -63,24 +75,25 @@ class PaxosNarrator(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "" if message["$"].lower() in ("promise", "accepted") else None
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="value")
-
-    def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {
-            node: (promisers, self.majority) for node, (_, promisers) in self._open_ballots.items()
-        }
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        elements = self.cells(node, "value", state)
+        if node in self._polls and self.members:
+            title, _, voters = self._polls[node]
+            elements.append(Tally(voters, self.majority, len(self.members), title))
+        return elements
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         node = step.node
         if step.kind == "crash":
             self._open_ballots.pop(node, None)
+            self._polls.pop(node, None)
             return None
         if step.kind == "ok":
             return () if self._is_acceptor(node) else None
 
         sent_by_kind = {flight.name.lower(): flight for flight in step.sent}
         labels = {flight.id: self._label(flight.message) for flight in step.sent}
+        self._update_poll(step, sent_by_kind)
         if "prepare" in sent_by_kind:
             return [self._phase_one_caption(node, step.sent[0].message.get("n"), labels)]
         self._count_promise(step)
@@ -91,6 +104,21 @@ class PaxosNarrator(Narrator):
         if step.kind != "start" and self.change(step, "accepted"):
             return self._tell_acceptance(node, labels)
         return labels_only(labels)
+
+    def _update_poll(self, step: NarratedStep, sent_by_kind: Mapping[str, SendRecord]) -> None:
+        """Count the replies to a proposer's latest request, for its tally."""
+        node = step.node
+        if "prepare" in sent_by_kind:
+            self._polls[node] = _Poll("promises", sent_by_kind["prepare"].message.get("n"), [])
+            return
+        poll = self._polls.get(node)
+        reply = step.flight.name.lower() if step.flight else ""
+        if poll and reply in _POLL_TITLES and step.message.get("n") == poll.ballot:
+            # The promises stay in the picture until the first acceptance arrives.
+            if reply == "accepted" and poll.title == "promises":
+                poll = self._polls[node] = _Poll("accepted", poll.ballot, [])
+            if poll.title == _POLL_TITLES[reply] and step.sender not in poll.voters:
+                poll.voters.append(step.sender)
 
     def _label(self, message: Mapping[str, Any]) -> str:
         value = short(message.get("value"), 10)

@@ -10,12 +10,15 @@ from labkit.protocols.raft.invariants import common_prefix_length
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
     RunState,
+    Tally,
     duration,
     labels_only,
+    log_records,
     short,
 )
 
@@ -64,6 +67,7 @@ class ElectionNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._voters: dict[str, list[str]] = {}  # candidate -> the nodes whose votes it has
+        self._winning_votes: dict[str, list[str]] = {}  # by leader
         self._leader: _Leader | None = None  # the leader of the latest term that has one
         self._election_started_at = 0.0  # when the first of the current candidates stood
 
@@ -80,11 +84,16 @@ class ElectionNarrator(Narrator):
             return "heartbeats"
         return "" if _HEARTBEAT_REPLY.match(message["$"]) else None
 
-    def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {
-            candidate: (voters, self.majority_for(candidate))
-            for candidate, voters in self._voters.items()
-        }
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        voter_count = len(self.members_for(node))
+        quorum = self.majority_for(node)
+        if not voter_count:
+            return []
+        if node in self._voters:
+            return [Tally(self._voters[node], quorum, voter_count)]
+        if self._winning_votes.get(node) and self.get(node, "role") == "leader":
+            return [Tally(self._winning_votes[node], quorum, voter_count)]
+        return [Tally([], quorum, voter_count, title="")]  # room for a later candidacy
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "start":
@@ -225,6 +234,7 @@ class ElectionNarrator(Narrator):
         self._leader = max(self._leader or leader, leader)
 
         voters = self._voters.pop(node, [])
+        self._winning_votes[node] = voters
         member_count = len(self.members_for(node))
         if not voters:  # it was never seen as a candidate, so no votes were counted
             why: Phrase = ()
@@ -280,6 +290,11 @@ def entry_words(entry: Any) -> str | None:
     return short(entry, 16)
 
 
+def _is_compacted_on_disk(log: list[Any]) -> bool:
+    """Return whether a stored log has the form [discarded count, ..., remaining entries]."""
+    return bool(log) and isinstance(log[0], int) and isinstance(log[-1], list)
+
+
 class LogNarrator(Narrator):
     """A log that a leader copies to the others. An entry is committed once a majority has it.
 
@@ -322,8 +337,15 @@ class LogNarrator(Narrator):
             return commit
         return None
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "log", of="log", upto="commit", discarded="discarded")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        log = self.get(node, "log", state)
+        if not isinstance(log, list) or _is_compacted_on_disk(log):
+            return []
+        committed = self._commit_index(node, state) or 0
+        discarded = self.get(node, "discarded", state)
+        if isinstance(discarded, int):
+            committed -= discarded
+        return [log_records(log, committed)]
 
     def _discarded_count(self, node: str) -> int:
         return self.get(node, "discarded") or 0

@@ -6,7 +6,16 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict
 
 from labkit.protocols.sharded_store.nodes.group import group_of
-from labkit.view.director import HEADLINE, Caption, NarratedStep, Narrator, Phrase, labels_only
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Element,
+    NarratedStep,
+    Narrator,
+    Phrase,
+    Records,
+    labels_only,
+)
 
 
 class Configuration(TypedDict):
@@ -62,8 +71,11 @@ class ShardGroupNarrator(Narrator):
     types = {"owns": list[int]}
     fields = {"Transact": ("commands",), "Prepare": ("transaction",), "Outcome": ("committed",)}
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "log", of="owns")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        shards = self.get(node, "owns", state)
+        if not isinstance(shards, list):
+            return []
+        return [Records([str(shard) for shard in shards], title="shards")]
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Transact", "Prepare", "Vote", "Decision", "Outcome", "Install")

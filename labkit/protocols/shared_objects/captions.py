@@ -10,10 +10,12 @@ from labkit.shared_memory.process import MEMORY
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
     SendRecord,
+    cell_records,
     labels_only,
     short,
 )
@@ -38,10 +40,8 @@ class SharedMemoryNarrator(Narrator):
             return None
         return "steps" if message["$"] in ("Value", "Done") else ""
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        if node != MEMORY:
-            return None
-        return {"kind": "cells", "of": list(self.run.state.get(node, {}))}
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return [cell_records(state)] if node == MEMORY else []
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):

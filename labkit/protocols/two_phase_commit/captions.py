@@ -9,10 +9,15 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
+    Item,
     NarratedStep,
     Narrator,
     Phrase,
+    Records,
     RunState,
+    Tally,
+    cell_records,
     labels_only,
     short,
 )
@@ -34,6 +39,15 @@ class _Poll:
     participant_count: int
     yes_voters: list[str] = field(default_factory=list)
     no_voters: list[str] = field(default_factory=list)
+
+
+def _tallies(node: str, polls: Mapping[str, _Poll]) -> list[Element]:
+    """Return the tally of the latest vote that a node coordinates, if there is one."""
+    for poll in reversed(list(polls.values())):
+        if poll.coordinator == node:
+            count = poll.participant_count
+            return [Tally(list(dict.fromkeys(poll.yes_voters)), count, count, title="yes votes")]
+    return []
 
 
 class TwoPhaseCommitNarrator(Narrator):
@@ -64,14 +78,8 @@ class TwoPhaseCommitNarrator(Narrator):
         names = {"decisionrequest": "decision requests", "acknowledged": ""}
         return names.get(message["$"].lower())
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="decision")
-
-    def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {
-            poll.coordinator: (poll.yes_voters, poll.participant_count)
-            for poll in self._polls.values()
-        }
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return [*self.cells(node, "decision", state), *_tallies(node, self._polls)]
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "crash":
@@ -242,14 +250,17 @@ class BankTransferNarrator(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "transaction" in message
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="accounts", open="in_doubt")
-
-    def votes(self) -> dict[str, tuple[list[str], int]]:
-        return {
-            poll.coordinator: (poll.yes_voters, poll.participant_count)
-            for poll in self._polls.values()
-        }
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        tallies = _tallies(node, self._polls)
+        accounts = self.get(node, "accounts", state)
+        if accounts is None:
+            return tallies
+        balances = cell_records({"accounts": accounts})
+        in_doubt = self.get(node, "in_doubt", state)
+        if not isinstance(in_doubt, list | dict):
+            in_doubt = []
+        undecided = [Item(f"{short(transaction, 9)}?", tentative=True) for transaction in in_doubt]
+        return [Records([*balances.items, *undecided], earlier=balances.earlier), *tallies]
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         node = step.node

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, NarratedStep, Narrator, Phrase, short
+from labkit.view.director import Caption, Element, NarratedStep, Narrator, Phrase, short
 
 
 def _format_clock(clock: Any) -> str:
@@ -29,8 +29,8 @@ class VectorClockNarrator(Narrator):
         is_causal_broadcast = "delivered" in attributes or "shown" in attributes
         return is_vector and not is_causal_broadcast
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="clock")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return self.cells(node, "clock", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         change = self.change(step, "clock")

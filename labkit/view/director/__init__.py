@@ -34,6 +34,7 @@ from labkit.view.director.focus import Focus, Label
 from labkit.view.director.narrator_set import narrators
 from labkit.view.director.stories import Director, story, transcript
 from labkit.view.director.templates import Phrase, duration, say, short
+from labkit.view.director.value_items import cell_records, log_records
 
 __all__ = [
     "DETAIL",
@@ -58,9 +59,11 @@ __all__ = [
     "SendRecord",
     "Tag",
     "Tally",
+    "cell_records",
     "duration",
     "join_names",
     "labels_only",
+    "log_records",
     "narrators",
     "plain",
     "say",

@@ -7,7 +7,9 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from labkit.engine.values import plain
+from labkit.view.director.elements import Element
 from labkit.view.director.templates import Phrase
+from labkit.view.director.value_items import cell_records
 
 # The weights of captions, from the least to the most important.
 LABELS_ONLY = 0
@@ -151,6 +153,7 @@ class RunState:
         drawn: For each node, the `drawn` attribute of its class.
         time: The virtual time of the latest step.
         state: The public attributes of each running node.
+        disk: The durable contents of each node's disk.
         heard: When a node last received a message from another, by (receiver, sender).
     """
 
@@ -159,6 +162,7 @@ class RunState:
         self.drawn = drawn
         self.time = 0.0
         self.state: dict[str, dict[str, Any]] = {}
+        self.disk: dict[str, dict[str, Any]] = {}
         self.heard: dict[tuple[str, str], float] = {}
 
 
@@ -281,38 +285,48 @@ class Narrator:
         """
         return False
 
-    def votes(self) -> dict[str, tuple[list[str], int]]:
-        """Report the votes that are being collected, which are drawn around the nodes.
+    def draw(self, node: str, state: Mapping[str, Any]) -> Sequence[Element] | None:
+        """Return the elements to draw at a node, such as its log. This follows each `tell`.
 
-        Returns:
-            For each node that collects votes, the voters so far and the number that it needs.
-        """
-        return {}
-
-    def carried(self, node: str) -> dict[str, Any] | None:
-        """Say how to draw the state of a node.
-
-        Returns:
-            A result of `shows`, or None for the default drawing.
+        Args:
+            node: The id of the node that took the step.
+            state: Its public attributes, or, while it is down, the contents of its disk.
         """
         return None
 
-    def shows(self, node: str, kind: str, **items: str) -> dict[str, Any] | None:
-        """Build a result for `carried`, as in `self.shows(node, "log", of="log", upto="commit")`.
+    def cells(self, node: str, item: str, state: Mapping[str, Any]) -> list[Element]:
+        """Build a result for `draw` that shows an item as records such as "x = 3"."""
+        name = self.name(node, item, state)
+        if name is None:
+            return []
+        return [cell_records({} if state[name] is None else {name: state[name]})]
+
+    def carried(self, node: str) -> dict[str, Any] | None:
+        """Say which attribute the circle of a node shows.
+
+        Returns:
+            A result of `shows`, or None for the default.
+        """
+        return None
+
+    def shows(self, node: str, kind: str, of: str) -> dict[str, Any] | None:
+        """Build a result for `carried`, as in `self.shows(node, "text", of="phase")`.
 
         Args:
             node: The node's id.
-            kind: The kind of drawing: "log", "queue", "cells", "fill" or "text".
-            **items: The item for each part of the drawing. The main part, `of`, is required.
+            kind: "text" writes the item's value. "fill" colours the node unless the item is empty.
+            of: The item.
 
         Returns:
-            The description of the drawing, or None if the node lacks the item `of`.
+            The description, or None if the node lacks the item.
+
+        Raises:
+            ValueError: There is no such kind.
         """
-        state = self.run.state.get(node, {})
-        names = {part: self.name(node, item, state) for part, item in items.items()}
-        if not names["of"]:
-            return None
-        return {"kind": kind} | {part: name for part, name in names.items() if name}
+        if kind not in ("text", "fill"):
+            raise ValueError(f"a circle shows 'text' or a 'fill'; use `draw` for {kind!r}")
+        name = self.name(node, of, self.run.state.get(node, {}))
+        return None if name is None else {"kind": kind, "of": name}
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         """Name this class of message for summaries.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Mapping
 from typing import Any
 
 from labkit.engine.values import plain
@@ -100,6 +101,12 @@ class AttributeRanking:
         return [headline, *(("It is {} at {}.", value, nodes) for value, nodes in others)]
 
 
+def check_colour(colour: str | None) -> None:
+    """Raise LabkitError unless an author may choose this `colour`."""
+    if colour is not None and colour not in COLOURS:
+        raise LabkitError(f"there is no colour {colour!r}; the colours are {', '.join(COLOURS)}")
+
+
 class WatchLabels:
     """The results of a `watch` function over time.
 
@@ -108,28 +115,12 @@ class WatchLabels:
             the colour.
     """
 
-    def __init__(self, run: RunState, watch: Watch):
+    def __init__(self, watch: Watch):
         self.changes: dict[str, list[list[Any]]] = {}
-        self._run = run
         self._watch = watch
-        self._clients: dict[str, dict[str, list[Any]]] = defaultdict(
-            lambda: {"requests": [], "replies": []}
-        )
 
-    def read(self, step: NarratedStep) -> None:
-        """Call the function if a step changed its node."""
-        if step.kind == "invoke":
-            _, request = step.data
-            state = self._clients[step.node]
-            state["requests"].append(plain(request))
-        elif step.kind == "ok":
-            state = self._clients[step.node]
-            state["replies"].append(plain(step.data))
-        elif step.node in self._run.state and (step.changed or step.kind == "start"):
-            state = self._run.state[step.node]
-        else:
-            return
-
+    def read(self, step: NarratedStep, state: Mapping[str, Any]) -> None:
+        """Label the node of a step by its new attributes."""
         label = self._text_and_colour(step.node, self._watch(step.node, state))
         rows = self.changes.setdefault(step.node, [])
         if label != self._current_label(step.node):
@@ -147,10 +138,7 @@ class WatchLabels:
         if not isinstance(result, tuple):
             return str(result), self._choose_colour(node, str(result))
         text, colour = result
-        if colour not in (*COLOURS, None):
-            raise LabkitError(
-                f"there is no colour {colour!r}; the colours are {', '.join(COLOURS)}"
-            )
+        check_colour(colour)
         return str(text), colour
 
     def _choose_colour(self, node: str, text: str) -> str | None:

@@ -148,7 +148,7 @@ def message_label(message: Mapping[str, Any]) -> str:
 
     if isinstance(subject, list | dict) or subject in ("", None):
         return name
-    text = short(subject, 14)
+    text = short(subject, 24)
     return f"{name} ({text})" if isinstance(subject, str) else f"{name} {text}"
 
 

@@ -2,6 +2,9 @@
 
 `Focus.draw` and `Narrator.draw` return them for a node, and `Focus.messages` returns a `Tag` for a
 message. They say what to show. The player decides where it goes and how large it is.
+
+`Records` and a `Tally` that have neither a title nor any content are not drawn, but keep their
+room, so that the nodes of a live run need not move when content arrives.
 """
 
 from __future__ import annotations
@@ -41,6 +44,7 @@ class Records:
         items: The records, oldest first. A string stands for an `Item` with that text.
         title: What they are.
         stacked: Whether each has a line of its own. Otherwise they stand side by side.
+        earlier: How many further records come before the `items`. They are only counted.
         durable: Whether they stay, dimmed, while the node is down.
 
     Example:
@@ -53,6 +57,7 @@ class Records:
     title: str = ""
     _: KW_ONLY
     stacked: bool = False
+    earlier: int = 0
     durable: bool = False
 
 

@@ -75,7 +75,8 @@ class Focus:
         """Check that these options fit a trace.
 
         Raises:
-            LabkitError: The period is not within the trace, or no node has the watched attribute.
+            LabkitError: The period is not within the trace, no node has the watched attribute,
+                or a group names a node that does not exist or is in another group.
         """
         if not 0 <= self.start <= trace.now:
             raise LabkitError(
@@ -90,6 +91,7 @@ class Focus:
                     f"no node has a public attribute {self.watch!r}; they have "
                     f"{', '.join(sorted(names))}"
                 )
+        _check_groups(self.groups or {}, trace.nodes)
 
     def sentence(self, step: NarratedStep, state: Mapping[str, Any]) -> str | None:
         """Return the sentence that `says` has for a step.
@@ -120,6 +122,24 @@ class Focus:
         outcome = self.outcome(run) if callable(self.outcome) else self.outcome
         lines = (outcome,) if isinstance(outcome, str) else outcome
         return [["{}", line] for line in lines] if lines else None
+
+
+def _check_groups(groups: Mapping[str, Sequence[str]], nodes: Sequence[str]) -> None:
+    title_by_node: dict[str, str] = {}
+    for title, members in groups.items():
+        if isinstance(members, str) or not members:
+            raise LabkitError(f"the group {title!r} needs a list of node ids, not {members!r}")
+        for node in members:
+            if node not in nodes:
+                raise LabkitError(
+                    f"the group {title!r} names {node!r}, but the nodes are {join_names(nodes)}"
+                )
+            if node in title_by_node:
+                raise LabkitError(
+                    f"{node} is in the groups {title_by_node[node]!r} and {title!r}; "
+                    "a node can only be in one frame"
+                )
+            title_by_node[node] = title
 
 
 def _attribute_names(trace: Trace) -> set[str]:

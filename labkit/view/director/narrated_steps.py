@@ -105,16 +105,24 @@ class NarratedSteps:
 
     A step is relevant if it changes a public attribute, makes a note, is a fault or a client
     operation, or involves a message for which `is_wanted` is true. `is_wanted` is called once for
-    each class of message, with the class and its first message.
+    each class of message, with the class and its first message. `on_send` is called for every
+    message, whether its step is relevant or not, with the number of that step's last event.
     """
 
-    def __init__(self, trace: Trace, run: RunState, is_wanted: Callable[[Any, SendRecord], bool]):
+    def __init__(
+        self,
+        trace: Trace,
+        run: RunState,
+        is_wanted: Callable[[Any, SendRecord], bool],
+        on_send: Callable[[SendRecord, int], None] | None = None,
+    ):
         self.arrivals = Arrivals()
         self.losses = Losses()
         self._trace = trace
         self._reader = StepReader(trace)
         self._run = run
         self._is_wanted = is_wanted
+        self._on_send = on_send
         self._wanted_by_type: dict[Any, bool] = {}
         self._parts = {node: drawn["part"] for node, drawn in run.drawn.items() if "part" in drawn}
 
@@ -180,6 +188,8 @@ class NarratedSteps:
         head = _bare_step(event.time, event.kind, node, _step_data(event))
         if event.kind == "crash":
             head = head._replace(before=self._run.state.pop(node, {}))
+        elif event.kind == "damage":
+            self._apply_writes(node, event.data["disk"])
         self._apply_membership_event(event.kind, node)
         return self._complete(head, None, responses, is_relevant=True)
 
@@ -204,6 +214,7 @@ class NarratedSteps:
             if isinstance(response, Step):
                 sent += response.sent
                 notes += response.notes
+                self._apply_writes(head.node, response.written)
                 if response.changed:
                     self._apply_state(head.node, response.changed, before, changed)
             elif response.kind == "send":
@@ -211,6 +222,10 @@ class NarratedSteps:
             else:
                 head = head._replace(kind=response.kind, data=response.data)
                 is_relevant = True
+
+        if self._on_send is not None:
+            for envelope in sent:
+                self._on_send(self._send_record(envelope, _as_sent(envelope)), responses[-1].seq)
 
         # This is a list, and not a generator, so that the narrators see every new class.
         are_wanted = [self._wants(envelope) for envelope in sent]
@@ -257,6 +272,10 @@ class NarratedSteps:
                 before[name] = state.get(name)
             changed[name] = value
             state[name] = value
+
+    def _apply_writes(self, node: str, values: dict[str, Any]) -> None:
+        if values:
+            self._run.disk.setdefault(node, {}).update(inner_state(values, self._parts.get(node)))
 
     def _apply_membership_event(self, kind: str, node: str) -> None:
         """Update the run's state if a node joins or leaves. Other kinds have no effect."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -72,8 +72,6 @@ RECENT_CAPTIONS = 4
 # seconds. If its event happens after "from", "at" is the time of the event. There the
 # player stands still for "hold" more real seconds, right after the event with the number "seq".
 CaptionData = dict[str, Any]
-# For each node that collects votes, the voters so far and the number that it needs.
-Votes = dict[str, tuple[list[str], int]]
 
 
 def reading_seconds(text: str) -> float:
@@ -136,7 +134,6 @@ class Pacing:
     Args:
         arrivals: The delivered messages, which the captions of gaps count.
         message_names: The name of each class of message in those captions.
-        votes: Returns the votes that are being collected now.
         start: The virtual time at which the sequence begins.
 
     Attributes:
@@ -148,14 +145,12 @@ class Pacing:
         self,
         arrivals: Arrivals,
         message_names: dict[Any, str],
-        votes: Callable[[], Votes],
         start: float,
     ) -> None:
         self.captions: list[CaptionData] = []
         self.last_change = -1.0
         self._arrivals = arrivals
         self._message_names = message_names
-        self._current_votes = votes
         self._repetitions = RepetitionLimit()
         self._chapter: Phrase = ()
 
@@ -203,7 +198,7 @@ class Pacing:
         start = self._choose_start(caption, time, occasion.cause_sent_at)
         follows_gap = self._finalize(start)
         caption = self._without_known_explanation(caption, key)
-        self._open_caption = _caption_data(caption, start, time, self._current_votes())
+        self._open_caption = _caption_data(caption, start, time)
         if occasion.seq >= 0:
             self._open_caption["seq"] = occasion.seq
         self._assign_chapter(self._open_caption, caption, follows_gap)
@@ -228,7 +223,6 @@ class Pacing:
 
     def _add_labels_only(self, caption: Caption, occasion: Occasion) -> None:
         """Handle a step without a sentence. After many of them, show its summary if it has one."""
-        self._add_later_votes(occasion.time)
         if self._attach_to_open(caption, occasion.time, occasion.last_due):
             return
         summary_template = caption.words[0]
@@ -250,19 +244,6 @@ class Pacing:
         else:
             self._attach_to_open(caption, time, last_due)
         self._count_skipped(time)
-
-    def _add_later_votes(self, time: float) -> None:
-        """Record the votes that arrive while the open caption is on the screen."""
-        if self._open_caption is None or "votes" not in self._open_caption:
-            return
-        for node, (voters, _) in self._current_votes().items():
-            tally = self._open_caption["votes"].get(node)
-            if tally is None:
-                continue
-            counted_voters = [*tally["from"], *(voter for voter, _ in tally.get("later", ()))]
-            new_votes = [[voter, time] for voter in voters if voter not in counted_voters]
-            if new_votes:
-                tally.setdefault("later", []).extend(new_votes)
 
     def _choose_start(self, caption: Caption, time: float, cause_sent_at: float | None) -> float:
         """Return when a caption begins, so that the flight of its cause is not lost in a gap."""
@@ -450,7 +431,7 @@ class Pacing:
         return [template, span, counts_by_name.total(), names]
 
 
-def _caption_data(caption: Caption, start: float, time: float, votes: Votes) -> CaptionData:
+def _caption_data(caption: Caption, start: float, time: float) -> CaptionData:
     """Convert a caption that begins at `start`, for an event at `time`, to the frontend's form."""
     data: CaptionData = {
         "from": start,
@@ -466,10 +447,6 @@ def _caption_data(caption: Caption, start: float, time: float, votes: Votes) -> 
         data["nodes"] = list(caption.nodes)
     if caption.labels:
         data["messages"] = _label_pairs(caption)
-    if votes:
-        data["votes"] = {
-            node: {"from": list(voters), "need": needed} for node, (voters, needed) in votes.items()
-        }
     return data
 
 

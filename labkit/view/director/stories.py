@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import math
+import traceback
 import warnings
-from collections.abc import Callable
+from bisect import bisect_left
+from collections.abc import Callable, Mapping
+from operator import itemgetter
+from pathlib import Path
 from typing import Any
 
 from labkit.catalog.plugins import CaptionWarning
 from labkit.engine.state import ClusterState
 from labkit.engine.trace import Trace
+from labkit.engine.values import plain
 from labkit.view.director.caption import HEADLINE, STEP, Caption, NarratedStep, RunState, SendRecord
 from labkit.view.director.colours import AttributeRanking, WatchLabels
 from labkit.view.director.default_captions import (
@@ -18,11 +23,13 @@ from labkit.view.director.default_captions import (
     message_label,
     with_cause,
 )
+from labkit.view.director.drawings import Drawings
 from labkit.view.director.focus import Focus
 from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
-from labkit.view.director.pacing import Occasion, Pacing, Votes
+from labkit.view.director.pacing import Occasion, Pacing
 from labkit.view.director.templates import say
+from labkit.view.layout import groups_by_name
 
 # A step of `Focus.says` labels the messages that it sends, unless they would clutter the picture.
 MAX_LABELLED_SENDS = 4
@@ -57,29 +64,35 @@ class Director:
 
         watch = self._focus.watch
         self._ranking = AttributeRanking(self._run, watch if isinstance(watch, str) else None)
-        self._watch_labels = WatchLabels(self._run, watch) if callable(watch) else None
-        self._drawings: dict[str, dict[str, Any]] = {}
+        self._watch_labels = WatchLabels(watch) if callable(watch) else None
+        self._carries: dict[str, dict[str, Any]] = {}
+        self._drawings = Drawings(self._run, self._focus, self._narrators, self._call_focus)
+        self._client_states: dict[str, dict[str, list[Any]]] = {}
+        self._failed_options: set[str] = set()
 
         self._shown_sentences: set[str] = set()  # those from `Focus.says`
         self._marks_read = 0
         self._message_names: dict[Any, str] = {}  # by class, for summaries
-        self._reader = NarratedSteps(trace, self._run, self._register_message_type)
-        self._pacing = Pacing(
-            self._reader.arrivals, self._message_names, self._collect_votes, self._focus.start
-        )
+        on_send = self._drawings.read_send if self._focus.messages else None
+        self._reader = NarratedSteps(trace, self._run, self._register_message_type, on_send)
+        self._pacing = Pacing(self._reader.arrivals, self._message_names, self._focus.start)
 
-    def since(self, have: int = 0) -> dict[str, Any]:
+    def since(self, have: int = 0, read: int = 0) -> dict[str, Any]:
         """Read the trace's new events, and return the update for a player.
 
         Args:
             have: The number of captions that the player already has.
+            read: The value of "read" in the player's last update.
 
         Returns:
             JSON data with these keys:
 
             - "captions" replace the player's captions from the index "start" on.
             - "carries" is the result of `carries`.
-            - "watched" holds each node's labels over time, if the focus has a `watch` function.
+            - "drawings" are the new rows of elements and tags (see `drawing_rows`).
+            - "watched" holds each node's new labels, if the focus has a `watch` function.
+            - "read" is the number of events that have been read.
+            - "groups" lists the nodes in each frame, by its title.
             - "problems" lists the errors in narrators and in the focus so far.
         """
         for step in self._reader.steps():
@@ -96,9 +109,13 @@ class Director:
             "start": start,
             "captions": self._pacing.captions[start:] + tail,
             "carries": self.carries(),
+            "drawings": _rows_from(read, self._drawings.rows),
+            "read": len(self._trace),
+            "groups": self._groups(),
         }
         if self._watch_labels:
-            update["watched"] = self._watch_labels.changes
+            changes = self._watch_labels.changes
+            update["watched"] = {node: _rows_from(read, rows) for node, rows in changes.items()}
         update["problems"] = list(self._narrators.problems)
         return update
 
@@ -111,38 +128,65 @@ class Director:
         return [list(phrase) for phrase in phrases]
 
     def carries(self) -> dict[str, Any]:
-        """Return how to draw the state of each node (see `Narrator.carried`)."""
+        """Return which attribute the circle of each node shows (see `Narrator.carried`)."""
         for node in self._run.state:
-            self._drawings[node] = self._choose_drawing(node) or {}
-        return {node: drawing for node, drawing in self._drawings.items() if drawing}
+            self._carries[node] = self._choose_carry(node) or {}
+        return {node: carry for node, carry in self._carries.items() if carry}
+
+    def _groups(self) -> dict[str, list[str]]:
+        if self._focus.groups is not None:
+            return {title: list(nodes) for title, nodes in self._focus.groups.items()}
+        return {} if self._trace.edges else groups_by_name(self._trace.nodes)
 
     def _read_step(self, step: NarratedStep) -> None:
         self._caption_marks(before=step.time)
         self._run.time = step.time
         self._narrators.check_types(step)
         self._ranking.read(step)
-        if self._watch_labels:
-            self._call_focus(self._watch_labels.read, step)
+        state = self._changed_state(step)
+        if self._watch_labels and state is not None:
+            self._call_focus("watch", self._watch_labels.read, step, state)
 
         captions = self._captions(step)
+        self._drawings.read(step, state)
         if captions and self._focus.start <= step.time <= self._focus.end:
             self._add_captions(step, captions)
 
         if step.changed:
             self._pacing.last_change = step.time
-            if step.node not in self._drawings:
+            if step.node not in self._carries:
                 # Choose now, because the node may crash before the next call of `carries`.
-                self._drawings[step.node] = self._choose_drawing(step.node) or {}
+                self._carries[step.node] = self._choose_carry(step.node) or {}
 
-    def _call_focus(self, function: Callable[..., Result], *arguments: Any) -> Result | None:
-        """Call a function of the focus. If that raises, report the error once and return None."""
+    def _changed_state(self, step: NarratedStep) -> Mapping[str, Any] | None:
+        """Return what `watch` and `draw` get to see after a step, or None if that is unchanged."""
+        if not self._watch_labels and self._focus.draw is None:
+            return None
+        if step.kind in ("invoke", "ok"):
+            state = self._client_states.setdefault(step.node, {"requests": [], "replies": []})
+            if step.kind == "invoke":
+                _, request = step.data
+                state["requests"].append(plain(request))
+            else:
+                state["replies"].append(plain(step.data))
+            return state
+        if step.changed or step.kind == "start":
+            return self._run.state.get(step.node)
+        return None
+
+    def _call_focus(
+        self, option: str, function: Callable[..., Result], *arguments: Any
+    ) -> Result | None:
+        """Call the function behind an option of the focus. Report only its first error."""
         try:
             return function(*arguments)
         except Exception as error:
-            problem = (
-                f"The animation's `watch` or `says` failed with {type(error).__name__}: {error}"
-            )
-            if problem not in self._narrators.problems:
+            if option not in self._failed_options:
+                self._failed_options.add(option)
+                problem = (
+                    f"The animation's `{option}` failed{_authors_line(error)} with "
+                    f"{type(error).__name__}: {error}. The run is not affected."
+                )
                 self._narrators.problems.append(problem)
                 warnings.warn(problem, CaptionWarning, stacklevel=1)
             return None
@@ -166,15 +210,17 @@ class Director:
             )
             self._pacing.add(caption, Occasion(time=mark["time"]))
 
-    def _choose_drawing(self, node: str) -> dict[str, Any] | None:
-        """Draw the watched attribute, or else what a narrator asks for, or else a default."""
+    def _choose_carry(self, node: str) -> dict[str, Any] | None:
+        """Show the watched attribute, or else what a narrator asks for, or else a default."""
         narrators = self._narrators.matching(node)
         if self._focus.watch in self._run.state.get(node, {}):
             return self._ranking.carried(node)
         for narrator in narrators:
-            drawing = self._narrators.call(narrator, narrator.carried, node)
-            if drawing:
-                return drawing
+            carry = self._narrators.call(narrator, narrator.carried, node)
+            if carry:
+                return carry
+        if self._drawings.shows_state_of(node):
+            return None
         if self._follows_protocol(node):
             return self._default_narrator.carried(node)
         return self._ranking.carried(node)
@@ -206,19 +252,19 @@ class Director:
         return message["$"]
 
     def _captions(self, step: NarratedStep) -> list[Caption]:
-        if not self._focus.says:
-            return self._narrate(step)
-        if self._is_as_recorded is None:
-            return self._focus_captions(step)
-        # The narrators must hear every step, or they would be wrong when their turn comes.
+        # The narrators hear every step, even if `says` replaces their captions: they count the
+        # votes that are drawn, and would be wrong when their turn comes.
         narration = self._narrate(step)
-        if self._is_as_recorded(step.time):
+        is_as_recorded = self._is_as_recorded is None or self._is_as_recorded(step.time)
+        if self._focus.says and is_as_recorded:
             return self._focus_captions(step)
         return narration
 
     def _focus_captions(self, step: NarratedStep) -> list[Caption]:
         """Return the focus's caption for a step, or else the default one of a fault or a loss."""
-        sentence = self._call_focus(self._focus.sentence, step, self._run.state.get(step.node, {}))
+        sentence = self._call_focus(
+            "says", self._focus.sentence, step, self._run.state.get(step.node, {})
+        )
         if sentence is None:
             if step.kind == "drop" and step.data not in UNPREDICTABLE_DROPS:
                 return []
@@ -283,11 +329,19 @@ class Director:
         for caption in captions:
             self._pacing.add(caption, occasion)
 
-    def _collect_votes(self) -> Votes:
-        votes: Votes = {}
-        for narrator in list(self._narrators.active):
-            votes |= self._narrators.call(narrator, narrator.votes) or {}
-        return votes
+
+def _rows_from(seq: int, rows: list[list[Any]]) -> list[list[Any]]:
+    """Return the rows about the event `seq` and later ones. Each row begins with its event."""
+    return rows[bisect_left(rows, seq, key=itemgetter(0)) :]
+
+
+def _authors_line(error: Exception) -> str:
+    """Return where an error left the author's code, as in " in animations.py, line 7,", or ""."""
+    place = ""
+    for frame, line in traceback.walk_tb(error.__traceback__):
+        if not frame.f_globals.get("__name__", "").startswith("labkit.view."):
+            place = f" in {Path(frame.f_code.co_filename).name}, line {line},"
+    return place
 
 
 def _top_weight(captions: list[Caption]) -> int:

@@ -1,11 +1,12 @@
 /* The speech bubble that shows a node's note. */
+import { boxAround, overlap } from "./boxes.js";
 import { setAttribute, setText, svg } from "./dom.js";
 import { formatPoint } from "./layout.js";
 import { clamp } from "./numbers.js";
 import { clip } from "./words.js";
 
 /** @import { Geometry } from "./layout.js" */
-/** @import { Point } from "./types.d.ts" */
+/** @import { Box, Point } from "./types.d.ts" */
 
 const MAX_TEXT_LENGTH = 34;
 // Sizes in pixels.
@@ -18,6 +19,9 @@ const HALF_HEIGHT = 12;
 const MISFIT_PENALTY = 3;
 
 export class Bubble {
+  /** @type {Box | null} Where it is, if it is visible. */
+  box = null;
+
   constructor() {
     this.outline = svg("path");
     this.text = svg("text", { dy: "0.35em" });
@@ -38,7 +42,11 @@ export class Bubble {
    */
   draw(note, id, geometry) {
     this.element.style.display = note ? "" : "none";
-    if (!note) return;
+    if (!note) {
+      this.box = null;
+      this.drawnKey = "";
+      return;
+    }
 
     const text = clip(note, MAX_TEXT_LENGTH);
     const node = geometry.centres.get(id);
@@ -48,6 +56,7 @@ export class Bubble {
 
     const halfWidth = (text.length * LETTER_WIDTH) / 2 + PADDING;
     const { x, y } = bestPosition(node, halfWidth, geometry);
+    this.box = boxAround({ x, y }, 2 * halfWidth, 2 * HALF_HEIGHT);
     setText(this.text, text);
     setAttribute(this.element, "transform", `translate(${formatPoint(x, y)})`);
     setAttribute(this.outline, "d", outlinePath(halfWidth, { x: node.x - x, y: node.y - y }));
@@ -55,13 +64,13 @@ export class Bubble {
 }
 
 /**
- * Choose the position around a node at which its bubble covers the fewest other nodes.
+ * Choose the position around a node at which its bubble covers the fewest other nodes and panels.
  * @param {Point} node
  * @param {number} halfWidth Half the bubble's width.
  * @param {Geometry} geometry
  * @returns {Point}
  */
-function bestPosition(node, halfWidth, { size, centres, radius }) {
+function bestPosition(node, halfWidth, { size, centres, radius, panelBoxes = [] }) {
   /** At this horizontal distance between their centres, the bubble touches a node. */
   const touchDistance = halfWidth + radius;
   const offsetAbove = -radius - 32;
@@ -85,7 +94,9 @@ function bestPosition(node, halfWidth, { size, centres, radius }) {
       Math.abs(other.x - x) < touchDistance && Math.abs(other.y - y) < HALF_HEIGHT + radius
     );
     const penalty = isDetached || coversOwnNode || isOutside ? MISFIT_PENALTY : 0;
-    return { x, y, cost: coveredNodes.length + penalty };
+    const box = boxAround({ x, y }, 2 * halfWidth, 2 * HALF_HEIGHT);
+    const coveredPanels = panelBoxes.filter((panelBox) => overlap(box, panelBox));
+    return { x, y, cost: coveredNodes.length + coveredPanels.length + penalty };
   });
   return candidates.reduce((best, candidate) => (candidate.cost < best.cost ? candidate : best));
 }

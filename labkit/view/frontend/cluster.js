@@ -2,20 +2,24 @@
  * The picture of the cluster: nodes, links, messages in flight and the partition. It is SVG, and
  * keeps its elements from one frame to the next.
  */
+import { boxAround, moved } from "./boxes.js";
 import { appearanceOf } from "./colours.js";
 import { classes, setAttribute, setText, svg } from "./dom.js";
-import { votesAt } from "./film.js";
 import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
-import { cross, formatPoint, hullPath, isWithinHull, lane, placeNodes } from "./layout.js";
+import { cross, formatPoint, hullPath, isWithinHull, lane, smallestSpacing } from "./layout.js";
 import { measureText } from "./measure.js";
-import { NodeShape } from "./nodes.js";
+import { badgeText, NodeShape } from "./nodes.js";
 import { clamp } from "./numbers.js";
+import { drawFrame, PanelShape } from "./panels.js";
+import { planRoom } from "./room.js";
 import { ValueLines } from "./value_lines.js";
 import { linkSettings } from "./world.js";
 
+/** @import { Placement } from "./arrangement.js" */
+/** @import { Label } from "./labels.js" */
 /** @import { Trace } from "./trace.js" */
-/** @import { Cause, Emphasis, Palette, Point, Position, Scene } from "./types.d.ts" */
+/** @import { Box, Cause, Emphasis, Palette, Point, Scene } from "./types.d.ts" */
 
 /** A fully connected cluster with more links than this is drawn without them. */
 const MAX_LINKS = 130;
@@ -35,9 +39,15 @@ const HULL_COLOUR_COUNT = 4;
 const CLIENT_SPACING_FOR_TEXT_BELOW = 56;
 /** A client's box is this wide, and grows to the right if its name needs more. */
 const MIN_CLIENT_WIDTH = 54;
-/** The limits of the width available to a node and its blocks. */
+/** The space left of the clients' boxes, and between their column and the nodes. */
+const CLIENT_MARGIN = 7;
+/** The clients' column is at least this wide, so that their messages can be seen to fly. */
+const CLIENT_COLUMN_SHARE = 0.17;
+/** The limits of the width available to a node. */
 const MIN_NODE_WIDTH = 24;
 const MAX_NODE_WIDTH = 280;
+/** The space between a node and a panel beside it. */
+const PANEL_DISTANCE = 8;
 /** How far a cause's arrow is shifted from its lane, so that both directions can be seen. */
 const CAUSE_ARROW_SHIFT = 7;
 /** How far the pointer must move before a click becomes a line that cuts the network. */
@@ -62,12 +72,19 @@ export class Picture {
   radius = 0;
   /** The smallest distance between the centres of two nodes. */
   spacing = 0;
+  /** @type {Box[]} The room for the elements of the nodes and clients. */
+  panelBoxes = [];
 
   /** @type {{a: string, b: string, line: SVGLineElement}[]} */
   _links = [];
-  /** @type {Position[] | null} The positions and the number of clients of the current layout. */
-  _placedPositions = null;
-  _placedClientCount = 0;
+  /** @type {Map<string, PanelShape>} By node or client. */
+  _panels = new Map();
+  /** @type {Box[]} */
+  _frameTitleBoxes = [];
+  /** @type {unknown[]} What the current layout was computed from. */
+  _layoutInputs = [];
+  /** @type {Placement | undefined} Where the nodes are, at the current size. */
+  _placement;
   /** @type {string | null} Identifies the partition whose hulls are drawn. */
   _hullsKey = null;
   /** Whether a node lies within the hull of another side. Letters then tell the sides apart. */
@@ -96,6 +113,8 @@ export class Picture {
     this.layers = {
       links: layer("links"),
       hulls: layer("hulls"),
+      frames: layer("frames"),
+      panels: layer("panels"),
       causes: layer("causes"),
       /** Wide, invisible lines that make the links easy to click. */
       hits: layer("hits"),
@@ -106,12 +125,14 @@ export class Picture {
       bubbles: layer("bubbles"),
       cut: layer("cut"),
     };
-    const { links, hulls, causes, ...upperLayers } = this.layers;
+    const { links, hulls, frames, panels, causes, ...upperLayers } = this.layers;
     this.background = svg(
       "svg",
       { class: "lk-ground", "aria-hidden": "true" },
       links,
       hulls,
+      frames,
+      panels,
       causes,
     );
     this.flights = new Flights(handlers.palette);
@@ -128,7 +149,7 @@ export class Picture {
       this.layers.nodes.append(shape.body);
       this.layers.bubbles.append(shape.bubble.element);
     }
-    this.labels = new Labels(this.layers.labels, this.valueLines);
+    this.labels = new Labels(this.layers.labels);
     this.cutLine = svg("line", { class: "lk-cut-line" });
     this.cutText = svg("text", { class: "lk-cut-text" });
     this._listenToPointer();
@@ -144,6 +165,7 @@ export class Picture {
       setAttribute(element, "viewBox", `0 0 ${width} ${height}`);
     }
     this.flights.resize(width, height);
+    this._placement = undefined;
     if (width) this._layOut();
   }
 
@@ -153,17 +175,16 @@ export class Picture {
    */
   draw(scene, emphasis) {
     if (!this.size.width) return;
-    const { clients, positions } = this.trace;
-    if (clients.length !== this._placedClientCount || positions !== this._placedPositions) {
-      this._layOut();
-    }
+    const inputs = this._currentLayoutInputs();
+    if (inputs.some((input, index) => input !== this._layoutInputs[index])) this._layOut();
 
-    const labelTexts = this._labelTexts(scene, emphasis);
+    const labels = this._labelsOf(scene, emphasis);
     this._drawHulls(scene);
+    this._drawPanels(scene, emphasis);
     this._drawNodes(scene, emphasis);
     this._drawClients(scene, emphasis);
-    this._drawLinks(scene, emphasis, labelTexts);
-    this._drawFlights(scene, emphasis, labelTexts);
+    this._drawLinks(scene, emphasis, labels);
+    this._drawFlights(scene, emphasis, labels);
     this._drawCauses(emphasis.causes);
   }
 
@@ -174,79 +195,159 @@ export class Picture {
 
   /* --- Layout --- */
 
+  _currentLayoutInputs() {
+    const { positions, clients, film } = this.trace;
+    return [positions, clients.length, film.groups, film.drawings.demandVersion];
+  }
+
   _layOut() {
     const { trace } = this;
-    this._placedPositions = trace.positions;
-    this._placedClientCount = trace.clients.length;
+    const [placedPositions] = this._layoutInputs;
+    this._layoutInputs = this._currentLayoutInputs();
 
-    const placement = placeNodes(trace.positions, this.size, trace.clients.length, {
-      hasValues: this._isOfFailure(),
+    const hasValues = this._isOfFailure();
+    const room = planRoom(trace, this.size, {
+      links: this._linkedPairs().filter(([a, b]) => !this._isUnused(a, b)),
+      clientColumn: this._clientColumnWidth(),
+      current: placedPositions === trace.positions ? this._placement : undefined,
+      placeValues: hasValues ? (nodes, clients) => this._placeValues(nodes, clients) : undefined,
     });
-    this.radius = placement.radius;
-    this.spacing = placement.spacing;
-    this.centres = new Map([
-      ...trace.nodes.map((id, i) => /** @type {const} */ ([id, placement.nodes[i]])),
-      ...trace.clients.map((id, i) => /** @type {const} */ ([id, placement.clients[i]])),
-    ]);
+    this._placement = { radius: room.radius, centres: room.centres };
+    this._setCentres(this._placement, room.clients.map(({ centre }) => centre));
+
+    const panels = [
+      ...trace.nodes.map((_, i) => room.panels[i]),
+      ...room.clients.map((c) => c.panel),
+    ];
+    this._panels = new Map();
+    for (const [index, [id, centre]] of [...this.centres].entries()) {
+      if (panels[index]) this._panels.set(id, new PanelShape(id, panels[index], centre));
+    }
+    this.panelBoxes = panels.filter(Boolean).map(({ box }) => box);
+    this.layers.panels.replaceChildren(...[...this._panels.values()].map(({ element }) => element));
+
+    const titles = Object.keys(trace.film.groups);
+    const frames = room.frames.map((frame, index) => drawFrame(titles[index], frame));
+    this.layers.frames.replaceChildren(...frames.map(({ shape }) => shape));
+    this._frameTitleBoxes = frames.map(({ titleBox }) => titleBox);
 
     for (const [id, shape] of this.shapes) {
       const width = this._availableWidth(id);
-      const depth = this._availableDepth(id, width);
-      shape.place({ centre: this.centres.get(id), radius: this.radius, width, depth });
+      shape.place({ centre: this.centres.get(id), radius: this.radius, width });
     }
     this.layers.clients.replaceChildren(...trace.clients.map((id) => this._createClient(id)));
-    this.valueLines.place(this);
     this._createLinks();
     this._hullsKey = null;
+    this._causesKey = "";
   }
 
   /**
-   * Return how wide a node's blocks may be without reaching its neighbours' or the picture's edge.
+   * @param {Placement} nodes
+   * @param {Point[]} clientCentres
+   */
+  _setCentres({ radius, centres }, clientCentres) {
+    const { trace } = this;
+    this.radius = radius;
+    this.spacing = smallestSpacing(centres);
+    this.centres = new Map([
+      ...trace.nodes.map((id, i) => /** @type {const} */ ([id, centres[i]])),
+      ...trace.clients.map((id, i) => /** @type {const} */ ([id, clientCentres[i]])),
+    ]);
+  }
+
+  /**
+   * Place the lines of values around the nodes and clients, and return the room that they take.
+   * @param {Placement} nodes
+   * @param {Point[]} clientCentres
+   */
+  _placeValues(nodes, clientCentres) {
+    this._setCentres(nodes, clientCentres);
+    this.valueLines.place(this);
+    const clientBoxes = this.trace.clients.flatMap((id) => this._clientBoxes(id, ""));
+    return [...this.valueLines.rooms(), ...clientBoxes];
+  }
+
+  /** Return the width that the clients need with their longest texts. */
+  _clientColumnWidth() {
+    const { clients, film } = this.trace;
+    if (!clients.length) return 0;
+    const widths = clients.map((id) => {
+      const textWidth = clientTextWidth(film.drawings.longestLabels.get(id) ?? "");
+      const boxWidth = clientBoxWidth(id);
+      return this._hasClientTextBelow() ? Math.max(boxWidth, textWidth) : boxWidth + textWidth;
+    });
+    return Math.max(CLIENT_COLUMN_SHARE * this.size.width, Math.max(...widths) + 2 * CLIENT_MARGIN);
+  }
+
+  _hasClientTextBelow() {
+    return this.size.height / (this.trace.clients.length + 1) > CLIENT_SPACING_FOR_TEXT_BELOW;
+  }
+
+  /**
+   * Return how wide a node may be without reaching a neighbour, a panel or the picture's edge.
    * @param {string} id
    */
   _availableWidth(id) {
     const { x, y } = this.centres.get(id);
-    const rowHeight = 2 * this.radius + 44; // A node and what is drawn below it.
-    let halfWidth = MAX_NODE_WIDTH / 2;
+    const { radius } = this;
+    let halfWidth = Math.min(MAX_NODE_WIDTH / 2, x - 4, this.size.width - x - 4);
     for (const [otherId, other] of this.centres) {
-      if (otherId !== id && Math.abs(other.y - y) < rowHeight) {
+      if (otherId !== id && Math.abs(other.y - y) < 2 * radius) {
         halfWidth = Math.min(halfWidth, Math.abs(other.x - x) / 2 - 2);
       }
     }
-    halfWidth = Math.max(this.radius, halfWidth);
-    const distanceToEdge = Math.min(x, this.size.width - x) - 4;
-    return Math.max(MIN_NODE_WIDTH, 2 * Math.min(halfWidth, distanceToEdge));
+    for (const { panel: { box } } of this._panels.values()) {
+      if (box.top < y + radius && box.bottom > y - radius) {
+        halfWidth = Math.min(halfWidth, Math.max(box.left - x, x - box.right) - PANEL_DISTANCE);
+      }
+    }
+    return Math.max(MIN_NODE_WIDTH, 2 * radius, 2 * halfWidth);
+  }
+
+  /** Return the boxes that the label of a message must not cover, besides the nodes' circles. */
+  obstacles() {
+    const boxes = [...this._frameTitleBoxes, ...this.valueLines.boxes()];
+    for (const { usedBox } of this._panels.values()) {
+      if (usedBox) boxes.push(usedBox);
+    }
+    for (const [id, shape] of this.shapes) {
+      boxes.push(...shape.outerBoxes().map((box) => moved(box, this.centres.get(id))));
+      if (shape.bubble.box) boxes.push(shape.bubble.box);
+    }
+    for (const [i, id] of this.trace.clients.entries()) {
+      boxes.push(...this._clientBoxes(id, this.layers.clients.children[i].lastChild.textContent));
+    }
+    return boxes;
   }
 
   /**
-   * Return how far below its centre a node's blocks may reach.
+   * Return the boxes of a client and of its text.
    * @param {string} id
-   * @param {number} width The width of the blocks.
+   * @param {string} text
+   * @returns {Box[]}
    */
-  _availableDepth(id, width) {
+  _clientBoxes(id, text) {
     const { x, y } = this.centres.get(id);
-    const crownHeight = 24;
-    let bottom = this.size.height - 2;
-    for (const other of this.centres.values()) {
-      if (other.y > y && Math.abs(other.x - x) < width / 2 + this.radius) {
-        bottom = Math.min(bottom, other.y - this.radius - crownHeight);
-      }
-    }
-    return bottom - y;
+    const left = x - MIN_CLIENT_WIDTH / 2;
+    const width = clientBoxWidth(id);
+    const box = boxAround({ x: left + width / 2, y }, width, 30);
+    if (!text) return [box];
+    const textWidth = clientTextWidth(text);
+    const start = this._hasClientTextBelow() ? { x: left, y: y + 28 } : { x: box.right, y };
+    return [box, boxAround({ x: start.x + textWidth / 2, y: start.y }, textWidth, 18)];
   }
 
   /** @param {string} id */
   _createClient(id) {
     const { x, y } = this.centres.get(id);
-    const spacing = this.size.height / (this.trace.clients.length + 1);
     const left = -MIN_CLIENT_WIDTH / 2;
-    const width = Math.max(MIN_CLIENT_WIDTH, measureText(id, 14, 650) + 14);
-    const textPosition = spacing > CLIENT_SPACING_FOR_TEXT_BELOW
+    const width = clientBoxWidth(id);
+    const textPosition = this._hasClientTextBelow()
       ? { x: left, y: 28 }
       : { x: left + width + 5, y: 0 };
     return svg(
       "g",
-      { class: "lk-client", transform: `translate(${x} ${y})` },
+      { class: "lk-client", role: "img", transform: `translate(${x} ${y})` },
       svg("rect", { x: left, y: -15, width, height: 30, rx: 7 }),
       svg("text", { x: left + width / 2, dy: "0.35em" }, id),
       svg("text", { class: "lk-state", ...textPosition, dy: "0.35em" }),
@@ -259,6 +360,17 @@ export class Picture {
     if (edges) return edges.filter(([a, b]) => this.centres.has(a) && this.centres.has(b));
     const allPairs = nodes.flatMap((a, i) => nodes.slice(i + 1).map((b) => [a, b]));
     return allPairs.length <= MAX_LINKS ? allPairs : [];
+  }
+
+  /**
+   * Return whether a link has carried none of the many messages so far.
+   * @param {string} a
+   * @param {string} b
+   */
+  _isUnused(a, b) {
+    const { sends, usedLinks } = this.trace;
+    if (sends.length <= MESSAGES_TO_JUDGE_LINKS) return false;
+    return !usedLinks.has(`${a}>${b}`) && !usedLinks.has(`${b}>${a}`);
   }
 
   _createLinks() {
@@ -290,24 +402,29 @@ export class Picture {
   /* --- Drawing --- */
 
   /**
-   * Return the labels of the messages that the story is about, by seq. At a single step, these are
-   * only the messages that it sends.
+   * Return the labels of the messages that have a tag or that the story is about, by seq. At a
+   * single step, the story is only about the messages that it sends.
    * @param {Scene} scene
    * @param {Emphasis} emphasis
    */
-  _labelTexts({ flights, step: [stepStart] }, { film, isAtStep, causes }) {
+  _labelsOf({ flights, step: [stepStart] }, { film, isAtStep, causes }) {
     const { trace } = this;
     /** @param {number} send */
     const linkOf = (send) => [trace.node[send], trace.peer[send]].sort().join();
     const linksWithArrows = new Set(causes.map(({ send }) => linkOf(send)));
 
-    /** @type {Map<number, string>} */
+    /** @type {Map<number, Label>} */
     const texts = new Map();
     for (const { seq } of flights) {
+      const tag = film.drawings.tags.get(trace.id[seq]);
+      if (tag) {
+        texts.set(seq, { ...tag, isTag: true });
+        continue;
+      }
       // A label on top of an arrow would seem to name the arrow's message.
       if (isAtStep && (seq < stepStart || linksWithArrows.has(linkOf(seq)))) continue;
       const text = film.labels.get(trace.id[seq]);
-      if (text !== undefined) texts.set(seq, text);
+      if (text !== undefined) texts.set(seq, { text });
     }
     return texts;
   }
@@ -340,17 +457,18 @@ export class Picture {
    * @param {Scene} scene
    * @param {Emphasis} emphasis
    */
+  _drawPanels(scene, { film }) {
+    for (const [id, panel] of this._panels) {
+      panel.draw(film.drawings, scene, scene.nodes.find((node) => node.id === id));
+    }
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
   _drawNodes(scene, emphasis) {
     const { film, selected } = emphasis;
-    // The votes belong to a caption, which need not be about the step that the reader looks at.
-    const tallies = votesAt(emphasis.isAtStep ? undefined : emphasis.caption, scene.time);
-    /** @type {Map<string, string>} */
-    const votedFor = new Map();
-    for (const [candidate, tally] of tallies) {
-      for (const voter of tally.from) {
-        if (voter !== candidate) votedFor.set(voter, candidate);
-      }
-    }
     const causeNodes = new Set(emphasis.causes.map((cause) => cause.node));
     // At a violation no node is coloured, so that the marked ones stand out.
     const isViolation = scene.mark?.kind === "violation";
@@ -366,10 +484,10 @@ export class Picture {
       const hasValueLines = this.valueLines.draw(id, scene.count);
       // A fill needs no room, and would mislead if only the nodes without lines had it.
       const hasCarry = !hasValueLines || film.carries[id]?.kind === "fill";
+      const hasBadge = node.badge && !film.drawings.has(id);
       shape.draw(node, {
-        tally: tallies.get(id),
-        votedFor: votedFor.get(id),
-        voterCount: scene.counts.nodes,
+        badge: hasBadge ? badgeText(this.trace.drawn[id].badge, node.badge) : "",
+        elementsText: this._panels.get(id)?.description ?? "",
         carry: hasCarry ? film.carries[id] : undefined,
         appearance: node.up && hasColours ? appearanceOf(film, id, scene.count, node) : {},
         needsName: isOfFailure && scene.nodes.length <= MAX_NAMED_NODES,
@@ -401,22 +519,23 @@ export class Picture {
       setAttribute(shape, "class", shapeClasses);
       setAttribute(shape, "data-colour", colour ?? "");
       setText(shape.lastChild, text);
+      const parts = [id, text, this._panels.get(id)?.description];
+      setAttribute(shape, "aria-label", parts.filter(Boolean).join(", "));
     }
   }
 
   /**
    * @param {Scene} scene
    * @param {Emphasis} emphasis
-   * @param {Map<number, string>} labelTexts
+   * @param {Map<number, Label>} labels
    */
-  _drawLinks(scene, { selected }, labelTexts) {
+  _drawLinks(scene, { selected }, labels) {
     const { trace } = this;
     const nodes = new Map(scene.nodes.map((node) => [node.id, node]));
     const busyLinks = new Set(
-      [...labelTexts.keys()].map((seq) => `${trace.node[seq]}>${trace.peer[seq]}`),
+      [...labels.keys()].map((seq) => `${trace.node[seq]}>${trace.peer[seq]}`),
     );
     const selectedLink = selected?.type === "link" ? selected.id : null;
-    const canJudgeUse = trace.sends.length > MESSAGES_TO_JUDGE_LINKS;
 
     for (const { a, b, line } of this._links) {
       const nodeA = nodes.get(a);
@@ -427,8 +546,7 @@ export class Picture {
       const backwardSettings = linkSettings(scene.links, b, a);
 
       const isBusy = busyLinks.has(forwardLink) || busyLinks.has(backwardLink);
-      const isUnused = canJudgeUse && !trace.usedLinks.has(forwardLink) &&
-        !trace.usedLinks.has(backwardLink);
+      const isUnused = this._isUnused(a, b);
       const isFaulty = LINK_FAULTS.some((name) => forwardSettings[name] || backwardSettings[name]);
       const isSelected = [forwardLink, backwardLink, "*>*"].includes(selectedLink);
       const isSevered = nodeA?.group !== nodeB?.group || forwardSettings.cut ||
@@ -453,15 +571,15 @@ export class Picture {
   /**
    * @param {Scene} scene
    * @param {Emphasis} emphasis
-   * @param {Map<number, string>} labelTexts
+   * @param {Map<number, Label>} labels
    */
-  _drawFlights({ flights }, emphasis, labelTexts) {
+  _drawFlights({ flights }, emphasis, labels) {
     /** @type {Set<number>} */
     let labelledSeqs = new Set();
     if (this.spacing > MIN_SPACING_FOR_LABELS * this.radius) {
-      labelledSeqs = this.labels.draw(flights, labelTexts, this, emphasis);
+      labelledSeqs = this.labels.draw(flights, labels, this, emphasis);
     }
-    this.flights.draw(flights, this, emphasis, { inStory: labelTexts, labelled: labelledSeqs });
+    this.flights.draw(flights, this, emphasis, { inStory: labels, labelled: labelledSeqs });
   }
 
   /**
@@ -608,6 +726,16 @@ export class Picture {
     this._cutSides = null;
     this.layers.cut.replaceChildren();
   }
+}
+
+/** @param {string} id */
+function clientBoxWidth(id) {
+  return Math.max(MIN_CLIENT_WIDTH, measureText(id, 14, 650) + 14);
+}
+
+/** @param {string} text */
+function clientTextWidth(text) {
+  return measureText(text, 13, 650) + CLIENT_MARGIN;
 }
 
 /**

@@ -5,7 +5,7 @@
 import { upperBound } from "./numbers.js";
 
 /** @import { Film } from "./film.js" */
-/** @import { SceneNode } from "./types.d.ts" */
+/** @import { Carry, SceneNode, Values } from "./types.d.ts" */
 
 /** The colours without a meaning, which only tell values apart. */
 const TINTS = ["tint1", "tint2", "tint3", "tint4"];
@@ -36,7 +36,7 @@ export function appearanceOf({ watched, carries }, id, count, node) {
 
   const carry = carries[id];
   if (!carry?.values || node?.look !== "member") return {};
-  return { colour: colourOf(node.attributes[String(carry.of)], carry.values) };
+  return { colour: colourOf(node.attributes[carry.of], carry.values) };
 }
 
 /**
@@ -51,4 +51,20 @@ function colourOf(value, knownValues) {
     return TINTS[knownValues.indexOf(value) - 1];
   }
   return TINTS[0];
+}
+
+/**
+ * Return whether a node is drawn filled: its attribute equals or contains `carry.has`, or, if there
+ * is no such value, is not empty.
+ * @param {Values} attributes
+ * @param {Carry} carry Of the kind "fill".
+ */
+export function isFilled(attributes, { of, has }) {
+  const value = attributes[of];
+  const isCollection = value !== null && typeof value === "object";
+  if (has === undefined) return isCollection ? Object.keys(value).length > 0 : Boolean(value);
+  if (Array.isArray(value)) {
+    return value.some((item) => JSON.stringify(item) === JSON.stringify(has));
+  }
+  return isCollection ? has in value : value === has;
 }

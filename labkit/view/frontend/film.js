@@ -5,9 +5,10 @@
  * A "position" is a moment of the film, in real seconds of motion from its start. The time for
  * which the picture stands still at each caption comes on top of that (see playback.js).
  */
+import { Drawings } from "./drawings.js";
 import { clamp, TIME_EPSILON, upperBound } from "./numbers.js";
 
-/** @import { Caption, Chapter, Story, Tally } from "./types.d.ts" */
+/** @import { Caption, Chapter, Story } from "./types.d.ts" */
 
 /** The speed, in virtual seconds per real second, while a live cluster does nothing new. */
 const IDLE_RATE = 0.25;
@@ -29,21 +30,6 @@ export function eventTime(caption) {
 }
 
 /**
- * Return the votes that have arrived by a time, for each node that collects them.
- * @param {Caption | undefined} caption
- * @param {number} time
- */
-export function votesAt(caption, time) {
-  /** @type {Map<string, Tally>} */
-  const tallies = new Map();
-  for (const [id, { from, need, later = [] }] of Object.entries(caption?.votes ?? {})) {
-    const arrivedVoters = later.filter(([, arrival]) => arrival <= time).map(([voter]) => voter);
-    tallies.set(id, { from: [...from, ...arrivedVoters], need });
-  }
-  return tallies;
-}
-
-/**
  * Return whether the event that a caption describes has happened at a cursor.
  * @param {Caption} caption
  * @param {number} time
@@ -58,18 +44,26 @@ export class Film {
   version = 0;
   /** @type {Map<number, string>} The label of each message that a caption mentions, by its id. */
   labels = new Map();
+  drawings = new Drawings();
+  /** @type {Story["watched"]} Undefined unless the animation has a `watch` function. */
+  watched;
+  /** @type {Record<string, string[]>} The nodes in each frame. Replaced only if they change. */
+  groups = {};
+  /** The number of events whose elements, tags and labels have arrived. */
+  read = 0;
   /** @type {number[]} The position at which each caption begins. */
   _starts = [];
   /** Whether the cluster is still running, so that the last caption may grow. */
   _isOpenEnded = false;
 
   /** @param {Story} [story] */
-  constructor({ captions = [], carries = {}, problems = [], outcome = null, watched } = {}) {
+  constructor(story = {}) {
+    const { captions = [], carries = {}, problems = [], outcome = null } = story;
     this.captions = captions;
     this.carries = carries;
     this.problems = problems;
     this.outcome = outcome;
-    this.watched = watched;
+    this._addRows(story, false);
     this._reindexFrom(0);
   }
 
@@ -99,13 +93,35 @@ export class Film {
    * Apply an update from a live cluster, whose captions replace those from index `start` on.
    * @param {Story & {start: number}} update
    */
-  update({ start, captions, carries, problems = [], outcome = null, watched }) {
+  update(update) {
+    const { start, captions, carries, problems = [], outcome = null } = update;
     this.captions = [...this.captions.slice(0, start), ...captions];
     this.carries = carries;
     this.problems = problems;
     this.outcome = outcome;
-    this.watched = watched;
+    this._addRows(update, true);
     this._reindexFrom(Math.max(0, start - 1));
+  }
+
+  /**
+   * Add a story's elements, tags and labels. Two answers of the kernel may have some in common.
+   * @param {Story} story
+   * @param {boolean} isLive
+   */
+  _addRows({ drawings = [], watched, groups = {}, read = 0 }, isLive) {
+    /** @param {[number, ...unknown[]]} row */
+    const isNew = ([seq]) => seq >= this.read;
+    this.drawings.add(drawings.filter(isNew), isLive);
+    if (watched) this.watched ??= {};
+    for (const [id, rows] of Object.entries(watched ?? {})) {
+      this.watched[id] ??= [];
+      for (const row of rows.filter(isNew)) {
+        this.watched[id].push(row);
+        this.drawings.addLabel(id, row[1]);
+      }
+    }
+    if (JSON.stringify(groups) !== JSON.stringify(this.groups)) this.groups = groups;
+    this.read = Math.max(this.read, read);
   }
 
   /**

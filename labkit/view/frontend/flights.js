@@ -4,9 +4,11 @@
  */
 import { html } from "./dom.js";
 import { outline } from "./glyphs.js";
+import { labelColour } from "./labels.js";
 import { lane } from "./layout.js";
 import { canvasScale } from "./page.js";
 
+/** @import { Label } from "./labels.js" */
 /** @import { Geometry } from "./layout.js" */
 /** @import { Emphasis, Flight, Glyph, Palette, Point } from "./types.d.ts" */
 
@@ -60,7 +62,7 @@ export class Flights {
    * @param {Geometry} geometry
    * @param {Emphasis} emphasis
    * @param {object} sends
-   * @param {Map<number, string>} sends.inStory The sends that a caption mentions.
+   * @param {Map<number, Label>} sends.inStory The sends that have a tag, or that a caption mentions.
    * @param {Set<number>} sends.labelled The sends that have a label instead of a symbol.
    */
   draw(flights, { centres, radius }, emphasis, { inStory, labelled }) {
@@ -88,7 +90,7 @@ export class Flights {
       const y = y1 + (y2 - y1) * progress;
       this.spots.push({ seq, x, y });
 
-      const glyph = glyphs.get(flight.name);
+      const glyph = taggedGlyph(glyphs.get(flight.name), inStory.get(seq));
       const isInStory = inStory.has(seq);
       const isMarked = marked.flights.has(seq);
       const isProminent = isInStory || isMarked || seq === selectedSeq;
@@ -197,6 +199,20 @@ export class Flights {
     this.context.lineWidth = lineWidth;
     this.context.stroke(this._paths.get(svgPath));
   }
+}
+
+/**
+ * Return a message's symbol. A tagged message looks as it will in a queue: a diamond if it is a
+ * retry, and otherwise a circle.
+ * @param {Glyph} glyph That of the message's type.
+ * @param {Label | undefined} label
+ * @returns {Glyph}
+ */
+function taggedGlyph(glyph, label) {
+  if (!label?.isTag) return glyph;
+  const colour = labelColour(label) ?? "ink";
+  const color = colour === "red" ? "fault" : colour;
+  return { shape: label.retry ? "diamond" : "circle", color, hollow: false };
 }
 
 /**

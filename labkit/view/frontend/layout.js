@@ -1,16 +1,16 @@
 /* The geometry of the cluster picture: where nodes stand, the lanes between them, and hulls. */
 
-/** @import { Point, Position } from "./types.d.ts" */
+/** @import { Box, Point, Position } from "./types.d.ts" */
 
 // All lengths are in pixels.
 const MAX_RADIUS = 46;
 const MIN_RADIUS = 8;
 /** A node with a larger radius has room for words below it, and gets wider margins. */
-export const LARGE_RADIUS = 26;
+const LARGE_RADIUS = 26;
 /** A picture that is wider than this gets wider margins. */
 const WIDE_PICTURE_WIDTH = 560;
 /** The nodes' arrangement is stretched to at most this many times its height. */
-const MAX_ASPECT_RATIO = 1.9;
+export const MAX_ASPECT_RATIO = 1.9;
 /** Lines of values are wider than a node, so nodes that have them stand further apart. */
 const MAX_ASPECT_RATIO_WITH_VALUES = 2.6;
 /** However small the picture, one unit of a position is at least this many pixels. */
@@ -24,6 +24,7 @@ const CLIENT_X = 34;
  * @property {{width: number, height: number}} size The picture's size.
  * @property {Map<string, Point>} centres The centres of the nodes and clients.
  * @property {number} radius A node's radius.
+ * @property {Box[]} [panelBoxes] The room for the nodes' elements.
  */
 
 /**
@@ -44,19 +45,17 @@ const CLIENT_X = 34;
 export function placeNodes(positions, size, clientCount, { hasValues = false } = {}) {
   const contents = { hasClients: clientCount > 0, hasValues };
   let radius = Math.min(MAX_RADIUS, Math.max(LARGE_RADIUS, size.height / 9));
-  let transform = fitTransform(size, radius, contents);
-  while (radius > MIN_RADIUS && smallestDistance(positions, transform) < requiredSpacing(radius)) {
+  let nodes = transformed(positions, fitTransform(size, radius, contents));
+  while (radius > MIN_RADIUS && smallestSpacing(nodes) < requiredSpacing(radius)) {
     radius -= 1;
-    transform = fitTransform(size, radius, contents);
+    nodes = transformed(positions, fitTransform(size, radius, contents));
   }
 
-  const { centreX, centreY, scaleX, scaleY } = transform;
-  const nodes = positions.map(([x, y]) => ({ x: centreX + x * scaleX, y: centreY + y * scaleY }));
   const clients = Array.from({ length: clientCount }, (_, i) => ({
     x: CLIENT_X,
     y: (size.height * (i + 1)) / (clientCount + 1),
   }));
-  return { nodes, clients, radius, spacing: smallestDistance(positions, transform) };
+  return { nodes, clients, radius, spacing: smallestSpacing(nodes) };
 }
 
 /**
@@ -69,7 +68,7 @@ function requiredSpacing(radius) {
 
 /**
  * Return the transform that fills the picture. Its margins leave room for a crown above a node, for
- * blocks below it, and for the clients on the left.
+ * text below it, and for the clients on the left.
  * @param {{width: number, height: number}} size
  * @param {number} radius
  * @param {{hasClients: boolean, hasValues: boolean}} contents
@@ -79,8 +78,8 @@ function fitTransform({ width, height }, radius, { hasClients, hasValues }) {
   const isWide = width > WIDE_PICTURE_WIDTH;
   const clientColumnWidth = isWide ? 118 : 70;
   const left = hasClients ? clientColumnWidth : 0;
-  let margin = { top: 10, bottom: 18, side: 12 };
-  if (radius > LARGE_RADIUS) margin = { top: 29, bottom: 38, side: isWide ? 48 : 22 };
+  let margin = { top: 18, bottom: 12, side: 12 };
+  if (radius > LARGE_RADIUS) margin = { top: 29, bottom: 20, side: isWide ? 48 : 22 };
   if (hasValues) margin = { top: 18, bottom: 40, side: 26 };
 
   const top = radius + margin.top;
@@ -101,13 +100,20 @@ function fitTransform({ width, height }, radius, { hasClients, hasValues }) {
  * @param {Position[]} positions
  * @param {Transform} transform
  */
-function smallestDistance(positions, { scaleX, scaleY }) {
+function transformed(positions, { centreX, centreY, scaleX, scaleY }) {
+  return positions.map(([x, y]) => ({ x: centreX + x * scaleX, y: centreY + y * scaleY }));
+}
+
+/**
+ * Return the smallest distance between two of the points.
+ * @param {Point[]} points
+ */
+export function smallestSpacing(points) {
   let minDistance = Infinity;
-  for (let i = 0; i < positions.length; i += 1) {
-    for (let j = i + 1; j < positions.length; j += 1) {
-      const dx = (positions[i][0] - positions[j][0]) * scaleX;
-      const dy = (positions[i][1] - positions[j][1]) * scaleY;
-      minDistance = Math.min(minDistance, Math.hypot(dx, dy));
+  for (let i = 0; i < points.length; i += 1) {
+    for (let j = i + 1; j < points.length; j += 1) {
+      const distance = Math.hypot(points[i].x - points[j].x, points[i].y - points[j].y);
+      minDistance = Math.min(minDistance, distance);
     }
   }
   return minDistance;

@@ -1,9 +1,10 @@
-/* One node of the picture: its circle, name, status, timer, votes and badge. */
+/* One node of the picture: its circle, name, status, timer and badge. */
+import { boxAround } from "./boxes.js";
 import { Bubble } from "./bubble.js";
-import { CarryShape, isFilled } from "./carry.js";
+import { isFilled } from "./colours.js";
 import { classes, setAttribute, setText, svg } from "./dom.js";
 import { CROWN_PATH } from "./glyphs.js";
-import { formatPoint, LARGE_RADIUS } from "./layout.js";
+import { formatPoint } from "./layout.js";
 import { measureText, MIN_FONT_SIZE } from "./measure.js";
 import { inscribe } from "./node_text.js";
 import { clamp } from "./numbers.js";
@@ -11,7 +12,7 @@ import { brief, formatSeconds } from "./words.js";
 
 /** @import { Appearance } from "./colours.js" */
 /** @import { Inscription } from "./node_text.js" */
-/** @import { Carry, Point, SceneNode, Tally } from "./types.d.ts" */
+/** @import { Box, Carry, Point, SceneNode } from "./types.d.ts" */
 
 /** A node with a smaller radius, in pixels, shows no timer. */
 const MIN_RADIUS_FOR_TIMER = 20;
@@ -19,6 +20,21 @@ const MIN_RADIUS_FOR_TIMER = 20;
 /** The text from an animation's `watch` function goes below the node if it does not fit inside. */
 const MAX_FONT_SIZE_BELOW = 14;
 const FONT_WEIGHT_BELOW = 650;
+
+// Sizes in pixels.
+/** A longer text below a node is set smaller, down to the smallest size. */
+const PREFERRED_WIDTH_BELOW = 150;
+const TEXT_BELOW_OFFSET = 19;
+const TIMER_DISTANCE = 6;
+/** The space around a circle for its timer and the ring that marks it. */
+const HALO = 9;
+const CROWN_HEIGHT = 14;
+const BADGE_HEIGHT = 18;
+const BADGE_PADDING = 12;
+/** A node's own badge begins this many radii right of its centre, which is clear of the crown. */
+const BADGE_OFFSET = 0.62;
+/** A node is given room for a status of this length, unless the texts to come are known. */
+const TYPICAL_STATUS = "candidate";
 
 // The limits of a timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full
 // turn as one arc.
@@ -35,9 +51,8 @@ const MAX_ARC_TURNS = 0.9999;
  * @property {boolean} needsName Whether its name is drawn even if it does not fit.
  * @property {string | undefined} pendingText Such as "crashing…".
  * @property {string} sideLetter Its side of the partition, if the sides' hulls overlap.
- * @property {Tally | undefined} tally Its votes, if it is collecting any.
- * @property {number} voterCount
- * @property {string | undefined} votedFor
+ * @property {string} badge Its own badge, such as "round 2".
+ * @property {string} elementsText Its elements in words.
  * @property {Appearance} appearance
  * @property {Carry | undefined} carry
  */
@@ -46,11 +61,8 @@ export class NodeShape {
   radius = 0;
   /** More than the radius if the node is stretched to hold its text. */
   halfWidth = 0;
-  /** The width available to the text and blocks below the node. */
+  /** The width available to the node. */
   width = 0;
-  /** How far below the node's centre the blocks may reach. */
-  depth = 0;
-  _votesKey = "";
   _textKey = "";
   /** @type {string[]} The texts that fit inside the node. */
   _textsInside = [];
@@ -64,7 +76,7 @@ export class NodeShape {
     this.tooltip = svg("title");
     this.focusRing = svg("ellipse", { class: "lk-focus" });
     this.timerArc = svg("path", { class: "lk-arc", fill: "none" });
-    this.voteRing = svg("g", { class: "lk-pips" });
+    this.timerTrack = svg("ellipse", { class: "lk-arc-track" });
     this.circle = svg("ellipse", { class: "lk-ring" });
     this.crown = svg("path", { class: "lk-crown", d: CROWN_PATH });
     this.cross = svg("path", { class: "lk-cross" });
@@ -73,11 +85,16 @@ export class NodeShape {
       svg("text", { class: "lk-sub", dy: "0.35em" }),
       svg("text", { class: "lk-third", dy: "0.35em" }),
     ];
-    this.carry = new CarryShape();
     this.textBelow = svg("text", { class: "lk-state", dy: "0.35em" });
-    this.badgeCircle = svg("circle", { r: 8 });
+    this.badgeCircle = svg("circle", { r: 9 });
     this.badgeText = svg("text", { dy: "0.35em" });
     this.badge = svg("g", { class: "lk-badge" }, this.badgeCircle, this.badgeText);
+    this.ownBadge = svg(
+      "g",
+      { class: "lk-badge lk-own" },
+      svg("rect", { y: -BADGE_HEIGHT / 2, height: BADGE_HEIGHT, rx: BADGE_HEIGHT / 2 }),
+      svg("text", { dy: "0.35em" }),
+    );
     this.checkMark = svg(
       "g",
       { class: "lk-tick" },
@@ -89,9 +106,9 @@ export class NodeShape {
     this.body = svg(
       "g",
       { class: "lk-node", tabindex: 0, role: "button", "data-node": id },
-      [this.tooltip, this.focusRing, this.timerArc, this.voteRing],
+      [this.tooltip, this.focusRing, this.timerTrack, this.timerArc],
       [this.circle, this.crown, this.cross, this.name, this.detailLines],
-      [this.carry.element, this.textBelow, this.badge, this.checkMark],
+      [this.textBelow, this.ownBadge, this.badge, this.checkMark],
     );
     this.body.addEventListener("click", (event) => {
       event.stopPropagation();
@@ -104,14 +121,13 @@ export class NodeShape {
     });
   }
 
-  /** @param {{centre: Point, radius: number, width: number, depth: number}} placement */
-  place({ centre, radius, width, depth }) {
+  /** @param {{centre: Point, radius: number, width: number}} placement */
+  place({ centre, radius, width }) {
     this.radius = radius;
     this.width = width;
-    this.depth = depth;
     setAttribute(this.body, "transform", `translate(${formatPoint(centre.x, centre.y)})`);
-    const crownScale = (radius / 30 + 0.1).toFixed(2);
-    setAttribute(this.crown, "transform", `translate(0 ${-radius - 2}) scale(${crownScale})`);
+    const scale = crownScale(radius).toFixed(2);
+    setAttribute(this.crown, "transform", `translate(0 ${-radius - 2}) scale(${scale})`);
   }
 
   /**
@@ -125,6 +141,8 @@ export class NodeShape {
     setAttribute(this.circle, "ry", radius);
     setAttribute(this.focusRing, "rx", (halfWidth + 8).toFixed(1));
     setAttribute(this.focusRing, "ry", radius + 8);
+    setAttribute(this.timerTrack, "rx", (halfWidth + TIMER_DISTANCE).toFixed(1));
+    setAttribute(this.timerTrack, "ry", radius + TIMER_DISTANCE);
     setAttribute(this.cross, "d", crossPath(radius, halfHeight));
 
     // A badge must not reach down to the name.
@@ -146,9 +164,9 @@ export class NodeShape {
     const status = statusOf(node, context);
     this._drawDescriptions(node, context, status);
     this._drawContents(node, context, status);
-    this._drawTimer(node, context);
-    this._drawVotes(context);
+    this._drawTimer(node);
     this._drawBadge(node, context);
+    this._drawOwnBadge(node, context);
   }
 
   /**
@@ -157,10 +175,11 @@ export class NodeShape {
    * @param {NodeContext} context
    * @param {string} status
    */
-  _drawDescriptions(node, { pendingText, tally, votedFor, appearance }, status) {
-    const description = describeNode(node);
-    const activity = pendingText || tally || votedFor ? status : appearance.text;
-    setAttribute(this.body, "aria-label", activity ? `${description}, ${activity}` : description);
+  _drawDescriptions(node, { pendingText, appearance, badge, elementsText }, status) {
+    const description = describeNode(node, badge);
+    const activity = pendingText ? status : appearance.text;
+    const parts = [description, activity, elementsText];
+    setAttribute(this.body, "aria-label", parts.filter(Boolean).join(", "));
 
     const { timer } = node;
     const timerLine = timer ? `\n${timer.name} in ${formatSeconds(timer.left)}` : "";
@@ -168,50 +187,27 @@ export class NodeShape {
   }
 
   /**
-   * Draw the remaining part of the timer as an arc, unless the ring of votes takes its place.
+   * Draw the remaining part of the timer as an arc, on a track that stands for all of it.
    * @param {SceneNode} node
-   * @param {NodeContext} context
    */
-  _drawTimer({ timer }, { tally }) {
-    const hasRoom = !tally && this.radius >= MIN_RADIUS_FOR_TIMER;
+  _drawTimer({ timer }) {
+    const isShown = Boolean(timer) && this.radius >= MIN_RADIUS_FOR_TIMER;
     let path = "";
-    if (hasRoom && timer && timer.fraction > MIN_ARC_TURNS) {
-      path = arcPath(this, 5, 0, Math.min(timer.fraction, MAX_ARC_TURNS));
+    if (isShown && timer.fraction > MIN_ARC_TURNS) {
+      path = arcPath(this, TIMER_DISTANCE, 0, Math.min(timer.fraction, MAX_ARC_TURNS));
     }
     setAttribute(this.timerArc, "d", path);
+    this.timerTrack.toggleAttribute("hidden", !isShown);
   }
 
   /**
-   * Draw a ring with one segment per voter: solid for a vote, dotted for one that is still needed.
-   * @param {NodeContext} context
-   */
-  _drawVotes({ tally, voterCount }) {
-    const size = `${this.radius} ${this.halfWidth}`;
-    const key = tally ? `${tally.from} ${tally.need} ${voterCount} ${size}` : "";
-    if (key === this._votesKey) return;
-    this._votesKey = key;
-    this.voteRing.replaceChildren();
-    if (!tally) return;
-
-    const segmentCount = Math.max(voterCount, tally.need);
-    const gap = Math.min(0.022, 0.25 / segmentCount); // In turns, at each end of a segment.
-    for (let i = 0; i < segmentCount; i += 1) {
-      let segmentClass = "lk-pip";
-      if (i < tally.from.length) segmentClass = "lk-pip-has";
-      else if (i < tally.need) segmentClass = "lk-pip-needs";
-      const path = arcPath(this, 9, i / segmentCount + gap, (i + 1) / segmentCount - gap);
-      this.voteRing.append(svg("path", { class: segmentClass, d: path }));
-    }
-  }
-
-  /**
-   * Draw the text inside the node, and below it either the text from `watch` or the blocks.
+   * Draw the text inside the node, and below it the text from `watch` if that does not fit.
    * @param {SceneNode} node
    * @param {NodeContext} context
    * @param {string} status
    */
-  _drawContents(node, { appearance, carry, needsName }, status) {
-    const { radius, width } = this;
+  _drawContents(node, { appearance, needsName }, status) {
+    const { radius } = this;
     const watchedText = appearance.text ?? "";
 
     // The text from `watch` replaces the node's own label, but not its term.
@@ -224,17 +220,8 @@ export class NodeShape {
     this._drawTextInside(details, watchedText ? "" : node.short, needsName);
 
     const textBelow = this._textsInside.includes(watchedText) ? "" : watchedText;
-    const fittingSize = width / measureText(textBelow, 1, FONT_WEIGHT_BELOW);
-    const fontSizeBelow = textBelow ? clamp(fittingSize, MIN_FONT_SIZE, MAX_FONT_SIZE_BELOW) : 0;
-    drawTextLine(this.textBelow, textBelow, { size: fontSizeBelow, y: radius + 14 });
-
-    const blocksTop = radius + (radius > LARGE_RADIUS ? 13 : 7);
-    this.carry.draw(node, textBelow ? undefined : carry, {
-      top: blocksTop,
-      width,
-      height: this.depth - blocksTop,
-      isSmall: radius < LARGE_RADIUS + 1,
-    });
+    const size = textBelow ? fontSizeBelow(textBelow) : 0;
+    drawTextLine(this.textBelow, textBelow, { size, y: radius + TEXT_BELOW_OFFSET });
   }
 
   /**
@@ -266,14 +253,108 @@ export class NodeShape {
    * @param {NodeContext} context
    */
   _drawBadge(node, { sideLetter }) {
-    const text = node.error ? "!" : sideLetter || node.badge;
-    const isOwnBadge = !node.error && !sideLetter;
-    const badgeClasses = classes("lk-badge", node.error && "lk-alarm", isOwnBadge && "lk-own");
+    const text = node.error ? "!" : sideLetter;
+    const badgeClasses = classes("lk-badge", node.error && "lk-alarm");
     this.badge.style.display = text ? "" : "none";
     setAttribute(this.badge, "class", badgeClasses);
-    setAttribute(this.badgeCircle, "r", 5.5 + 3.5 * Math.max(1, text.length));
     setText(this.badgeText, text);
   }
+
+  /**
+   * Draw the attribute that the node's class chose for a badge, unless the corner is taken.
+   * @param {SceneNode} node
+   * @param {NodeContext} context
+   */
+  _drawOwnBadge(node, { badge, sideLetter }) {
+    const isShown = badge && !node.error && !sideLetter && this.radius >= MIN_RADIUS_FOR_TIMER;
+    this.ownBadge.style.display = isShown ? "" : "none";
+    if (!isShown) return;
+    const { left, right, top } = badgeBox(badge, this.radius);
+    const [plate, text] = this.ownBadge.children;
+    const origin = formatPoint(left, top + BADGE_HEIGHT / 2);
+    setAttribute(this.ownBadge, "transform", `translate(${origin})`);
+    setAttribute(plate, "width", (right - left).toFixed(1));
+    setAttribute(text, "x", ((right - left) / 2).toFixed(1));
+    setText(text, badge);
+  }
+
+  /**
+   * Return the boxes of what is drawn outside the circle now, around the node's centre.
+   * @returns {Box[]}
+   */
+  outerBoxes() {
+    const { radius, halfWidth } = this;
+    const boxes = [];
+    if (halfWidth > radius) boxes.push(boxAround({ x: 0, y: 0 }, 2 * halfWidth, 1.4 * radius));
+    if (this.body.classList.contains("lk-leader")) {
+      const height = CROWN_HEIGHT * crownScale(radius);
+      boxes.push(boxAround({ x: 0, y: -radius - height / 2 }, 2.2 * height, height + 4));
+    }
+    if (this.textBelow.textContent) boxes.push(textBelowBox(this.textBelow.textContent, radius));
+    if (!this.ownBadge.style.display) boxes.push(badgeBox(this.ownBadge.textContent, radius));
+    return boxes;
+  }
+}
+
+/**
+ * Return the room that a node needs, as boxes around its centre. The first is for its circle and
+ * its crown.
+ * @param {string} id
+ * @param {number} radius
+ * @param {{label?: string, badge?: string}} texts The longest that it will show.
+ * @returns {Box[]}
+ */
+export function nodeExtent(id, radius, { label, badge }) {
+  const room = { radius, width: Infinity, needsName: false };
+  const { lines, halfWidth } = inscribe(id, [label ?? TYPICAL_STATUS], room);
+  const halo = Math.min(HALO, radius / 3);
+  const boxes = [{
+    left: -halfWidth - halo,
+    right: halfWidth + halo,
+    top: -radius - CROWN_HEIGHT * crownScale(radius) - 3,
+    bottom: radius + halo,
+  }];
+  if (label && lines.length < 2) boxes.push(textBelowBox(label, radius));
+  if (badge && radius >= MIN_RADIUS_FOR_TIMER) boxes.push(badgeBox(badge, radius));
+  return boxes;
+}
+
+/**
+ * Return the text of a node's own badge. It names the attribute, since a number alone says nothing.
+ * @param {string} attribute
+ * @param {string} value
+ */
+export function badgeText(attribute, value) {
+  return `${attribute.replaceAll("_", " ")} ${value}`;
+}
+
+/** @param {number} radius */
+function crownScale(radius) {
+  return radius / 30 + 0.1;
+}
+
+/** @param {string} text */
+function fontSizeBelow(text) {
+  const fittingSize = PREFERRED_WIDTH_BELOW / measureText(text, 1, FONT_WEIGHT_BELOW);
+  return clamp(fittingSize, MIN_FONT_SIZE, MAX_FONT_SIZE_BELOW);
+}
+
+/**
+ * @param {string} text
+ * @param {number} radius
+ */
+function textBelowBox(text, radius) {
+  const width = measureText(text, fontSizeBelow(text), FONT_WEIGHT_BELOW);
+  return boxAround({ x: 0, y: radius + TEXT_BELOW_OFFSET }, width + 4, MAX_FONT_SIZE_BELOW + 4);
+}
+
+/**
+ * @param {string} text
+ * @param {number} radius
+ */
+function badgeBox(text, radius) {
+  const width = measureText(text, MIN_FONT_SIZE, 700) + BADGE_PADDING;
+  return boxAround({ x: BADGE_OFFSET * radius + width / 2, y: -radius }, width, BADGE_HEIGHT);
 }
 
 /**
@@ -291,7 +372,6 @@ function nodeClasses(node, context) {
     context.isPicked && "lk-ticked",
     context.pendingText && "lk-pending",
     node.error && "lk-failed",
-    context.tally && "lk-standing",
     carry?.kind === "fill" && node.up && isFilled(node.attributes, carry) && "lk-holding",
   );
 }
@@ -299,8 +379,9 @@ function nodeClasses(node, context) {
 /**
  * Describe a node for screen readers and for its tooltip.
  * @param {SceneNode} node
+ * @param {string} badge
  */
-function describeNode(node) {
+function describeNode(node, badge) {
   const parts = [node.id];
   if (node.look === "down") {
     parts.push(node.error ? `crashed with an error: ${node.error.error}` : "crashed");
@@ -309,7 +390,7 @@ function describeNode(node) {
   } else {
     if (node.role) parts.push(node.role);
     if (node.label) parts.push(node.label);
-    if (node.badge) parts.push(`badge ${node.badge}`);
+    if (badge) parts.push(badge);
     if (node.paused) parts.push("paused");
   }
   if (node.note) parts.push(`notes: ${node.note}`);
@@ -321,14 +402,12 @@ function describeNode(node) {
  * @param {SceneNode} node
  * @param {NodeContext} context
  */
-function statusOf(node, { pendingText, tally, votedFor, carry, appearance }) {
+function statusOf(node, { pendingText, carry, appearance }) {
   if (pendingText) return pendingText;
   if (node.look === "down") return node.error ? "error" : "crashed";
   if (node.look === "new") return "";
   if (node.paused) return "paused";
   if (appearance.text) return appearance.text;
-  if (tally) return `${tally.from.length} of ${tally.need} votes`;
-  if (votedFor) return `voted ${votedFor}`;
   return carriedText(node, carry) ?? node.role ?? "";
 }
 
@@ -340,7 +419,7 @@ function statusOf(node, { pendingText, tally, votedFor, carry, appearance }) {
  */
 function carriedText(node, carry) {
   if (carry?.kind !== "text" || carry.of === "term") return null;
-  const attribute = String(carry.of);
+  const attribute = carry.of;
   const value = node.attributes[attribute];
   if (value == null || value === "") return null;
 

@@ -16,6 +16,7 @@ const COLOR_NAMES = [
   "blue",
   "green",
   "amber",
+  "violet",
   "tint1",
   "tint2",
   "tint3",

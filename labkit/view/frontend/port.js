@@ -123,7 +123,8 @@ export class KernelPort {
    */
   _request(request) {
     const { trace } = this.player;
-    const alreadyReceived = { have: trace.length, captions: trace.film.captions.length };
+    const { captions, read } = trace.film;
+    const alreadyReceived = { have: trace.length, captions: captions.length, read };
     this.model.send({ run: this.run, ...alreadyReceived, ...request });
     clearTimeout(this._replyTimer);
     this._replyTimer = setTimeout(() => this._setKernelSilent(true), REPLY_TIMEOUT_MILLISECONDS);

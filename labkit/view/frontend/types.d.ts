@@ -210,6 +210,12 @@ export interface Story {
   outcome?: Outcome | null;
   /** For each node or client, every change in the result of the `watch` function. */
   watched?: Record<string, [seq: number, text: string, colour: string | null][]>;
+  /** Every change in the nodes' elements, and the messages' tags. */
+  drawings?: DrawingRow[];
+  /** The nodes in each frame, by its title. */
+  groups?: Record<string, string[]>;
+  /** How many events the director has read. */
+  read?: number;
 }
 
 /** A sentence, and the stretch of the run during which it is shown. */
@@ -238,8 +244,6 @@ export interface Caption {
   nodes?: string[];
   /** The messages that it concerns, each with the text of its label. */
   messages?: [id: number, label: string][];
-  /** For each node that collects votes, those that it has and those that arrive before `to`. */
-  votes?: Record<string, Tally & { later?: [voter: string, time: number][] }>;
   /** Its importance, relative to other captions. */
   weight: number;
   /** The name of the chapter that it begins. */
@@ -248,32 +252,116 @@ export interface Caption {
   title?: Phrase;
 }
 
-/** The votes that a node has collected. */
-export interface Tally {
-  /** The nodes that have voted for it. */
-  from: string[];
-  /** How many votes it needs in all. */
-  need: number;
-}
-
-/** Which of a node's attributes is drawn with the node, and how. */
+/** Which of a node's attributes its circle shows, and how. */
 export interface Carry {
-  /** Blocks below the node ("log", "queue", "cells"), the node's fill, or text. */
-  kind: "log" | "queue" | "cells" | "fill" | "text";
-  /** The attribute's name. For "cells" it may be a list of names. */
-  of: string | string[];
-  /** For a log, the attribute that counts its committed entries. */
-  upto?: string;
-  /** For a log, the attribute that counts the entries discarded from its front. */
-  discarded?: string;
-  /** For cells, the attribute that lists the keys whose values are still undecided. */
-  open?: string;
-  /** Whether only the attribute's keys are drawn. */
-  keys?: boolean;
+  /** As the node's fill, or as text. */
+  kind: "fill" | "text";
+  /** The attribute's name. */
+  of: string;
   /** For a fill, the value that the attribute must equal or contain. */
   has?: Value;
   /** The values that the attribute takes, which select the node's colour. The first has none. */
   values?: Value[];
+}
+
+/** A node's new elements, or a message's tag. See labkit/view/director/drawing_rows.py. */
+export type DrawingRow = [seq: number, subject: string | number, content: Value];
+
+/** What a message shows. The fields are those of `Tag` in Python. */
+export interface Tag {
+  text?: string;
+  colour?: string;
+  retry?: boolean;
+}
+
+/** A record, or something that waits in a queue. The fields are those of `Item` in Python. */
+export interface DrawnItem extends Tag {
+  tentative?: boolean;
+  since?: number;
+}
+
+/** An item, and the way to those before it. */
+export interface ItemLink {
+  item: DrawnItem;
+  previous: ItemLink | null;
+}
+
+/** An element at one moment. Fields without a comment are those of its class in Python. */
+export interface DrawnElement {
+  kind: "records" | "queue" | "tally" | "gauge" | "countdown";
+  /** Its kind and its number among the node's elements of that kind. */
+  slot: string;
+  title?: string;
+  /** Its last recorded item. */
+  last?: ItemLink | null;
+  /** The number of recorded items. */
+  length?: number;
+  /** The true number of items, which may be larger. */
+  count?: number;
+  stacked?: boolean;
+  patience?: number;
+  voters?: string[];
+  needed?: number;
+  /** The number of a tally's slots. */
+  slots?: number;
+  value?: number;
+  maximum?: number;
+  threshold?: number;
+  colour?: string;
+  start?: number;
+  end?: number;
+  timer?: string;
+}
+
+/** The most that the elements in one slot have to show during a run. */
+export interface Demand {
+  kind: DrawnElement["kind"];
+  /** The number of items or slots. */
+  count: number;
+  /** The longest title. */
+  title: string;
+  /** The longest text of an item, a voter or a value. */
+  text: string;
+  /** Whether records are stacked. */
+  isStacked: boolean;
+  /** Whether some items are only counted. */
+  isCut: boolean;
+  /** Whether a queue has marks of several shapes, which a key explains. */
+  hasKey: boolean;
+}
+
+/** How large an element may be. With no rows, it is drawn as squares without text. */
+export interface Limits {
+  width: number;
+  rows: number;
+}
+
+/** The room for an element, and how it is drawn there. */
+export interface ElementSize {
+  width: number;
+  height: number;
+  /** How bad it is that this size does not show everything. */
+  loss: number;
+  /** Whether it has a heading and a background. */
+  isCard?: boolean;
+  /** Whether it is drawn as squares without text. */
+  isSquares?: boolean;
+  /** The rows of records, or of a queue's marks. */
+  rows?: number;
+  /** The distance between a queue's marks. */
+  pitch?: number;
+  /** Whether a queue has a key to its marks. */
+  showsKey?: boolean;
+  /** Whether a tally's slots hold the voters' names. */
+  showsNames?: boolean;
+}
+
+/** A rectangle in pixels. */
+export interface Box {
+  left: number;
+  right: number;
+  top: number;
+  bottom: number;
 }
 
 /** The conclusion that is shown at the end of an animation. */

@@ -1,4 +1,5 @@
 /* The lines of values at the nodes of a failing run. labkit/view/cited.py writes their text. */
+import { boxAround } from "./boxes.js";
 import { setAttribute, setText, svg } from "./dom.js";
 import { clamp, upperBound } from "./numbers.js";
 import { clip, textWidth } from "./words.js";
@@ -19,6 +20,8 @@ const GAP_ABOVE = 15;
 const GAP_BESIDE = 12;
 /** The space beside the lines. */
 const MARGIN = 4;
+/** Few lines reach further than this from their node. */
+const TYPICAL_WIDTH = 130;
 
 /** With room for fewer letters than this, a line would show no more than its attribute's name. */
 const MIN_LETTERS = 12;
@@ -41,16 +44,21 @@ export class ValueLines {
     this.trace = trace;
   }
 
-  /**
-   * Return whether a box overlaps a visible line.
-   * @param {{x: number, y: number, halfWidth: number}} box
-   * @param {number} halfHeight
-   */
-  overlaps({ x, y, halfWidth }, halfHeight) {
-    return [...this._extents.values()].some((line) =>
-      Math.abs(line.x - x) < line.halfWidth + halfWidth &&
-      Math.abs(line.y - y) < LINE_HEIGHT / 2 + halfHeight
+  /** Return the boxes of the visible lines. */
+  boxes() {
+    return [...this._extents.values()].map((line) =>
+      boxAround(line, 2 * line.halfWidth, LINE_HEIGHT)
     );
+  }
+
+  /** Return the boxes that the lines may take. */
+  rooms() {
+    return [...this._blocks.values()].map(({ x, top, left, right }) => ({
+      left: Math.max(left, x - TYPICAL_WIDTH),
+      right: Math.min(right, x + TYPICAL_WIDTH),
+      top,
+      bottom: top + BLOCK_HEIGHT,
+    }));
   }
 
   /** @param {Geometry} geometry */

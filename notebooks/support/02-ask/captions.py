@@ -9,6 +9,7 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
+    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -41,8 +42,8 @@ class RpcNarrator(Narrator):
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message and message["$"] in ("Request", "Reply")
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="data")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return self.cells(node, "data", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash", "invoke", "ok"):

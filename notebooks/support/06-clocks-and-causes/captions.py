@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, NarratedStep, Narrator, Phrase, labels_only, short
+from labkit.view.director import (
+    Caption,
+    Element,
+    NarratedStep,
+    Narrator,
+    Phrase,
+    labels_only,
+    log_records,
+    short,
+)
 
 
 def _describe(message: Any) -> str:
@@ -53,8 +62,9 @@ class CausalDeliveryNarrator(Narrator):
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return "“Here is what I have”" if message["$"].lower() == "have" else None
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "log", of="delivered")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        entries = self.get(node, "delivered", state)
+        return [log_records(entries)] if isinstance(entries, list) else []
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         node = step.node

@@ -7,7 +7,15 @@ from typing import Annotated, Any
 
 from msgspec import Meta
 
-from labkit.view.director import HEADLINE, Caption, NarratedStep, Narrator, Phrase, labels_only
+from labkit.view.director import (
+    HEADLINE,
+    Caption,
+    Element,
+    NarratedStep,
+    Narrator,
+    Phrase,
+    labels_only,
+)
 
 
 def _owner_lists(configurations: Any) -> list[list[str | None]]:
@@ -84,8 +92,8 @@ class ShardServerNarrator(Narrator):
     types = {"stores": dict[Annotated[str, Meta(pattern=r"^\d+$")], Any]}
     minor = ("config", "state", "before", "copies", "thanks", "asked")
 
-    def carried(self, node: str) -> dict[str, Any] | None:
-        return self.shows(node, "cells", of="stores")
+    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
+        return self.cells(node, "stores", state)
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         """Recognize a message that transfers a shard: it has a shard number and a dict of data."""
