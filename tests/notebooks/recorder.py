@@ -95,7 +95,7 @@ def _pictures_of_challenges(notebook_name: str) -> Iterator[dict[str, Any]]:
     """Yield how each goal of a unit's challenges opens, and how its solution ends."""
     units = [unit for unit in current_course().units if unit.solved.name == notebook_name]
     for challenge in challenges_of(units[0]) if units else ():
-        for index, goal in enumerate(challenge.goals):
+        for index in range(len(challenge.goals)):
             attempt = Attempt(challenge, index, find=shell().user_ns.__getitem__)
             opening_time = float(attempt.cluster.now)
             attempt.solve()

@@ -19,6 +19,7 @@ class Reader:
 
     Attributes:
         events: The columns of the events that it has received.
+        story: The first story that it has received, which covers the run up to then.
         now: How far the cluster has run.
     """
 
@@ -27,6 +28,7 @@ class Reader:
         self._messages: list[dict[str, Any]] = []
         view.send = self._messages.append
         self.events: dict[str, list[Any]] = {}
+        self.story: dict[str, Any] = {}
         self.now = 0.0
 
     def ask(self, kind: str, **details: Any) -> None:
@@ -45,6 +47,7 @@ class Reader:
                 continue
             for name, column in answer["columns"].items():
                 self.events.setdefault(name, []).extend(column)
+            self.story = self.story or answer["story"]
             self.now = answer["now"]
             if self.count < answer["length"]:
                 self.ask("pull")
@@ -64,7 +67,11 @@ def why_not_taken_over(
     try:
         view = take_over(offer, count, time, loop)
         try:
-            _try_out(view, recording, time)
+            reader = Reader(view)
+            reader.ask("hello")
+            _compare_states(reader, recording, time)
+            _compare_pictures(reader, recording, offer)
+            _crash_and_run_on(reader, recording, time)
         finally:
             view.close()
     except Exception as error:
@@ -83,9 +90,7 @@ def _middle_time(recording: dict[str, Any]) -> float:
     return float(caption["from"] + (caption["to"] - caption["from"]) / 3**0.5)
 
 
-def _try_out(view: Any, recording: dict[str, Any], time: float) -> None:
-    reader = Reader(view)
-    reader.ask("hello")
+def _compare_states(reader: Reader, recording: dict[str, Any], time: float) -> None:
     if abs(reader.now - time) > TIME_TOLERANCE:
         raise LabkitError(f"the recording shows {time} s, and the live cluster {reader.now} s")
     recorded_nodes = moment(recording, time=time).nodes
@@ -95,7 +100,27 @@ def _try_out(view: Any, recording: dict[str, Any], time: float) -> None:
         if (recorded.status, recorded.attributes) != (live.status, live.attributes):
             raise LabkitError(f"the recording shows {recorded}, and the live cluster {live}")
 
-    victim = next(node.id for node in live_nodes if node.up)
+
+def _compare_pictures(reader: Reader, recording: dict[str, Any], offer: Offer) -> None:
+    """Check that the author's functions label and draw both runs alike."""
+
+    def so_far(rows: list[list[Any]]) -> list[list[Any]]:
+        return [row for row in rows if row[0] < reader.count]
+
+    story = recording["story"]
+    for node, rows in story.get("watched", {}).items():
+        if so_far(rows) != reader.story["watched"].get(node, []):
+            raise LabkitError(
+                f"`watch` labels {node} differently: it must depend only on the state"
+            )
+    if offer.focus.draw and so_far(story["drawings"]) != reader.story["drawings"]:
+        raise LabkitError(
+            "`draw` or `messages` draws differently: it must depend only on the state"
+        )
+
+
+def _crash_and_run_on(reader: Reader, recording: dict[str, Any], time: float) -> None:
+    victim = next(node.id for node in moment(recording, time=time).nodes if node.up)
     count_before = reader.count
     reader.ask("fault", action="crash", args=[victim])
     if "crash" not in reader.events["kind"][count_before:]:
