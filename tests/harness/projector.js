@@ -182,7 +182,9 @@ export function keyMoments(count) {
     // A little after the caption appears, the messages that it mentions have left their sender.
     if (best) moments.push(best.moments[Math.floor(best.moments.length / 4)]);
   }
-  return [shots[0].moments[0], ...moments, shots.at(-1).moments.at(-1)];
+  // The very first moment comes before the nodes have started.
+  const first = shots[0].moments[1] ?? shots[0].moments[0];
+  return [first, ...moments, shots.at(-1).moments.at(-1)];
 }
 
 /**

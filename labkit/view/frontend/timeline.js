@@ -17,8 +17,8 @@ const SCROLL_ANCHOR = 0.4;
 
 /** A chapter's name takes two lines if it has more characters than this. */
 const MAX_ONE_LINE_LENGTH = 16;
-/** A longer name loses its last words, or one chapter would take up much of the timeline. */
-const MAX_NAME_LENGTH = 48;
+/** A caption fits in this. A longer name, such as an error's text, loses its last words. */
+const MAX_NAME_LENGTH = 110;
 
 export class Timeline {
   /** @type {Chapter[]} The chapters that are shown. */
