@@ -200,10 +200,15 @@ class Attempt:
         """Make the moves of the goal's solution."""
         self._guarded("solution", self.goal.solution, self)
 
-    def rewound(self, time: float) -> Attempt:
-        """Return a new attempt that has repeated this one up to a virtual `time`."""
+    def rewound(self, time: float, move_count: int | None = None) -> Attempt:
+        """Return a new attempt that has repeated this one up to some point.
+
+        Args:
+            time: The virtual time of that point.
+            move_count: The most moves to repeat. By default, all up to that time are repeated.
+        """
         copy = Attempt(self.challenge, self.goal_index, values=self.initial_values, find=self._find)
-        for move in self.moves:
+        for move in self.moves[:move_count]:
             if move.time <= time:
                 copy.advance(move.time)
                 copy.make(move.verb, *move.args, **move.options)

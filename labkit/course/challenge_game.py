@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import math
 from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from labkit.authoring.attempt import Attempt, Move
-from labkit.authoring.challenge import Challenge
+from labkit.authoring.challenge import MESSAGE_CONTROLS, NODE_CONTROLS, Challenge
 from labkit.course import progress
+from labkit.engine.trace import Trace
 from labkit.view.live import OUTCOME_DELAY
 
 # An impossible goal is explained after this many attempts, or after this many moves in all of them.
@@ -106,27 +108,27 @@ class Game:
 
     # --- moving and running
 
-    def move(self, time: float, verb: str, *args: Any, **options: Any) -> None:
-        """Make a move at a virtual `time`, and forget what came after that time.
+    def move(self, wanted: Move) -> None:
+        """Make a move, and forget what came after it.
 
         Args:
-            time: The moment on screen.
-            verb: As for `Attempt.make`.
-            *args: As for `Attempt.make`.
-            **options: As for `Attempt.make`.
+            wanted: The move. Its `time` and `count` are those of the picture on screen.
         """
         attempt = self.attempt
-        time = max(time, attempt.start_time)
-        restarts = verb == "set" and self.challenge.parameter(args[0]).apply is None
-        if restarts:
-            self._restart_with(*args, time=time)
+        if wanted.verb == "set" and self.challenge.parameter(wanted.args[0]).apply is None:
+            self._restart_with(*wanted.args, time=wanted.time)
             return
 
-        takes_moves_back = any(move.time > time for move in attempt.moves)
-        if time < attempt.cluster.now:
-            attempt = attempt.rewound(time)
+        time = max(_time_of(wanted, attempt.cluster.trace), attempt.start_time)
+        kept_moves = [move for move in attempt.moves if move.time <= time]
+        if wanted.count < attempt.cluster.trace.count(time):
+            # The picture stands within this instant, and may not show all its moves yet.
+            kept_moves = [move for move in kept_moves if move.count < wanted.count]
+        takes_moves_back = len(kept_moves) < len(attempt.moves)
+        if takes_moves_back or time < attempt.cluster.now:
+            attempt = attempt.rewound(time, len(kept_moves))
         was_achieved = attempt.achievement is not None
-        attempt.make(verb, *args, **options)
+        attempt.make(wanted.verb, *wanted.args, **wanted.options)
 
         if takes_moves_back:
             self._count_attempt()
@@ -141,7 +143,6 @@ class Game:
 
     def _restart_with(self, name: str, value: Any, *, time: float) -> None:
         """Change a parameter that cannot be applied to a running cluster."""
-        self.challenge.check_value(name, value)
         attempt = self._new_attempt(self.attempt.values_at(time) | {name: value})
         self._count_attempt()
         self._begin(attempt)
@@ -260,3 +261,26 @@ class Game:
         self._attempt_count += 1
         if self._attempt_count >= ATTEMPTS_BEFORE_EXPLANATION:
             self.explanation = self.attempt.goal.impossible
+
+
+def _time_of(wanted: Move, trace: Trace) -> float:
+    """Return the virtual time at which a move that was made in the picture takes effect.
+
+    A move comes after all steps at its time, but the picture may stand between two of them. If the
+    move's node or message has only steps that are not shown yet, it comes just before that instant.
+    """
+    unshown = trace[wanted.count : trace.count(wanted.time)]
+    if not unshown:
+        # The player rounds, and may show an event a moment before its time.
+        return max(wanted.time, trace[wanted.count - 1].time)
+
+    instant = unshown[0].time
+    just_before = math.nextafter(instant, -math.inf)
+    shown = trace[trace.count(just_before) : wanted.count]
+    if wanted.verb in NODE_CONTROLS:
+        pending_nodes = {event.node for event in unshown} - {event.node for event in shown}
+        return just_before if wanted.args[0] in pending_nodes else instant
+    if wanted.verb in MESSAGE_CONTROLS:
+        arrivals = [event.id for event in unshown if event.kind in ("deliver", "drop", "wait")]
+        return just_before if wanted.args[0] in arrivals else instant
+    return instant

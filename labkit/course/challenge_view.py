@@ -8,7 +8,6 @@ which replaces the old one. The browser's side is `frontend/challenge.js`.
 from __future__ import annotations
 
 import asyncio
-import math
 import time
 from dataclasses import replace
 from functools import partial
@@ -17,7 +16,7 @@ from typing import Any
 from ipywidgets import HTML, HBox, Layout, SelectionSlider, VBox
 
 from labkit.authoring.attempt import Move
-from labkit.authoring.challenge import MESSAGE_CONTROLS, NODE_CONTROLS, Parameter
+from labkit.authoring.challenge import Parameter
 from labkit.course.challenge_game import Game
 from labkit.display import markup
 from labkit.view import assets
@@ -161,36 +160,20 @@ class ChallengeView(LiveView):
             name, position = args
             args = [name, game.challenge.parameter(name).values[position]]
 
-        at = max(self._time_of(request), game.attempt.start_time)
-        shared = game.attempt.cluster.trace.count(at)
-        game.move(at, verb, *args, **request["options"])
-        has_restarted = not game.attempt.moves
-        return 0 if has_restarted else shared
-
-    def _time_of(self, request: dict[str, Any]) -> float:
-        """Return the virtual time at which a requested move takes effect.
-
-        A move comes after all steps at its time, but the picture may stand between two of them.
-        If the move's node or message has only steps that are not shown yet, it comes just before
-        that instant.
-        """
-        cluster = self._game.attempt.cluster
+        cluster = game.attempt.cluster
+        wanted = Move(
+            time=min(float(request["time"]), cluster.now),
+            verb=verb,
+            args=tuple(args),
+            options=request["options"],
+            count=request["count"],
+        )
         if request.get("is_at_present"):
-            return cluster.now
-        at = min(float(request["time"]), cluster.now)
-        just_before = math.nextafter(at, -math.inf)
-        trace = cluster.trace
-        shown = trace[trace.count(just_before) : request["count"]]
-        unshown = trace[request["count"] : trace.count(at)]
+            wanted = wanted._replace(time=cluster.now, count=len(cluster.trace))
+        game.move(wanted)
 
-        if request["verb"] in NODE_CONTROLS:
-            node = request["args"][0]
-            is_pending = {event.node for event in unshown} - {event.node for event in shown}
-            return just_before if node in is_pending else at
-        if request["verb"] in MESSAGE_CONTROLS:
-            arrivals = [event.id for event in unshown if event.kind in ("deliver", "drop", "wait")]
-            return just_before if request["args"][0] in arrivals else at
-        return at
+        has_restarted = not game.attempt.moves
+        return 0 if has_restarted else min(request["count"], game.attempt.moves[-1].count)
 
     def _replace_run(self, shared: int) -> None:
         """Tell the player of a new run, which begins with `shared` events of the old one."""
@@ -208,7 +191,7 @@ class ChallengeView(LiveView):
         self._focus = replace(self._focus, start=attempt.start_time)
         self._readings_sent = 0
 
-        at = attempt.moves[-1].time if attempt.moves else attempt.start_time
+        at = attempt.cluster.now
         self._draw_goal()
         self._draw_sliders(at)
         header = attempt.cluster.trace.header() | {"marks": [], "title": self.header["title"]}

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 import labkit
+from labkit.authoring import Attempt
 from labkit.check import History, linearizable
 from labkit.protocols.raft import RaftLog
 from labkit.view import Replay
@@ -39,6 +40,16 @@ def test_the_examples_run_on_a_cluster(
     names |= {one.__name__: one for one in (labkit.Node, History, linearizable, Replay)}
     for example in examples(guide):
         exec(example, names)
+
+
+def test_the_challenge_of_the_guide_can_be_solved() -> None:
+    (example,) = [code for code in examples("write-a-unit") if "CHALLENGES" in code]
+    names: dict[str, Any] = {}
+    exec(example, names)
+    attempt = Attempt(*names["CHALLENGES"])
+    assert attempt.achievement is None
+    attempt.solve()
+    assert attempt.achievement is not None
 
 
 @pytest.mark.slow

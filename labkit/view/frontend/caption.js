@@ -255,6 +255,7 @@ export class CaptionPanel {
   _sentences(caption) {
     const { film, port, trace } = this.player;
     if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
+    if (this.player.openingWords) return this.player.openingWords;
     if (!film.captions.length) {
       const hint = port ? "Press play to run the cluster." : "This trace is empty.";
       // A recording that is taken over at its first frame has skipped the run's beginning.

@@ -5,7 +5,7 @@
  */
 import { ChallengePanel } from "./challenge_panel.js";
 import { focusedElement } from "./dom.js";
-import { TIME_EPSILON } from "./numbers.js";
+import { clamp, TIME_EPSILON } from "./numbers.js";
 import { MESSAGE_FAULTS, Player } from "./player.js";
 import { Session } from "./session.js";
 import { Trace } from "./trace.js";
@@ -49,6 +49,11 @@ class ChallengePlayer extends Player {
   }
 
   /** @override */
+  get openingWords() {
+    return ["The challenge begins.", "You can act while the cluster runs, or while it is paused."];
+  }
+
+  /** @override */
   get suggestedDelay() {
     return this.challenge.offer.delay;
   }
@@ -87,8 +92,12 @@ class ChallengePlayer extends Player {
    */
   seek(time, count) {
     super.seek(time, count);
-    this._remarkCount = this._remarks.filter((remark) => remark.time < this.time).length;
+    // A remark at this very time stays as it was, read or unread.
+    const earlierCount = this._remarks.filter((remark) => remark.time < this.time).length;
+    const begunCount = this._remarks.filter((remark) => remark.time <= this.time).length;
+    this._remarkCount = clamp(this._remarkCount, earlierCount, begunCount);
     this._readingSeconds = 0;
+    this.isHeld = false;
   }
 
   /**
@@ -106,14 +115,20 @@ class ChallengePlayer extends Player {
     if (!remark || remark.time > this.time) return;
 
     // If this frame has also reached a stop, playback has paused. A remark before it comes first.
-    if (this.playing || remark.time < this.time) {
-      this.seek(remark.time, remark.count);
-      this.play();
-      const wordCount = remark.text.split(" ").length;
-      this._readingSeconds = REMARK_SECONDS + REMARK_SECONDS_PER_WORD * wordCount;
-    }
+    if (this.playing || remark.time < this.time) this._stopAtRemark(remark);
     this._remarkCount = index + 1;
     this.announce(remark.text);
+  }
+
+  /** @param {ChallengeOffer["remarks"][number]} remark */
+  _stopAtRemark({ time, count, text }) {
+    this.seek(time, count);
+    if (this.advancesByClick) {
+      this.pause();
+      return;
+    }
+    this.play();
+    this._readingSeconds = REMARK_SECONDS + REMARK_SECONDS_PER_WORD * text.split(" ").length;
   }
 
   /** Keep the moment on screen while the learner chooses what to do at it. */
@@ -233,9 +248,8 @@ export class ChallengeSession extends Session {
     const isHeavy = trace.length > MAX_EVENTS_REPLAYED_AT_ONCE;
     const isClose = speed !== null && trace.now - time <= UNNOTICED_LEAD_SECONDS * speed;
     this.player.pause();
-    this.model.send({
+    this.player.port.request({
       ...this._requests[0].message,
-      run: this.current,
       time,
       count,
       is_at_present: playing && isHeavy && isClose,
@@ -269,6 +283,7 @@ export class ChallengeSession extends Session {
     } else if (message.type === "refused") {
       this._requests = [];
       this.player.showAlert(message.error);
+      this._pull(this.current); // The port waits for events, or takes the kernel to be gone.
     }
   };
 
@@ -295,7 +310,7 @@ export class ChallengeSession extends Session {
   _showNextRun() {
     const { run, time, offer, notes } = this._next;
     const oldRun = this.current;
-    const { speed, paceFactor, selected } = this.player;
+    const { speed, paceFactor, advancesByClick, selected, controls } = this.player;
     const oldFocus = focusedElement(this.root);
     const hadFocus = this.root.contains(oldFocus);
     this._next = null;
@@ -305,6 +320,8 @@ export class ChallengeSession extends Session {
     const player = this._openPlayer(run, { speed, paceFactor });
     this._traces.delete(oldRun);
     this._ports.delete(oldRun);
+    player.setAdvancesByClick(advancesByClick);
+    player.controls.setStepping(controls.isStepping);
     player.seek(time);
     this._shownChangeCount = this._changeCountAtCursor();
     this._reportedStop = "";

@@ -259,6 +259,11 @@ export class Player extends Playback {
     return true;
   }
 
+  /** @returns {string[] | null} What stands in for the usual words before the first caption. */
+  get openingWords() {
+    return null;
+  }
+
   /** The virtual seconds by which the reader is invited to delay a message. */
   get suggestedDelay() {
     return DEFAULT_MESSAGE_DELAY_SECONDS;

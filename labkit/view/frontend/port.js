@@ -71,7 +71,7 @@ export class KernelPort {
     const isFirstContact = this.run === 0 && !this._kernelLength;
     this._isPulling = !isFirstContact;
     this.model.on("msg:custom", this._receive);
-    this._request({ type: isFirstContact ? "hello" : "pull" });
+    this.request({ type: isFirstContact ? "hello" : "pull" });
   }
 
   /** Stop listening to the kernel until `connect` is called again. */
@@ -89,7 +89,7 @@ export class KernelPort {
     this._requestedTime = time;
     this._pendingAdvances += 1;
     /** @type {Session} */ (this.player.session).advanceComparedRun(time);
-    this._request({ type: "advance", to: time });
+    this.request({ type: "advance", to: time });
   }
 
   /**
@@ -99,7 +99,7 @@ export class KernelPort {
    * @param {Values} options
    */
   fault(action, args, options) {
-    this._request({ type: "fault", action, args, options });
+    this.request({ type: "fault", action, args, options });
   }
 
   /** Tell the kernel where the cursor has come to rest, so that it can update the recording. */
@@ -121,7 +121,7 @@ export class KernelPort {
    * Send a request, with the numbers of events and captions that the kernel need not send again.
    * @param {object} request
    */
-  _request(request) {
+  request(request) {
     const { trace } = this.player;
     const { captions, read } = trace.film;
     const alreadyReceived = { have: trace.length, captions: captions.length, read };
@@ -133,7 +133,7 @@ export class KernelPort {
   _pullMissingEvents() {
     if (this._isPulling) return;
     this._isPulling = true;
-    this._request({ type: "pull" });
+    this.request({ type: "pull" });
   }
 
   /**

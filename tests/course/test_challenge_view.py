@@ -1,0 +1,220 @@
+"""The kernel's side of a challenge's view. A `Browser` stands in for the player."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from labkit.catalog import CourseError
+from labkit.course import challenge, overview, progress, reset_progress
+from labkit.course.challenge_game import MOVES_BEFORE_EXPLANATION, Game
+from tests.harness.challenge_page import ViewWithoutKernel
+from tests.harness.challenges import COUNTING, counts
+
+
+class Browser:
+    """Sends the player's requests, and keeps the latest reply of each type."""
+
+    def __init__(self, shown=COUNTING):
+        self.game = Game(shown)
+        self.view = ViewWithoutKernel(self.game)
+        self.latest = {"attempt": {"run": 0}}
+        self.send("hello")
+
+    @property
+    def cluster(self):
+        return self.game.attempt.cluster
+
+    @property
+    def stop(self):
+        return self.latest["events"]["story"]["outcome"]
+
+    def send(self, kind, **fields):
+        request = {"type": kind, "run": self.latest["attempt"]["run"], "time": 0.0} | fields
+        for reply in json.loads(json.dumps(self.view.ask(request))):
+            self.latest[reply["type"]] = reply
+
+    def run_to(self, time):
+        """Ask again and again, because one request has a budget of real time."""
+        previous = None
+        while self.cluster.now != previous:
+            previous = self.cluster.now
+            self.send("advance", to=time)
+
+    def move(self, verb, *args, at=None, count=None):
+        at = self.cluster.now if at is None else at
+        count = self.cluster.trace.count(at) if count is None else count
+        self.send("move", verb=verb, args=list(args), options={}, time=at, count=count)
+
+    def drop_a_ping(self):
+        self.move("drop", self.game.attempt.in_flight()[0].id)
+
+
+def reached_goals():
+    return [record.key for record in progress.load_all(progress.ReachedGoal)]
+
+
+def test_a_move_acts_at_the_moment_on_screen_and_replaces_the_later_ones():
+    browser = Browser()
+    browser.run_to(3.0)
+    browser.move("crash", "n3")
+    old_trace = browser.cluster.trace
+    browser.move("press", "Ping n2", at=1.2)
+
+    assert [(move.time, move.verb) for move in browser.game.attempt.moves] == [(1.2, "press")]
+    shared = browser.latest["attempt"]["shared"]
+    assert shared == old_trace.count(1.2)
+    assert browser.cluster.trace.columns(0, shared) == old_trace.columns(0, shared)
+
+
+@pytest.mark.parametrize(("node", "misses_the_ping"), [("n2", False), ("n3", True)])
+def test_a_move_within_an_instant_respects_which_steps_are_shown(node, misses_the_ping):
+    browser = Browser()
+    browser.run_to(2.0)
+    to_n3 = next(browser.cluster.trace.select("deliver", node="n3"))
+    browser.move("crash", node, at=1.5, count=to_n3.seq)
+    browser.run_to(2.0)
+    has_missed_the_ping = not any(browser.cluster.trace.select("deliver", node=node))
+    assert has_missed_the_ping == misses_the_ping
+
+
+def test_stepping_back_over_a_move_takes_it_back():
+    browser = Browser()
+    count = len(browser.cluster.trace)
+    browser.move("crash", "n2")
+    browser.move("crash", "n3", count=count)
+    assert browser.cluster.up("n2") and not browser.cluster.up("n3")
+
+
+def test_a_goal_is_recorded_only_when_the_picture_reaches_it():
+    browser = Browser()
+    browser.drop_a_ping()
+    browser.run_to(2.0)
+    assert (browser.stop["from"], browser.stop["phrases"]) == (1.5, [["{}", "n2 and n3 disagree."]])
+    assert reached_goals() == []
+    browser.send("arrived")
+    assert reached_goals() == ["Make n2 and n3 disagree."]
+
+
+def test_show_me_does_not_count_even_if_the_learner_joins_in():
+    browser = Browser()
+    browser.send("solution")
+    assert browser.latest["attempt"]["offer"]["remarks"][0]["text"] == "One ping is enough."
+    browser.run_to(1.2)
+    browser.move("crash", "n1")
+    browser.run_to(2.0)
+    browser.send("arrived")
+    assert (browser.stop["kind"], reached_goals()) == ("reached", [])
+
+
+def test_a_slider_is_applied_at_the_cursor_and_follows_it_back():
+    browser = Browser()
+    slider = browser.view.sliders["step"]
+    browser.run_to(3.0)
+    slider.value = 2
+    browser.send("pull")
+    assert browser.latest["slid"] == {"type": "slid", "name": "step", "position": 2}
+
+    browser.move("set", "step", 2, at=2.0)
+    browser.run_to(3.0)
+    assert counts(browser.cluster) == [11, 11]
+    chapters = [caption.get("chapter") for caption in browser.latest["events"]["story"]["captions"]]
+    assert ["{}", "Step is now 10."] in chapters
+
+    del browser.latest["slid"]
+    browser.send("cursor", time=1.9)
+    assert slider.value == 0 and "slid" not in browser.latest
+
+
+def test_a_slider_that_restarts_the_cluster_says_so_and_survives_starting_again():
+    browser = Browser()
+    browser.run_to(3.0)
+    browser.move("set", "size", 2)
+    restarted = browser.latest["attempt"]
+    assert (restarted["shared"], len(restarted["header"]["nodes"])) == (0, 5)
+    assert restarted["notes"]["notice"] == "Nodes is now 5: the cluster starts again."
+    browser.send("solution")
+    browser.send("again")
+    assert len(browser.cluster.ids) == 5
+
+
+def test_the_run_ends_at_the_horizon_until_somebody_acts():
+    browser = Browser()
+    browser.run_to(100.0)
+    assert (browser.cluster.now, browser.stop["kind"]) == (6.1, "over")
+    browser.move("crash", "n1")
+    browser.run_to(100.0)
+    assert browser.stop["kind"] == "idle" and browser.cluster.now < 8.0
+
+
+def test_the_status_and_the_buttons_are_sent_with_their_times():
+    browser = Browser()
+    browser.run_to(2.0)
+    browser.move("crash", "n1")
+    browser.send("pull")
+    assert browser.latest["events"]["readings"] == [
+        {"time": 1.1, "status": "0 in all, in steps of 1", "enabled": [True]},
+        {"time": 1.5, "status": "2 in all, in steps of 1", "enabled": [True]},
+        {"time": 2.0, "status": "2 in all, in steps of 1", "enabled": [False]},
+    ]
+
+
+def test_an_impossible_goal_is_explained_after_three_attempts_in_which_something_was_tried():
+    browser = Browser()
+    browser.send("next")
+    assert browser.view.sliders["size"].disabled
+    for _ in range(3):
+        browser.send("again")
+    for _ in range(3):
+        browser.move("crash", "n2")
+        assert "Counts only grow" not in json.dumps(browser.latest)
+        browser.send("again")
+    assert browser.latest["attempt"]["notes"]["explanation"] == "Counts only grow."
+
+
+def test_an_impossible_goal_is_explained_after_many_moves():
+    browser = Browser()
+    browser.send("next")
+    for _ in range(MOVES_BEFORE_EXPLANATION):
+        assert not browser.game.explanation
+        browser.move("press", "Ping n2")
+    assert browser.latest["attempt"]["notes"]["explanation"] == "Counts only grow."
+
+
+def test_the_closest_attempt_ends_with_the_explanation():
+    browser = Browser()
+    browser.send("next")
+    browser.send("solution")
+    browser.run_to(100.0)
+    browser.send("arrived")
+    assert browser.latest["notes"]["notes"]["explanation"] == "Counts only grow."
+
+
+def test_a_failing_solution_is_reported_and_leaves_the_attempt_as_it_was():
+    goal = replace(COUNTING.goals[0], solution=lambda attempt: 1 / 0)
+    browser = Browser(replace(COUNTING, goals=(goal,)))
+    browser.move("crash", "n2")
+    browser.send("solution")
+    assert "`solution` raised ZeroDivisionError" in browser.latest["refused"]["error"]
+    assert not browser.cluster.up("n2")
+
+
+def test_a_request_about_a_replaced_run_is_ignored():
+    browser = Browser()
+    browser.send("advance", to=3.0, run=0)
+    assert browser.cluster.now == 1.1
+
+
+def test_the_start_page_counts_the_challenges_that_were_met():
+    assert "1 of 1 challenges" not in overview().text
+    progress.save(progress.ReachedGoal(name="stop the rumour", key="any goal"))
+    assert "1 of 1 challenges" in overview().text
+    reset_progress(1)
+    assert reached_goals() == []
+
+
+def test_outside_a_notebook_a_challenge_prints_its_goals(capsys):
+    challenge("stop the rumour")
+    assert capsys.readouterr().out.startswith("Challenge: ")
+    with pytest.raises(CourseError, match="no challenge 'stop'. Its challenges are: "):
+        challenge("stop")
