@@ -80,6 +80,7 @@ class Attempt:
         start_time: The virtual time at which the learner got the cluster.
         achievement: The sentence that `Goal.reached` returned first, or None.
         achieved_at: The virtual time at which it did, or None.
+        achieved_after: The number of events that had happened by then.
 
     Raises:
         LabkitError: One of the challenge's functions has failed. The methods raise it too, and
@@ -140,6 +141,7 @@ class Attempt:
         self.start_time = cluster.now
         self.achievement: str | None = None
         self.achieved_at: float | None = None
+        self.achieved_after = 0
         self._judged_events = -1
         self.advance(cluster.now)
 
@@ -194,6 +196,7 @@ class Attempt:
         if sentence:
             self.achievement = sentence
             self.achieved_at = self.cluster.now
+            self.achieved_after = event_count
         return False
 
     def solve(self) -> None:

@@ -279,4 +279,5 @@ class ChallengeView(LiveView):
         }
         if stop.kind == "reached":
             outcome["to"] = stop.time  # The learner may play on, to see what follows.
+            outcome["count"] = self._game.attempt.achieved_after
         return outcome

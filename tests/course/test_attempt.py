@@ -19,7 +19,7 @@ def test_a_goal_is_reached_at_the_step_that_reaches_it_and_stays_reached():
     attempt = Attempt(COUNTING)
     attempt.solve()
     attempt.crash("n2")
-    assert (attempt.achievement, attempt.achieved_at) == ("n2 and n3 disagree.", 1.5)
+    assert (attempt.achievement, attempt.achieved_at) == ("n3 is ahead.", 1.5)
 
 
 def test_rewinding_repeats_the_earlier_actions_and_changes_but_not_the_later_ones():

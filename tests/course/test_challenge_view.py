@@ -90,10 +90,10 @@ def test_a_goal_is_recorded_only_when_the_picture_reaches_it():
     browser = Browser()
     browser.drop_a_ping()
     browser.run_to(2.0)
-    assert (browser.stop["from"], browser.stop["phrases"]) == (1.5, [["{}", "n2 and n3 disagree."]])
+    assert (browser.stop["from"], browser.stop["phrases"]) == (1.5, [["{}", "n3 is ahead."]])
     assert reached_goals() == []
     browser.send("arrived")
-    assert reached_goals() == ["Make n2 and n3 disagree."]
+    assert reached_goals() == ["Let n3 count more than n2."]
 
 
 def test_show_me_does_not_count_even_if_the_learner_joins_in():
@@ -216,5 +216,5 @@ def test_the_start_page_counts_the_challenges_that_were_met():
 def test_outside_a_notebook_a_challenge_prints_its_goals(capsys):
     challenge("stop the rumour")
     assert capsys.readouterr().out.startswith("Challenge: ")
-    with pytest.raises(CourseError, match="no challenge 'stop'. Its challenges are: "):
+    with pytest.raises(CourseError, match=r"no challenge 'stop'\. Its challenges are: "):
         challenge("stop")

@@ -75,8 +75,8 @@ class ChallengePage:
     def __init__(self, page: Page, position: int = 0):
         self.page = page
         self.box = page.locator(".labkit-widget:has(.labkit-goal)").nth(position)
-        self.box.scroll_into_view_if_needed(timeout=PATIENCE_MILLISECONDS)
         expect(self.button("Show me")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
+        self.box.evaluate("box => box.scrollIntoView()")  # A view off the screen does not play.
 
     def button(self, label: str) -> Locator:
         """The button with exactly this text."""
@@ -110,6 +110,12 @@ class ChallengePage:
         self.box.locator(".lk-flying button", has_text=text).first.click()
         self._choose(label)
 
+    def on_first_message(self, label: str) -> None:
+        """Click the oldest message in the picture, and then a button of its menu."""
+        spot = self.box.locator(".lk-flights").evaluate("canvas => canvas.spots[0]")
+        self.box.locator(".lk-picture").click(position={"x": spot["x"], "y": spot["y"]})
+        self._choose(label)
+
     def _choose(self, label: str) -> None:
         self.move(self.box.locator(".lk-inspector").get_by_role("button", name=label, exact=True))
 
@@ -135,12 +141,6 @@ class ChallengePage:
             self.box.locator(".lk-pace").select_option(f"even {speed:g}")
         if self.box.locator(".lk-play").get_attribute("aria-label") != "Pause":
             self.box.locator(".lk-play").click()
-
-    def play_until(self, target: Locator) -> None:
-        """Play until something is on the screen, and pause."""
-        self.play()
-        target.first.wait_for(state="attached", timeout=PATIENCE_MILLISECONDS)
-        self.box.locator(".lk-timeline").press(" ")
 
     def expect_stop(self, heading: str) -> None:
         """Wait for the picture to pause under a heading, such as "Goal reached"."""

@@ -71,8 +71,9 @@ def counts(cluster: Cluster) -> list[int]:
     return [cluster.nodes[id].count for id in ("n2", "n3") if cluster.up(id)]
 
 
-def differ(cluster: Cluster) -> str | None:
-    return "n2 and n3 disagree." if len(set(counts(cluster))) > 1 else None
+def n3_is_ahead(cluster: Cluster) -> str | None:
+    # n2 gets each ping one step before n3, so it is ahead for a moment even without a fault.
+    return "n3 is ahead." if counts(cluster) != sorted(counts(cluster), reverse=True) else None
 
 
 def drop_one(attempt: Attempt) -> None:
@@ -91,7 +92,12 @@ COUNTING = Challenge(
     name="counting",
     cluster=counters,
     goals=(
-        Goal("Make n2 and n3 disagree.", reached=differ, hint="Lose a ping.", solution=drop_one),
+        Goal(
+            "Let n3 count more than n2.",
+            reached=n3_is_ahead,
+            hint="Lose a ping.",
+            solution=drop_one,
+        ),
         Goal(
             "Make a count negative.",
             reached=lambda cluster: "Below zero." if min(counts(cluster), default=0) < 0 else None,

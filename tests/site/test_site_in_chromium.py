@@ -13,6 +13,7 @@ from playwright.sync_api import Browser, BrowserContext, Page, expect
 
 from labkit.catalog import cells, read_course
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
+from tests.harness.challenge_page import ChallengePage
 from tests.harness.courses import labkit
 from tests.harness.lab import REPOSITORY
 from tests.harness.site import Host, Workbench, hosted
@@ -173,7 +174,10 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     expect(lite.page.get_by_text(re.compile(r"Imported \d+ files"))).to_be_visible()
     assert "YOUR CODE HERE" not in lite.source("chatterbox")
     progress = lite.run("opening", "from labkit.course import overview\noverview()")
-    assert "✓ 2 of 2 tasks, 1 of 2 predictions" in progress and "✓ 10 of 10 points" in progress
+    assert (
+        "✓ 2 of 2 tasks, 1 of 2 predictions, 1 of 1 challenges" in progress
+        and "✓ 10 of 10 points" in progress
+    )
 
 
 def complete_the_unit(lite: Workbench) -> None:
@@ -182,10 +186,9 @@ def complete_the_unit(lite: Workbench) -> None:
         lite.run(cell)
     lite.page.get_by_role("button", name="500", exact=True).click()
     expect(lite.page.locator(".labkit-widget").get_by_text("You predicted 500")).to_be_visible()
-    for cell in ("chatterbox", "rumour", "bob", "ada", "patience", "break"):
+    for cell in ("chatterbox", "rumour", "bob", "ada", "patience"):
         lite.run(cell, solutions.get(cell))
-    lite.page.locator(".labkit-live .lk-play").click()
-    expect(lite.page.locator(".labkit-live .lk-words")).to_contain_text("hears the rumour")
+    meet_two_challenges(lite)
     pie = "import matplotlib.pyplot as plt\nwedges, texts = plt.pie([1])\nprint(6 * 7)"
     assert lite.run("village", pie).startswith("42")
     endless = (
@@ -207,6 +210,31 @@ def complete_the_unit(lite: Workbench) -> None:
     assert book.value.url.endswith("/docs/glossary.html#deterministic")
     book.value.close()
     lite.wait_saved()
+
+
+def meet_two_challenges(lite: Workbench) -> None:
+    lite.run("challenge")
+    rumour = ChallengePage(lite.page)
+    rumour.on_node("n3", "Crash")
+    rumour.play(speed=10)
+    rumour.expect_stop("Your move")
+    rumour.on_node("n3", "Restart")
+    rumour.expect_stop("Goal reached")
+
+    # The sample of the course has no other challenge, so the one of the guide takes its place.
+    guide = (REPOSITORY / "docs" / "write-a-unit.md").read_text("utf-8")
+    (example,) = [code for code in guide.split("```") if "CHALLENGES" in code]
+    show = (
+        "from labkit.course import challenges\nchallenges.find_challenge = lambda _: CHALLENGES[0]"
+    )
+    lite.run("village", f"{example.removeprefix('python')}\n{show}")
+    lite.run("challenge")
+    election = ChallengePage(lite.page)
+    election.slide("Servers", -1)
+    expect(election.box.locator(".lk-node")).to_have_count(3)
+    election.on_node(election.box.locator(".lk-leader").get_attribute("data-node"), "Cut off")
+    election.play()
+    election.expect_stop("Goal reached")
 
 
 def complete_the_lab(lite: Workbench) -> None:

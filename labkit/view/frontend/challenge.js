@@ -111,13 +111,24 @@ class ChallengePlayer extends Player {
     }
     const index = this._remarkCount;
     const remark = this._remarks[index];
-    if (!remark || remark.time > this.time) super.advanceCursor(elapsedSeconds);
+    if (!remark || remark.time > this.time) this._advanceToGoal(elapsedSeconds);
     if (!remark || remark.time > this.time) return;
 
     // If this frame has also reached a stop, playback has paused. A remark before it comes first.
     if (this.playing || remark.time < this.time) this._stopAtRemark(remark);
     this._remarkCount = index + 1;
     this.announce(remark.text);
+  }
+
+  /**
+   * Move on by one frame. At the goal, leave out the later steps of its instant, which may undo it.
+   * @param {number} elapsedSeconds
+   */
+  _advanceToGoal(elapsedSeconds) {
+    const previousTime = this.time;
+    super.advanceCursor(elapsedSeconds);
+    const stop = this.film.outcomeAt(this.time);
+    if (stop?.kind === "reached" && this.time > previousTime) this.seek(this.time, stop.count);
   }
 
   /** @param {ChallengeOffer["remarks"][number]} remark */

@@ -375,6 +375,8 @@ export interface Outcome {
   /** In a challenge: why the picture stops, and the small line above the headline. */
   kind?: "reached" | "impossible" | "idle" | "over";
   heading?: string;
+  /** In a challenge: how many events had happened when the goal was reached. */
+  count?: number;
 }
 
 /** Consecutive captions that form one block of the timeline. */

@@ -1,0 +1,43 @@
+"""A challenge's player, with this process as its kernel."""
+
+from dataclasses import replace
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from labkit.course.challenge_game import Game
+from tests.harness.challenge_page import show_without_jupyter
+from tests.harness.challenges import COUNTING
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
+    game = Game(replace(COUNTING, speed=10))
+    view = show_without_jupyter(page, game)
+    view.play()
+    view.expect_stop("Your move")
+    expect(view.box.locator(".lk-status")).to_contain_text("10 in all")
+
+    view.box.locator(".lk-timeline").press("Home")
+    expect(view.box.locator(".lk-status")).to_contain_text("0 in all")
+    view.on_message("Ping n1 → n2", "Drop")
+    assert [move.time for move in game.attempt.moves] == [1.1]
+    view.play()
+    view.expect_stop("Goal reached")
+    expect(view.box.locator(".lk-clock")).to_have_text("1.500 s")
+
+
+def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
+    game = Game(COUNTING)
+    view = show_without_jupyter(page, game)
+    view.box.locator(".lk-pace").select_option("film 4")
+    view.box.get_by_label("Click to advance").check()
+    view.press("Show me")
+    expect(view.box.locator(".lk-remark")).to_have_text("One ping is enough.")
+    expect(view.box.locator(".lk-flying button")).to_have_count(2)
+
+    view.box.get_by_label("Click to advance").uncheck()
+    view.play()
+    view.expect_stop("Shown to you")
+    assert not game.was_reached

@@ -1,0 +1,112 @@
+"""The course's challenges in JupyterLab on a laptop, met with a mouse and with a keyboard."""
+
+import json
+
+import pytest
+from playwright.sync_api import Locator, Page, expect
+
+from tests.harness.axe import violations
+from tests.harness.challenge_page import ChallengePage
+
+pytestmark = pytest.mark.slow
+
+MAX_SAVED_BYTES = 40_000
+# Far more presses of Tab than any control of a challenge is away from another.
+MAX_TABS = 40
+
+
+def open_challenge(lab, name: str) -> Page:
+    cell = f"from labkit.course import challenge\nchallenge({name!r})"
+    page = lab.open(lab.write("challenge.ipynb", cell), width=1366, height=768)
+    lab.run_all(page)
+    lab.wait_idle(page)
+    return page
+
+
+def run_instead(page: Page, source: str) -> None:
+    """Replace the code of the only cell, and run it."""
+    page.evaluate(
+        """async source => {
+          const notebook = jupyterapp.shell.currentWidget.content;
+          notebook.activeCellIndex = 0;
+          notebook.activeCell.model.sharedModel.source = source;
+          await jupyterapp.commands.execute("notebook:run-cell");
+        }""",
+        source,
+    )
+
+
+def leader(view: ChallengePage) -> str:
+    return view.box.locator(".lk-leader").get_attribute("data-node")
+
+
+def test_three_challenges_are_met_with_the_mouse_and_counted_on_the_start_page(lab):
+    page = open_challenge(lab, "stop the rumour")
+    rumour = ChallengePage(page)
+    rumour.on_node("n3", "Crash")
+    rumour.play(speed=10)
+    rumour.expect_stop("Your move")
+    rumour.on_node("n3", "Restart")
+    rumour.expect_stop("Goal reached")
+
+    run_instead(page, "challenge('pay twice')")
+    cafe = ChallengePage(page)
+    cafe.button("Hint").click()
+    expect(cafe.box).to_be_in_viewport(ratio=1)
+    cafe.on_first_message("Delay by")
+    cafe.play(speed=10)
+    cafe.expect_stop("Goal reached")
+
+    run_instead(page, "challenge('two leaders')")
+    election = ChallengePage(page)
+    election.node(leader(election)).locator(".lk-ring").click()
+    menu = election.box.locator(".lk-inspector :is(.lk-row button, summary)")
+    expect(menu).to_have_text(["Crash", "Restart", "Cut off"])
+    election.press("Cut off")
+    election.play(speed=0.5)
+    election.expect_stop("Goal reached")
+    expect(election.box.locator(".lk-leader")).to_have_count(2)
+
+    lab.save(page)
+    saved = (lab.root / "challenge.ipynb").read_text("utf-8")
+    assert len(saved) < MAX_SAVED_BYTES
+    assert "believe that they lead" in json.dumps(json.loads(saved)["cells"][0]["outputs"][-1])
+
+    run_instead(page, "from labkit.course import overview\noverview()")
+    expect(page.get_by_text("1 of 1 challenges")).to_have_count(3)
+
+
+def tab_to(page: Page, target: Locator, *, backwards: bool = False) -> Locator:
+    for _ in range(MAX_TABS):
+        if target.evaluate("element => element.matches(':focus')"):
+            return target
+        page.keyboard.press("Shift+Tab" if backwards else "Tab")
+    raise AssertionError(f"the keyboard does not reach {target}")
+
+
+def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab):
+    page = open_challenge(lab, "two leaders")
+    view = ChallengePage(page)
+    view.slide("Votes needed", -1)
+    expect(view.box.get_by_text("Votes needed is now 2: the cluster starts again.")).to_be_visible()
+
+    tab_to(page, view.button("Partition")).press("Enter")
+    tab_to(page, view.node(leader(view))).press("Enter")
+    view.move(tab_to(page, view.button("Split"), backwards=True), "Enter")
+    expect(view.box.locator(".lk-play")).to_be_focused()
+    for key in ("+", "+", "Enter"):
+        page.keyboard.press(key)
+    view.expect_stop("Goal reached")
+    assert not violations(page, of=".labkit-host")
+    view.move(tab_to(page, view.button("Heal"), backwards=True), "Enter")
+    expect(view.button("Heal")).to_have_count(0)
+
+    view.move(tab_to(page, view.button("Next goal")), "Enter")
+    expect(view.slider("Votes needed")).to_contain_text("3")
+    explanation = view.box.locator(".lk-note-impossible")
+    for _ in range(3):
+        view.on_node(leader(view), "Cut off")
+        expect(explanation).to_be_hidden()
+        view.press("Start again")
+    expect(explanation).to_contain_text("vote twice")
+    expect(view.box).to_be_in_viewport(ratio=1)
