@@ -1,0 +1,76 @@
+"""The inspection of animations notices each kind of fault, and the picture's own texts pass it."""
+
+import json
+
+import pytest
+
+from labkit import Cluster, Message, Node, on
+from labkit.view import Replay
+from tests.harness.projector import Animation, Projector
+
+pytestmark = pytest.mark.slow
+
+
+class Order(Message):
+    pass
+
+
+class Shop(Node):
+    def start(self):
+        self.orders = 0
+
+    @on(Order)
+    def order(self, msg, sender):
+        self.orders += 1
+        return Order()
+
+
+def recording(**focus):
+    """Return a run with long names and a crashed node, as its player gets it."""
+    cluster = Cluster(nodes={"the-coordinator": Shop, "n2": Shop}, seed=1)
+    cluster.client("the-producer").call("the-coordinator", Order())
+    cluster.crash("n2")
+    cluster.run(0.1)
+    return Replay(cluster, **focus).player_data()
+
+
+def problems(projector: Projector, data) -> str:
+    return "\n".join(projector.inspect(Animation(number=1, title="", recording=json.dumps(data))))
+
+
+def test_long_names_and_a_crashed_node_can_be_read(projector: Projector):
+    assert problems(projector, recording()) == ""
+
+
+@pytest.mark.parametrize(
+    ("style", "expected"),
+    [
+        (".lk-name { font-size: 9px }", "(.lk-name) is too small"),
+        (".lk-words { height: 10px; overflow: hidden }", "is clipped by .lk-words"),
+        (".lk-sub { translate: 0 -14px }", "(.lk-name) overlaps .lk-sub"),
+        (".lk-cross { d: path('M-30 -30L30 30') }", "is crossed by .lk-cross"),
+        (".lk-story { height: 600px !important }", "a laptop has room for"),
+    ],
+)
+def test_a_fault_of_the_picture_is_noticed(projector: Projector, style: str, expected: str):
+    with projector.styled(style):
+        assert expected in problems(projector, recording())
+
+
+def test_a_text_that_was_cut_is_noticed(projector: Projector):
+    assert "is cut" in problems(projector, recording(watch=lambda node, state: "pay=Mall…"))
+
+
+def test_a_caption_that_is_too_fast_is_noticed(projector: Projector):
+    data = recording()
+    for caption in data["story"]["captions"]:
+        caption |= {"seconds": 0.2, "lead": 0, "hold": 0}
+    assert "words stay for only" in problems(projector, data)
+
+
+def test_skipped_time_as_a_headline_is_noticed(projector: Projector):
+    data = recording()
+    for caption in data["story"]["captions"]:
+        caption["words"] = ["The animation skips ahead."]
+    data["story"]["captions"][-1]["kind"] = "quiet"
+    assert "skipped time is a headline" in problems(projector, data)
