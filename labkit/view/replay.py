@@ -14,6 +14,7 @@ from labkit.engine.trace import Trace
 from labkit.view import assets, take_over
 from labkit.view.cited import drawn_values
 from labkit.view.director import Focus, say, story
+from labkit.view.director.drawing_rows import describe_nodes
 from labkit.view.fallback import NOTICE
 from labkit.view.layout import positions
 from labkit.view.poster import poster, poster_svg
@@ -64,10 +65,18 @@ srcdoc="{{ page }}"></iframe>
   </div>
 </div>
 """
-_POSTER_NOTE = """
+_DRAWN_NOTE = """
+{% if drawn %}
+  <ul>{% for node, text in drawn.items() %}<li><b>{{ node }}</b> {{ text }}</li>{% endfor %}</ul>
+{% endif %}
+"""
+_POSTER_NOTE = (
+    _DRAWN_NOTE
+    + """
 {% if outcome %}<p><b>Outcome:</b> {{ outcome }}</p>{% endif %}
 <p>This is a still image of a recording. It plays here if scripts are allowed.</p>
 """
+)
 _PAGE = """
 <!DOCTYPE html>
 <html lang="en">
@@ -192,11 +201,16 @@ class Replay:
         The player is in an iframe, which covers a still picture for pages without scripts.
         """
         outcome_phrases = self._focus.outcome_of(None) or []
-        note = markup(_POSTER_NOTE, outcome=" ".join(say(phrase) for phrase in outcome_phrases))
         scene = self.moment
         if self.layout == "compact":
             scene = replace(scene, mark=None)  # a report has the verdict above the replay
-        page = self.html(still=False)
+        data = self.player_data()
+        page = self._page(data, still=None)
+        note = markup(
+            _POSTER_NOTE,
+            outcome=" ".join(say(phrase) for phrase in outcome_phrases),
+            drawn=self._drawn_in_words(data),
+        )
         still = poster(self.document, scene, note)
         if self._is_report() and len(f"{page}{still}".encode()) > MAX_REPORT_BYTES:
             still = poster(self.document, scene, note, with_image=False)
@@ -222,13 +236,27 @@ class Replay:
         Args:
             still: Whether the page has a heading and a still picture. One in an iframe has neither.
         """
+        data = self.player_data()
+        if not still:
+            return self._page(data, still=None)
+        note = markup(_DRAWN_NOTE, drawn=self._drawn_in_words(data))
+        return self._page(data, still=poster(self.document, self.moment, note))
+
+    def _drawn_in_words(self, data: dict[str, Any]) -> dict[str, str]:
+        """Describe each node's elements at the opening moment. A report has no room for that."""
+        if self._is_report():
+            return {}
+        scene = self.moment
+        return describe_nodes(data["story"].get("drawings", []), scene.count, scene.time)
+
+    def _page(self, data: dict[str, Any], still: str | None) -> str:
         needs_charts = not self._is_report() or not CHARTS.isdisjoint(self.views)
         page = markup(
             _PAGE,
             title=self._title(),
             style=STYLE,
-            poster=poster(self.document, self.moment) if still else None,
-            packed_run=assets.pack(json.dumps(self.player_data(), separators=(",", ":"))),
+            poster=still,
+            packed_run=assets.pack(json.dumps(data, separators=(",", ":"))),
             packed_player=assets.packed_player("replay.js" if needs_charts else "report.js"),
             loader=assets.script("loader.js"),
         )

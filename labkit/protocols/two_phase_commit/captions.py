@@ -41,13 +41,12 @@ class _Poll:
     no_voters: list[str] = field(default_factory=list)
 
 
-def _tallies(node: str, polls: Mapping[str, _Poll]) -> list[Element]:
-    """Return the tally of the latest vote that a node coordinates, if there is one."""
-    for poll in reversed(list(polls.values())):
-        if poll.coordinator == node:
-            count = poll.participant_count
-            return [Tally(list(dict.fromkeys(poll.yes_voters)), count, count, title="yes votes")]
-    return []
+def _tallies(poll: _Poll | None) -> list[Element]:
+    """Return the tally of a coordinator's latest vote, if it has held one."""
+    if poll is None:
+        return []
+    voters = list(dict.fromkeys(poll.yes_voters))  # a vote may arrive twice
+    return [Tally(voters, poll.participant_count, poll.participant_count, title="yes votes")]
 
 
 class TwoPhaseCommitNarrator(Narrator):
@@ -64,6 +63,7 @@ class TwoPhaseCommitNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._polls: dict[str, _Poll] = {}  # by transaction
+        self._latest_polls: dict[str, _Poll] = {}  # by coordinator, also after its decision
         self._inquirers: set[str] = set()  # the participants that have asked for a decision
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
@@ -79,7 +79,7 @@ class TwoPhaseCommitNarrator(Narrator):
         return names.get(message["$"].lower())
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return [*self.cells(node, "decision", state), *_tallies(node, self._polls)]
+        return [*self.cells(node, "decision", state), *_tallies(self._latest_polls.get(node))]
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "crash":
@@ -162,7 +162,9 @@ class TwoPhaseCommitNarrator(Narrator):
 
     def _first_phase_caption(self, node: str, requests: list[dict[str, Any]]) -> Caption:
         write = _describe_write(requests[0])
-        self._polls[str(requests[0]["transaction"])] = _Poll(node, write, len(requests))
+        poll = _Poll(node, write, len(requests))
+        self._polls[str(requests[0]["transaction"])] = poll
+        self._latest_polls[node] = poll
         words = ("{} asks the participants to prepare {}.", node, write)
         why = (_VOTING_RULE.format("participant"),)
         return Caption(words, why, nodes=[node], chapter=("{}", write))
@@ -195,6 +197,7 @@ class TwoPhaseCommitNarrator(Narrator):
     def _tell_crash(self, step: NarratedStep) -> Iterable[Caption] | None:
         """Caption the crash of a coordinator, which leaves those who voted yes in doubt."""
         node = step.node
+        self._latest_polls.pop(node, None)
         self._polls = {
             transaction: poll
             for transaction, poll in self._polls.items()
@@ -241,6 +244,7 @@ class BankTransferNarrator(Narrator):
     def __init__(self, run: RunState):
         super().__init__(run)
         self._polls: dict[str, _Poll] = {}  # by transaction
+        self._latest_polls: dict[str, _Poll] = {}  # by coordinator, also after its decision
         # Pairs of a bank and a transaction whose decision it has asked for.
         self._inquiries: set[tuple[str, str]] = set()
 
@@ -251,7 +255,7 @@ class BankTransferNarrator(Narrator):
         return "transaction" in message
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        tallies = _tallies(node, self._polls)
+        tallies = _tallies(self._latest_polls.get(node))
         accounts = self.get(node, "accounts", state)
         if accounts is None:
             return tallies
@@ -314,6 +318,7 @@ class BankTransferNarrator(Narrator):
         amount = _label_for_banks(prepare)
         banks = list(prepare["changes"])
         self._polls[transaction] = _Poll(node, amount, len(banks))
+        self._latest_polls[node] = self._polls[transaction]
         words = ("{} asks {} to prepare transaction {}.", node, banks, transaction)
         why = (_VOTING_RULE.format("bank"),)
         return Caption(words, why, nodes=[node, *banks], chapter=("{}", amount))
@@ -350,6 +355,7 @@ class BankTransferNarrator(Narrator):
     def _tell_crash(self, step: NarratedStep) -> Iterable[Caption] | None:
         """Caption the crash of the coordinator, if it leaves a bank in doubt."""
         self._polls.clear()
+        self._latest_polls.clear()
         in_doubt = [node for node in self.run.state if self.get(node, "in_doubt")]
         if not in_doubt:
             return None

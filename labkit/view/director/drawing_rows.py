@@ -250,7 +250,17 @@ def without_first_events(rows: list[Row], count: int) -> list[Row]:
     return opening_rows + later_rows
 
 
-def describe(element: ElementData, time: float) -> str:
+def describe_nodes(rows: Iterable[Row], count: int, time: float) -> dict[str, str]:
+    """Put each node's elements into words, after `count` events and at a virtual time."""
+    descriptions = {}
+    for node, elements in elements_after(rows, count).items():
+        texts = [_describe(element, time) for element in elements]
+        if any(texts):
+            descriptions[node] = "; ".join(text for text in texts if text)
+    return descriptions
+
+
+def _describe(element: ElementData, time: float) -> str:
     """Put an element into words. The result is "" if it has nothing to say."""
     match element["kind"]:
         case "records":
@@ -269,7 +279,7 @@ def describe(element: ElementData, time: float) -> str:
         case _:
             return ""
     if "title" in element:
-        return f"{element['title']}: {text or 'empty'}"
+        return f"{element['title']}: {text or 'none'}"
     return text
 
 

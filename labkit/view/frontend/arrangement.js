@@ -21,7 +21,7 @@ import { MAX_ASPECT_RATIO, smallestSpacing } from "./layout.js";
 /** @import { Box, Demand, ElementSize, Limits, Point, Position } from "./types.d.ts" */
 
 // All lengths are in pixels.
-const RADII = [36, 32, 28, 24, 20, 16, 12, 9];
+const RADII = [37, 34, 31, 28, 24, 20, 16, 12, 9];
 const PANEL_WIDTHS = [460, 380, 300, 240, 195, 160, 130, 100];
 const PANEL_ROWS = [9, 6, 4, 3, 2, 1];
 /** The widths of panels that are only rows of squares. */
@@ -41,11 +41,15 @@ const CLIENT_EXTENT = { top: 17, bottom: 40 };
 /** A smaller node has too little room for its words, so each further pixel costs more. */
 const COMFORTABLE_RADIUS = 34;
 const SMALL_RADIUS_COST = 2;
-/** Nodes that are closer than this leave too little room for the labels of messages. */
-const COMFORTABLE_SPACING = 230;
-const SPACING_COST = 0.22;
+/** A smaller node shows only its name. */
+const MIN_RADIUS_FOR_STATUS = 20;
+const NO_STATUS_COST = 60;
+/** Less room than this between two circles is too little to follow a message with a label. */
+const COMFORTABLE_SPACING = 170;
+/** The cost of the missing distance is this times its square: the last pixels matter most. */
+const SPACING_COST = 0.004;
 /** The cost if every link passed through a panel. */
-const CROSSING_COST = 45;
+const CROSSING_COST = 65;
 /** The cost of each further side that is used. Panels on the same side look tidier. */
 const VARIETY_COST = 2;
 /** Anything is better than an overlap, even to leave out all panels. */
@@ -164,7 +168,9 @@ function search(problem, fixed) {
  * @param {number} maxRadius
  */
 function radiusCost(radius, maxRadius) {
-  return maxRadius - radius + SMALL_RADIUS_COST * Math.max(0, COMFORTABLE_RADIUS - radius);
+  const statusCost = radius < MIN_RADIUS_FOR_STATUS ? NO_STATUS_COST : 0;
+  return statusCost + maxRadius - radius +
+    SMALL_RADIUS_COST * Math.max(0, COMFORTABLE_RADIUS - radius);
 }
 
 /**
@@ -183,8 +189,12 @@ function radiusCost(radius, maxRadius) {
  * @returns {Choice[]}
  */
 function panelChoices({ nodes, clients }) {
+  const limitsWithText = PANEL_WIDTHS.flatMap((width) =>
+    PANEL_ROWS.map((rows) => ({ width, rows }))
+  );
   const allLimits = [
-    ...PANEL_WIDTHS.flatMap((width) => PANEL_ROWS.map((rows) => ({ width, rows }))),
+    ...limitsWithText,
+    ...limitsWithText.map((limits) => ({ ...limits, isFlat: true })),
     ...SQUARES_WIDTHS.map((width) => ({ width, rows: 0 })),
   ];
   /** @type {Map<string, Choice>} */
@@ -289,14 +299,14 @@ function place(problem, choice, sides) {
   const frames = groups.map((members) => frameAround(members.flatMap((i) => boxesByNode[i])));
   const clients = placeClients(choice.clientPanels, problem.size.height);
 
-  const spacing = smallestSpacing(centres);
+  const spacing = smallestSpacing(centres) - 2 * radius;
   let overlapDepth = clients.excess + panelOverlaps(panels, boxesByNode, problem.obstacles, stage);
   if (!problem.onlyPanels) {
     overlapDepth += bodyOverlaps(placedBodies, stage) + frameOverlaps(frames, groups, boxesByNode);
   }
   const cost = choice.cost +
     (overlapDepth > 0.5 ? OVERLAP_COST + overlapDepth : 0) +
-    SPACING_COST * Math.max(0, COMFORTABLE_SPACING - spacing) +
+    SPACING_COST * Math.max(0, COMFORTABLE_SPACING - spacing) ** 2 +
     CROSSING_COST * crossedShare(problem.links, centres, panels) +
     VARIETY_COST * new Set(sides).size;
   return { cost, radius, centres, panels, frames, clients: clients.places };

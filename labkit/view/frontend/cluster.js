@@ -19,14 +19,16 @@ import { linkSettings } from "./world.js";
 /** @import { Placement } from "./arrangement.js" */
 /** @import { Label } from "./labels.js" */
 /** @import { Trace } from "./trace.js" */
-/** @import { Box, Cause, Emphasis, Palette, Point, Scene } from "./types.d.ts" */
+/** @import { Box, Cause, Emphasis, Palette, Point, Scene, Values } from "./types.d.ts" */
 
 /** A fully connected cluster with more links than this is drawn without them. */
 const MAX_LINKS = 130;
 /** After this many messages, a link that has carried none is taken to be unused. */
 const MESSAGES_TO_JUDGE_LINKS = 40;
 /** A link with one of these settings is drawn as faulty. */
-const LINK_FAULTS = ["loss", "latency", "duplicate", "reorder", "corrupt", "clog", "bandwidth"];
+const LINK_FAULTS = ["loss", "duplicate", "reorder", "corrupt", "clog"];
+/** These are faults only if a link differs in them from the network as a whole. */
+const LINK_SPEEDS = ["latency", "bandwidth"];
 /** Messages have labels only if the nodes' centres are more than this many radii apart. */
 const MIN_SPACING_FOR_LABELS = 2.4;
 /** In the picture of a failure with at most this many nodes, even the smallest have names. */
@@ -547,7 +549,9 @@ export class Picture {
 
       const isBusy = busyLinks.has(forwardLink) || busyLinks.has(backwardLink);
       const isUnused = this._isUnused(a, b);
-      const isFaulty = LINK_FAULTS.some((name) => forwardSettings[name] || backwardSettings[name]);
+      const isFaulty = [forwardSettings, backwardSettings].some((settings) =>
+        isFaultyLink(settings, scene.links.get("*>*"))
+      );
       const isSelected = [forwardLink, backwardLink, "*>*"].includes(selectedLink);
       const isSevered = nodeA?.group !== nodeB?.group || forwardSettings.cut ||
         backwardSettings.cut;
@@ -726,6 +730,15 @@ export class Picture {
     this._cutSides = null;
     this.layers.cut.replaceChildren();
   }
+}
+
+/**
+ * @param {Values} settings Those of one direction of a link.
+ * @param {Values} [common] Those of all links.
+ */
+function isFaultyLink(settings, common = {}) {
+  return LINK_FAULTS.some((name) => settings[name]) ||
+    LINK_SPEEDS.some((name) => settings[name] && String(settings[name]) !== String(common[name]));
 }
 
 /** @param {string} id */

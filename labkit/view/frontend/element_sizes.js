@@ -10,6 +10,8 @@ const HEADING_GAP = 10;
 export const FONT_SIZE = 12;
 export const BOLD = 650;
 
+/** What is written in place of records if there are none. */
+export const NO_RECORDS = "none";
 export const BLOCK_HEIGHT = 21;
 export const BLOCK_GAP = 3;
 const BLOCK_PADDING = 10;
@@ -43,6 +45,8 @@ const TITLED_WEIGHT = 4;
 const TEXT_LOSS = 60;
 const LOSS_PER_PIXEL_OF_PITCH = 4;
 const KEY_LOSS = 20;
+/** A card sets records off more clearly than a single line does. */
+const FLAT_LOSS = 8;
 
 /**
  * @param {Demand} demand
@@ -51,6 +55,9 @@ const KEY_LOSS = 20;
  */
 export function elementSize(demand, limits) {
   if (!limits.rows) return squaresSize(demand, limits);
+
+  const canBeFlat = demand.kind === "records" && demand.title && !demand.isStacked;
+  if (limits.isFlat && canBeFlat) return flatSize(demand, limits);
 
   const isCard = Boolean(demand.title) || demand.kind !== "records";
   const padding = isCard ? 2 * CARD_PADDING : 0;
@@ -64,6 +71,23 @@ export function elementSize(demand, limits) {
     isCard,
     width: Math.max(body.width, headingWidth) + padding,
     height: body.height + HEADING_HEIGHT + padding,
+  };
+}
+
+/**
+ * Return the size of records that stand in one line with their title.
+ * @param {Demand} demand
+ * @param {Limits} limits
+ * @returns {ElementSize}
+ */
+function flatSize(demand, limits) {
+  const titleWidth = measureText(demand.title, FONT_SIZE, BOLD) + CARD_PADDING;
+  const row = recordsSize({ ...demand, title: "" }, { rows: 1, width: limits.width - titleWidth });
+  return {
+    ...row,
+    width: titleWidth + row.width,
+    loss: FLAT_LOSS + TITLED_WEIGHT * row.loss,
+    titleWidth,
   };
 }
 
@@ -89,17 +113,20 @@ const BODY_SIZES = {
  * @param {Limits} limits
  */
 function recordsSize({ count, text, title, isStacked, isCut }, limits) {
-  const pitch = Math.max(blockWidth(text), count ? 0 : blockWidth("empty")) + BLOCK_GAP;
+  const pitch = blockWidth(text) + BLOCK_GAP;
   const fittingColumns = Math.max(1, Math.floor((limits.width + BLOCK_GAP) / pitch));
   const columns = isStacked ? 1 : Math.min(Math.max(1, count), fittingColumns);
   const rows = Math.min(limits.rows, Math.max(1, Math.ceil(count / columns)));
   const omitsSome = isCut || count > rows * columns;
 
+  const blocksWidth = columns * pitch - BLOCK_GAP;
+  const emptyWidth = measureText(NO_RECORDS, FONT_SIZE);
+
   let loss = 0;
   for (let n = rows * columns + 1; n <= count; n += 1) loss += RECORD_LOSS / n ** 2;
   // A card counts the omitted records in its heading. Otherwise the count takes room in a row.
   return {
-    width: columns * pitch - BLOCK_GAP + (omitsSome && !title ? OMISSION_WIDTH : 0),
+    width: Math.max(blocksWidth + (omitsSome && !title ? OMISSION_WIDTH : 0), emptyWidth),
     height: rows * (BLOCK_HEIGHT + BLOCK_GAP) - BLOCK_GAP,
     loss: title ? TITLED_WEIGHT * loss : loss,
     rows,

@@ -13,6 +13,7 @@ import {
   FONT_SIZE,
   HEADING_HEIGHT,
   KEY_HEIGHT,
+  NO_RECORDS,
   OMISSION_WIDTH,
   QUORUM_GAP,
   SQUARE_PITCH,
@@ -51,6 +52,10 @@ export function drawElement(element, size, moment) {
   const group = svg("g", { class: `lk-element lk-${element.kind}` });
   if (size.isSquares) {
     group.append(...drawSquares(element, size, moment));
+    return group;
+  }
+  if (size.titleWidth) {
+    group.append(...drawFlatRecords(element, size, moment));
     return group;
   }
   const drawBody = BODIES[element.kind];
@@ -109,7 +114,7 @@ const DESCRIPTIONS = {
     const texts = itemsOf(records).map((item) =>
       item.tentative ? `${recordText(item)} (tentative)` : recordText(item)
     );
-    return texts.join(", ") || "empty";
+    return texts.join(", ") || NO_RECORDS;
   },
   queue(queue, moment) {
     const key = queueKey(queue, moment).map(({ text }) => text);
@@ -141,7 +146,7 @@ function drawRecords(records, size, { previous, anchor }) {
   const items = itemsOf(records);
   if (!items.length) {
     const position = { y: BLOCK_HEIGHT / 2, dy: "0.35em" };
-    return { shapes: [svg("text", { class: "lk-remark", ...position }, "empty")] };
+    return { shapes: [svg("text", { class: "lk-remark", ...position }, NO_RECORDS)] };
   }
 
   /** @param {DrawnItem} item */
@@ -176,6 +181,25 @@ function drawRecords(records, size, { previous, anchor }) {
     }
   }
   return { shapes, note: omission };
+}
+
+/**
+ * Draw records in one line with their title.
+ * @param {DrawnElement} records
+ * @param {ElementSize} size
+ * @param {Moment} moment
+ */
+function drawFlatRecords(records, size, moment) {
+  const { width, titleWidth } = size;
+  const row = drawRecords(records, { ...size, width: width - titleWidth }, {
+    ...moment,
+    anchor: 0,
+  });
+  return [
+    svg("rect", { class: "lk-plate", width, height: BLOCK_HEIGHT, rx: 4 }),
+    svg("text", { class: "lk-card-title", y: BLOCK_HEIGHT / 2, dy: "0.35em" }, records.title),
+    svg("g", { transform: `translate(${formatPoint(titleWidth, 0)})` }, row.shapes),
+  ];
 }
 
 /**

@@ -122,7 +122,7 @@ export function drawFrame(title, { left, right, top, bottom }) {
     "g",
     { class: "lk-group" },
     svg("rect", { x: left, y: top, width: right - left, height: bottom - top, rx: 12 }),
-    svg("rect", { class: "lk-group-plate", ...plate }),
+    svg("rect", { class: "lk-plate", ...plate }),
     svg("text", { x: titleLeft + titleWidth / 2, y: top, dy: "0.35em" }, title),
   );
   const titleBox = {

@@ -334,6 +334,8 @@ export interface Demand {
 export interface Limits {
   width: number;
   rows: number;
+  /** Whether records stand in one line with their title. */
+  isFlat?: boolean;
 }
 
 /** The room for an element, and how it is drawn there. */
@@ -344,6 +346,8 @@ export interface ElementSize {
   loss: number;
   /** Whether it has a heading and a background. */
   isCard?: boolean;
+  /** The room for its title, if that is in one line with its records. */
+  titleWidth?: number;
   /** Whether it is drawn as squares without text. */
   isSquares?: boolean;
   /** The rows of records, or of a queue's marks. */

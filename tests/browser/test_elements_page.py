@@ -1,0 +1,62 @@
+"""The player draws elements, tags and frames so that nothing covers anything else."""
+
+import json
+import re
+
+import pytest
+from playwright.sync_api import Page, expect
+
+from labkit import Cluster, Node
+from labkit.view import Replay
+from labkit.view.director import Countdown, Records
+from tests.harness.projector import Animation, Projector
+from tests.view.test_elements import draw_queue, overloaded, tag_job
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_long_queue_has_a_mark_for_each_item_and_tells_them_apart(page: Page, tmp_path):
+    cluster = overloaded(1.5005)
+    waiting = cluster.nodes["server"].queue
+    replay = Replay(cluster, at=cluster.now, draw=draw_queue, messages=tag_job)
+    page.goto(replay.save(tmp_path / "queue.html").as_uri())
+
+    queue = page.locator("[data-panel=server] .lk-queue")
+    expect(queue.locator(".lk-card-note")).to_have_text(f"{len(waiting)} waiting")
+    retry_count = sum(number % 3 == 0 for number in waiting)
+    stale_count = sum(cluster.now - number / 100 > 0.5 for number in waiting)
+    expect(queue.locator(".lk-remark")).to_have_text(
+        [f"{retry_count} retries", f"{stale_count} waited over 0.5 s"]
+    )
+    paths = "".join(path.get_attribute("d") or "" for path in queue.locator(".lk-waiting").all())
+    # A diamond is closed, and a circle is two arcs. The key has one of each.
+    assert paths.count("z") == retry_count + 1
+    assert paths.count("a") / 2 == len(waiting) - retry_count + 1
+
+    expect(page.locator(".lk-label text")).to_have_text("job number 150 of very many")
+    expect(page.locator("[data-node=server]")).to_have_attribute(
+        "aria-label", re.compile(f"queue: {len(waiting)} waiting, {retry_count} retries")
+    )
+
+
+class Leader(Node):
+    def start(self):
+        self.role = "leader"
+        self.after(1.0, self.start)
+
+
+def test_crowns_records_and_frames_have_room_in_a_crowded_picture(page: Page):
+    names = ["controller", *(f"{group}{number}" for group in "abc" for number in (1, 2, 3))]
+    cluster = Cluster(nodes=dict.fromkeys(names, Leader))
+    cluster.run(0.5)
+
+    def draw(node, state):
+        if node == "controller":
+            return [Countdown("next")]
+        return [Records(["1", "2", "3"], title="shards")]
+
+    recording = json.dumps(Replay(cluster, draw=draw).player_data())
+    assert Projector(page).inspect(Animation(1, "groups", recording)) == []
+    expect(page.locator(".lk-group text")).to_have_text(["group a", "group b", "group c"])
+    expect(page.locator(".lk-block text")).to_have_count(27)
+    expect(page.locator(".lk-countdown .lk-card-note")).to_have_text("0.50 s")

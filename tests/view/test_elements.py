@@ -1,0 +1,220 @@
+"""An animation draws its subject from elements, which the director records as they change."""
+
+import json
+
+import pytest
+
+from labkit import Cluster, LabkitError, Message, Node, on
+from labkit.view import Replay
+from labkit.view.director import (
+    CaptionWarning,
+    Countdown,
+    Director,
+    Focus,
+    Gauge,
+    Item,
+    Queue,
+    Records,
+    Tag,
+    Tally,
+    log_records,
+    story,
+)
+from labkit.view.director.drawing_rows import elements_after, without_first_events
+from labkit.view.layout import positions
+
+
+class Job(Message):
+    number: int
+
+
+class Producer(Node):
+    def start(self):
+        self.sent = 0
+        self.every(0.01, self.produce)
+
+    def produce(self):
+        self.sent += 1
+        self.send("server", Job(number=self.sent))
+
+
+class SlowServer(Node):
+    def start(self):
+        self.queue = []
+        self.every(0.1, self.serve)
+
+    @on(Job)
+    def enqueue(self, msg: Job, sender: str):
+        self.queue = [*self.queue, msg.number]
+
+    def serve(self):
+        self.queue = self.queue[1:]
+
+
+def overloaded(seconds: float) -> Cluster:
+    cluster = Cluster(nodes={"producer": Producer, "server": SlowServer}, seed=1)
+    cluster.run(seconds)
+    return cluster
+
+
+def draw_queue(node, state):
+    if node == "producer":
+        return [Gauge(state["sent"], maximum=200, title="sent")]
+    items = [Item(since=number / 100, retry=number % 3 == 0) for number in state["queue"]]
+    return [Queue(items, patience=0.5), Records(["open"], title="sign", durable=True)]
+
+
+def tag_job(flight):
+    number = flight.message["number"]
+    return Tag(f"job number {number} of very many", colour="violet") if number % 50 == 0 else None
+
+
+FOCUS = Focus(draw=draw_queue, messages=tag_job, watch=lambda node, state: str(state.get("sent")))
+
+
+def test_a_queue_is_drawn_with_all_of_its_items():
+    cluster = overloaded(1.55)
+    queue, _ = elements_after(story(cluster.trace, FOCUS)["drawings"], len(cluster.trace))["server"]
+    waiting = cluster.nodes["server"].queue
+    assert queue["count"] == len(waiting) > 99
+    assert [item["since"] for item in queue["items"]] == [number / 100 for number in waiting]
+
+
+def test_the_rows_of_a_growing_queue_grow_linearly():
+    short, long = (story(overloaded(seconds).trace, FOCUS)["drawings"] for seconds in (0.5, 1.5))
+    assert len(json.dumps(long)) < 3.3 * len(json.dumps(short))
+
+
+def test_a_live_player_is_sent_each_row_once():
+    cluster = overloaded(0.3)
+    director = Director(cluster.trace, FOCUS)
+    first = director.since()
+    cluster.run(0.3)
+    second = director.since(read=first["read"])
+    whole = story(cluster.trace, FOCUS)
+    assert first["drawings"] + second["drawings"] == whole["drawings"]
+    labels = first["watched"]["producer"] + second["watched"]["producer"]
+    assert labels == whole["watched"]["producer"]
+
+
+def test_a_recording_without_the_first_events_draws_the_same():
+    trace = overloaded(0.5).trace
+    rows = story(trace, FOCUS)["drawings"]
+    window = without_first_events(rows, 100)
+    assert len(window) < len(rows)
+    assert elements_after(window, len(trace) - 100) == elements_after(rows, len(trace))
+
+
+def test_a_crashed_node_keeps_only_its_durable_elements():
+    cluster = overloaded(0.1)
+    cluster.crash("server")
+    elements = elements_after(story(cluster.trace, FOCUS)["drawings"], len(cluster.trace))
+    assert [element["title"] for element in elements["server"]] == ["sign"]
+
+
+class Forgetful(Node):
+    def start(self):
+        self.log = [[1, "stored"], [1, "only in memory"]]
+        self.commit_index = 1
+        self.disk["log"] = self.log[:1]
+
+
+def test_a_narrator_draws_a_crashed_node_from_its_disk():
+    cluster = Cluster(Forgetful, size=1)
+    cluster.run(0.1)
+    cluster.crash("n1")
+    rows = story(cluster.trace)["drawings"]
+    [running] = elements_after(rows, len(cluster.trace) - 1)["n1"]
+    [crashed] = elements_after(rows, len(cluster.trace))["n1"]
+    assert running["count"] == 2
+    assert [item["text"] for item in crashed["items"]] == ["stored"]
+
+
+def test_a_long_log_shows_its_last_entries_and_counts_the_others():
+    log = [{"term": 1, "command": {"key": "x", "value": value}} for value in range(100)]
+    records = log_records(log, committed=99)
+    assert records.items[-2:] == [Item("x=98"), Item("x=99", tentative=True)]
+    assert records.earlier + len(records.items) == 100
+
+
+def test_a_message_is_tagged_even_if_its_step_changes_nothing():
+    class Silent(Node):
+        def start(self):
+            self.after(0.1, self.tell)
+
+        def tell(self):
+            self.send("server", Job(number=50))
+
+    cluster = Cluster(nodes={"producer": Silent, "server": SlowServer})
+    cluster.run(0.2)
+    [(_, message_id, tag)] = story(cluster.trace, Focus(messages=tag_job))["drawings"]
+    assert message_id == next(iter(cluster.trace.select("send"))).id
+    assert tag == {"text": "job number 50 of very many", "colour": "violet"}
+
+
+@pytest.mark.parametrize(
+    ("result", "error"),
+    [
+        (Records(["a"]), "it returned a Records; return a list of elements"),
+        (["text"], "'text' is not an element"),
+        ([Records("abc")], "Records.items is 'abc', but must be a list"),
+        ([Records([Item("a", colour="teal")])], "no colour 'teal'"),
+        ([Queue([3])], "3 is not an Item"),
+        ([Tally([], needed=4, out_of=3)], "cannot need 4 votes out of 3"),
+        ([Gauge(float("nan"), maximum=1)], "Gauge.value is nan, but must be a finite number"),
+        ([Gauge(1, maximum=0)], "must be positive"),
+        ([Countdown("lease", start=1.0)], "both `start` and `end`"),
+    ],
+)
+def test_a_bad_result_of_draw_is_reported_once(result, error):
+    with pytest.warns(CaptionWarning, match=f"`draw` failed with .*{error}"):
+        told = story(overloaded(0.05).trace, Focus(draw=lambda node, state: result))
+    assert len(told["problems"]) == 1
+    assert told["captions"]
+
+
+def test_an_exception_in_an_authors_function_names_its_line():
+    with pytest.warns(CaptionWarning, match=r"`messages` failed in test_elements.py, line \d+"):
+        story(overloaded(0.05).trace, Focus(messages=lambda flight: flight.message["amount"]))
+
+
+@pytest.mark.parametrize(
+    ("groups", "error"),
+    [
+        ({"A": ["sever"]}, "names 'sever', but the nodes are producer and server"),
+        ({"A": ["server"], "B": ["server"]}, "server is in the groups 'A' and 'B'"),
+        ({"A": "server"}, "needs a list of node ids"),
+    ],
+)
+def test_a_group_must_name_nodes_of_its_own(groups, error):
+    with pytest.raises(LabkitError, match=error):
+        Replay(overloaded(0.01), groups=groups)
+
+
+def test_the_nodes_of_a_group_stand_together():
+    nodes = ["n1", "n2", "n3", "n4", "n5"]
+    groups = {"left": ["n1", "n3", "n5"], "right": ["n2", "n4"]}
+    places = dict(zip(nodes, positions(nodes, None, groups=groups), strict=True))
+    left, right = ([places[node][0] for node in members] for members in groups.values())
+    assert max(left) < min(right)
+
+
+def test_groups_that_the_names_show_get_frames():
+    cluster = Cluster(nodes=dict.fromkeys(["a1", "a2", "a3", "b1", "b2", "b3"], Node))
+    cluster.run(0.01)
+    assert story(cluster.trace)["groups"] == {
+        "group a": ["a1", "a2", "a3"],
+        "group b": ["b1", "b2", "b3"],
+    }
+
+
+def test_the_still_picture_states_the_elements_in_words():
+    cluster = overloaded(0.055)
+    fragment = Replay(cluster, at=cluster.now, draw=draw_queue).fragment()
+    assert f"queue: {len(cluster.nodes['server'].queue)} waiting; sign: open" in fragment
+    assert "sent: 5 of 200" in fragment
+
+
+def test_a_run_that_is_taken_over_keeps_its_drawing():
+    focus = Focus(draw=draw_queue, messages=tag_job, groups={"A": ["server"]})
+    assert focus.for_any_run() == focus
