@@ -11,7 +11,7 @@ pytestmark = pytest.mark.slow
 
 CELLS = [
     "from labkit import Cluster\nfrom tests.view.election import Raft",
-    "cluster = Cluster(Raft, size=5, seed=7)\ncluster.view()",
+    "cluster = Cluster(Raft, size=5, seed=7)\ncluster.view(speed=0.1)",
 ]
 
 

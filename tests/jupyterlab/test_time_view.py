@@ -32,6 +32,7 @@ def test_acting_in_the_past_forks_a_run_that_can_be_compared(lab):
     view.locator(".lk-inspector .lk-danger").click()
     expect(view.locator(".lk-run-button[aria-pressed=true]")).to_contain_text(f"crash {first}")
     expect(view.locator(f".lk-node.lk-down[data-node={first}]")).to_have_count(1)
+    view.locator(".lk-pace").select_option("film 4")
     view.locator(".lk-play").click()
     expect(view.locator(f".lk-node.lk-leader:not([data-node={first}])")).to_have_count(1)
     view.locator(".lk-run >> text=Compare").click()

@@ -170,7 +170,9 @@ class TwoPhaseCommitNarrator(Narrator):
         return Caption(words, why, nodes=[node], chapter=("{}", write))
 
     def _second_phase_caption(self, node: str, transaction: str, decision: Any) -> Caption:
-        poll = self._polls.pop(transaction, _Poll(node, transaction, participant_count=0))
+        poll = self._polls.pop(
+            transaction, _Poll(node, f"Transaction {transaction}", participant_count=0)
+        )
         why: Phrase = ()
         if "commit" in str(decision):
             words = ("Transaction {} commits.", transaction)

@@ -48,6 +48,8 @@ def say(words: Sequence[Any]) -> str:
 
 def duration(seconds: float) -> str:
     """Format a duration in a suitable unit: "163 ms", "1.2 s" or "58 min"."""
+    if 0 < seconds < 0.00095:
+        return f"{seconds * 1000:.1g} ms"  # "0 ms" would say that there is no difference
     # Each limit is the point at which the number would be rounded up to 1000.
     if seconds < 0.9995:
         return f"{seconds * 1000:.0f} ms"
