@@ -286,21 +286,20 @@ function playAction({ playing, advancesByClick, isOver }) {
  * @param {Player} player
  */
 function createPaceMenu({ speed: currentSpeed, paceFactor }) {
-  const filmOptions = PACE_FACTORS.map((factor) => {
-    const suffix = factor === 1 ? "" : `, ${factor}×`;
-    return html("option", { value: `film ${factor}` }, `slower at important events${suffix}`);
-  });
+  const filmOptions = PACE_FACTORS.map((factor) =>
+    html("option", { value: `film ${factor}` }, `speed ${factor}×`)
+  );
 
   const speeds = new Set(CONSTANT_SPEEDS);
   if (currentSpeed !== null) speeds.add(currentSpeed);
   const constantOptions = [...speeds]
     .sort((a, b) => a - b)
-    .map((speed) => html("option", { value: `even ${speed}` }, `constant speed, ${speed}×`));
+    .map((speed) => html("option", { value: `even ${speed}` }, `constant ${speed}×`));
 
   const menu = html(
     "select",
     { class: "lk-pace", title: "Playback speed", "aria-label": "Pace" },
-    html("optgroup", { label: "Slower at important events" }, filmOptions),
+    html("optgroup", { label: "With time to read each caption" }, filmOptions),
     html("optgroup", { label: "Constant speed: virtual seconds per real second" }, constantOptions),
   );
   menu.value = currentSpeed === null ? `film ${paceFactor}` : `even ${currentSpeed}`;

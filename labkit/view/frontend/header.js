@@ -9,6 +9,8 @@ import { formatGroups, formatSeconds, plural } from "./words.js";
 // A pill names at most this many nodes.
 const MAX_CANDIDATES_NAMED = 3;
 const MAX_NODES_NAMED = 4;
+/** A title with more characters than this takes over half of a notebook's width. */
+const LONG_TITLE_LENGTH = 50;
 
 /**
  * A short statement about the cluster, such as "n1 leads term 3".
@@ -24,7 +26,8 @@ export class Header {
     this.facts = html("span", { class: "lk-facts" });
     this.pills = html("span", { class: "lk-pills" });
     this.clock = html("span", { class: "lk-clock" });
-    const title = html("b", { class: "lk-title", title: trace.title }, trace.title || "Cluster");
+    const title = html("b", { class: "lk-title" }, trace.title || "Cluster");
+    title.classList.toggle("lk-long", title.textContent.length > LONG_TITLE_LENGTH);
     this.element = html("div", { class: "lk-header" }, title, this.facts, this.pills, this.clock);
     this.pillsKey = "";
   }
