@@ -1,0 +1,30 @@
+"""Generated sentences read well and are true, also in unusual cases."""
+
+from labkit import Node
+from labkit.check import Rule, Violation
+from labkit.explore import explore
+from labkit.view import Replay
+from labkit.view.director import duration, say
+
+
+def test_the_possessive_of_a_twin_has_no_double_apostrophe():
+    assert say(("{}'s timer expires.", "n1'")) == "n1's twin's timer expires."
+
+
+def test_a_short_duration_is_not_rounded_to_nothing():
+    assert duration(0.0003) == "0.3 ms"
+
+
+def test_a_missed_deadline_is_marked_at_its_own_time_and_not_at_the_last_event():
+    in_time = Rule("In time", "Something happens within half a second.")
+
+    @in_time.on_boot
+    def start_deadline(past, step):
+        past.after(0.5, lambda: Violation("nothing has happened"))
+
+    class Sleeper(Node):
+        def start(self):
+            self.after(0.9, self.note, "awake")
+
+    report = explore(Sleeper, rules=[in_time], progress=False)
+    assert "Violated at 0.500 s" in Replay(report.counterexample.trace).fragment()
