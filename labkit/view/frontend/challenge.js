@@ -49,6 +49,11 @@ class ChallengePlayer extends Player {
   }
 
   /** @override */
+  get areMessagesTargets() {
+    return [...MESSAGE_FAULTS].some((control) => this.offers(control));
+  }
+
+  /** @override */
   get openingWords() {
     return ["The challenge begins.", "You can act while the cluster runs, or while it is paused."];
   }

@@ -152,7 +152,7 @@ export class ChallengePanel {
   _drawMessages() {
     const { player } = this.session;
     const { trace } = player;
-    const isListed = !player.playing && [...MESSAGE_FAULTS].some((name) => player.offers(name));
+    const isListed = !player.playing && player.areMessagesTargets;
     const sends = isListed ? [...trace.world(player.count).flying] : [];
     this.messages.hidden = !sends.length;
     if (String(sends) === this._messagesKey) return;

@@ -18,7 +18,7 @@ const MAX_TRAILS = 100;
 // Sizes in pixels.
 const TRAIL_LENGTH = 26;
 /** A click selects a message that is closer than this. */
-const CLICK_DISTANCE = 14;
+const CLICK_DISTANCE = 18;
 
 /** The size and opacity of a message that no caption mentions, relative to a mentioned one. */
 const BACKGROUND_SCALE = 0.55;
@@ -66,7 +66,7 @@ export class Flights {
    * @param {Set<number>} sends.labelled The sends that have a label instead of a symbol.
    */
   draw(flights, { centres, radius }, emphasis, { inStory, labelled }) {
-    const { glyphs, reducedMotion, marked, selected } = emphasis;
+    const { glyphs, reducedMotion, marked, selected, areMessagesTargets } = emphasis;
     const { context, _scale: scale } = this;
     const palette = this.palette();
     const fullSize = symbolSize(radius);
@@ -93,7 +93,8 @@ export class Flights {
       const glyph = taggedGlyph(glyphs.get(flight.name), inStory.get(seq));
       const isInStory = inStory.has(seq);
       const isMarked = marked.flights.has(seq);
-      const isProminent = isInStory || isMarked || seq === selectedSeq;
+      const isLarge = isInStory || areMessagesTargets;
+      const isProminent = isLarge || isMarked || seq === selectedSeq;
       const isCrossedOut = flight.lost &&
         (flight.fading > 0 || flight.progress >= 1 || reducedMotion);
       const opacity = (1 - flight.fading) * (isProminent ? 1 : BACKGROUND_OPACITY);
@@ -114,7 +115,7 @@ export class Flights {
       if (labelled.has(seq) && !isCrossedOut) continue;
 
       context.globalAlpha = (isCrossedOut ? LOST_OPACITY : 1) * opacity;
-      this._drawSymbol(flight, glyph, isInStory ? fullSize : fullSize * BACKGROUND_SCALE);
+      this._drawSymbol(flight, glyph, isLarge ? fullSize : fullSize * BACKGROUND_SCALE);
 
       context.globalAlpha = opacity;
       if (isCrossedOut) this._strokePath(CROSS_PATH, palette.fault, 2.4);

@@ -259,6 +259,11 @@ export class Player extends Playback {
     return true;
   }
 
+  /** Whether the reader is invited to click on messages, so that none may be drawn small. */
+  get areMessagesTargets() {
+    return false;
+  }
+
   /** @returns {string[] | null} What stands in for the usual words before the first caption. */
   get openingWords() {
     return null;
@@ -559,6 +564,7 @@ export class Player extends Playback {
       reducedMotion: this.reducedMotion,
       playing: this.playing,
       isAtStep: this.isAtStep,
+      areMessagesTargets: this.areMessagesTargets,
       glyphs: this._currentGlyphs(),
       marked: findMarked(this.trace, this.scene),
       caption: film.captions[film.indexAt(this.time)],

@@ -652,6 +652,8 @@ export interface Handlers {
 export interface Emphasis {
   /** What the inspector shows. */
   selected: Selection | null;
+  /** Whether the reader is invited to click on messages, so that none may be drawn small. */
+  areMessagesTargets?: boolean;
   /** The nodes, and the messages by the seq of their send, that the current violation concerns. */
   marked: { nodes: Set<string>; flights: Set<number> };
   /** The symbol of each message type. */
