@@ -23,6 +23,9 @@ from labkit.view import assets
 from labkit.view.live import ADVANCE_BUDGET_SECONDS, ADVANCE_PARTS, LiveView
 from labkit.view.runs import Branch
 
+# What a slider needs besides its label and its longest value.
+SLIDER_TRACK_PIXELS = 150
+
 _GOAL_HTML = """
 <div class="labkit-goal" style="font:16px/1.35 system-ui,sans-serif;margin:2px 0">
   {% if was_reached %}<span role="img" aria-label="Reached">✓</span>{% endif %}
@@ -84,14 +87,11 @@ class ChallengeView(LiveView):
 
     def _create_slider(self, parameter: Parameter) -> SelectionSlider:
         texts = [parameter.text(value) for value in parameter.values]
-        # The readout is as wide as its longest text, so that the track keeps its length.
-        characters = len(parameter.label) + max(map(len, texts))
         slider = SelectionSlider(
             options=[(text, position) for position, text in enumerate(texts)],
-            description=parameter.label,
             continuous_update=False,
             style={"description_width": "initial"},
-            layout=Layout(width=f"calc({characters}ch + 150px)", margin="0 12px 0 0"),
+            layout=Layout(margin="0 12px 0 0"),
         )
         slider.observe(partial(self._on_slider, parameter.name), "value")
         return slider
@@ -110,6 +110,9 @@ class ChallengeView(LiveView):
                 slider = self.sliders[parameter.name]
                 slider.value = list(parameter.values).index(values[parameter.name])
                 slider.disabled = parameter.name in attempt.goal.settings
+                slider.description = parameter.label + (" (fixed)" if slider.disabled else "")
+                characters = len(slider.description) + max(len(text) for text, _ in slider.options)
+                slider.layout.width = f"calc({characters}ch + {SLIDER_TRACK_PIXELS}px)"
         finally:
             self._is_moving_sliders = False
 

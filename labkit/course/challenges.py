@@ -12,21 +12,23 @@ from labkit.authoring.challenge import Challenge
 from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.course import sealed
 from labkit.course.challenge_game import Game
-from labkit.display import STYLE, Card, markup
+from labkit.course.challenge_view import ChallengeView
+from labkit.display import Card, markup
 from labkit.view import Replay
 from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import main_loop
+from labkit.view.question import STYLE
 
 _STATIC_HTML = """
-<div class="labkit-result">
+<div class="labkit-question">
   <style>{{ style|safe }}</style>
-  <div class="said">
+  <div class="asked">
     {% for goal in goals %}
-      <p>{{ "Challenge" if loop.first else "Then" }}: <strong>{{ goal.text }}</strong></p>
+      <p>{{ "Challenge" if loop.first else "Then" }}: {{ goal.text }}</p>
     {% endfor %}
-    <div style="max-width:520px">{{ picture|safe }}</div>
-    {{ notice|safe }}
   </div>
+  <div class="picture">{{ picture|safe }}</div>
+  {{ notice|safe }}
 </div>
 """
 _SOLVED_NOTICE = "<p>In a running notebook, this cluster is live, with a hint and a solution.</p>"
@@ -62,8 +64,6 @@ def challenge(name: str) -> None:
 
         display(_static_card(game.attempt, _SOLVED_NOTICE))  # type: ignore[no-untyped-call]
     else:
-        from labkit.course.challenge_view import ChallengeView
-
         Fallback(ChallengeView(game, loop).box, _static_card(game.attempt, NOTICE))
 
 

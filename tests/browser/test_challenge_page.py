@@ -21,7 +21,7 @@ def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
 
     view.box.locator(".lk-timeline").press("Home")
     expect(view.box.locator(".lk-status")).to_contain_text("0 in all")
-    view.on_message("Ping n1 → n2", "Drop")
+    view.on_message("Ping: n1 → n2", "Drop")
     assert [move.time for move in game.attempt.moves] == [1.1]
     view.play()
     view.expect_stop("Goal reached")

@@ -106,7 +106,7 @@ class ChallengePage:
         self._choose(label)
 
     def on_message(self, text: str, label: str) -> None:
-        """Choose a message such as "Vote n1 → n2" while paused, and then a button of its menu."""
+        """Choose a message such as "Vote: n1 → n2" while paused, and then a button of its menu."""
         self.box.locator(".lk-flying button", has_text=text).first.click()
         self._choose(label)
 

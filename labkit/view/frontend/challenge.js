@@ -167,8 +167,19 @@ class ChallengePlayer extends Player {
    */
   select(selected) {
     if (selected) this.hold();
-    super.select(selected);
+    super.select(this._targetOf(selected));
     if (!selected && this.isHeld && !this.isChoosingPartition) this.play();
+  }
+
+  /**
+   * Where links can be cut but messages cannot be touched, a click on a message means its link.
+   * @param {Selection | null} selected
+   * @returns {Selection | null}
+   */
+  _targetOf(selected) {
+    const meansLink = this.offers("link") && !this.areMessagesTargets;
+    if (selected?.type !== "message" || !meansLink) return selected;
+    return { type: "link", id: `${this.trace.node[selected.id]}>${this.trace.peer[selected.id]}` };
   }
 
   /** @override */
@@ -268,7 +279,7 @@ export class ChallengeSession extends Session {
       ...this._requests[0].message,
       time,
       count,
-      is_at_present: playing && isHeavy && isClose,
+      is_at_present: playing && isHeavy && isClose && !trace.film.outcome,
     });
   }
 

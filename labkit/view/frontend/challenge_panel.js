@@ -164,7 +164,8 @@ export class ChallengePanel {
         player.draw(true); // The menu's buttons must exist before one can take the focus.
         player.inspector.focusFirstButton();
       };
-      const text = `${trace.name(send)} ${trace.node[send]} → ${trace.peer[send]}`;
+      const name = player.film.drawings.tags.get(trace.id[send])?.text || trace.name(send);
+      const text = `${name}: ${trace.node[send]} → ${trace.peer[send]}`;
       return button({ text, kind: "lk-chip", onclick });
     });
     setChildren(this.messages, html("small", {}, "In flight:"), buttons);
