@@ -68,6 +68,18 @@ class Game:
 
     # --- beginning an attempt
 
+    def _begin(self, attempt: Attempt) -> None:
+        self.attempt = attempt
+        self.readings: list[Reading] = []
+        self.is_helped = False
+        self.notice = ""
+        self._own_values = attempt.initial_values
+        self.script: deque[Move] = deque()
+        self._script_end: float | None = None
+        self._has_uncounted_moves = False
+        self._is_achievement_seen = False
+        self._read()
+
     def choose_goal(self, goal_index: int) -> None:
         """Begin the first attempt at the goal with this `goal_index`."""
         self._begin(Attempt(self.challenge, goal_index, find=self._find))
@@ -93,18 +105,6 @@ class Game:
 
     def _new_attempt(self, values: Mapping[str, Any]) -> Attempt:
         return Attempt(self.challenge, self.attempt.goal_index, values=values, find=self._find)
-
-    def _begin(self, attempt: Attempt) -> None:
-        self.attempt = attempt
-        self.readings: list[Reading] = []
-        self.is_helped = False
-        self.notice = ""
-        self._own_values = attempt.initial_values
-        self.script: deque[Move] = deque()
-        self._script_end: float | None = None
-        self._has_uncounted_moves = False
-        self._is_achievement_seen = False
-        self._read()
 
     # --- moving and running
 

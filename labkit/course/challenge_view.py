@@ -56,7 +56,7 @@ class ChallengeView(LiveView):
             views=challenge.views,
             focus=replace(challenge.focus, outcome=None),
         )
-        self.header = self.header | {"is_challenge": True}
+        self.header: dict[str, Any] = self.header | {"is_challenge": True}
         self._css += assets.challenge_style()
         self._readings_sent = 0
         self._marked_moves = 0

@@ -81,11 +81,11 @@ def challenges_of(unit: Unit) -> Sequence[Challenge]:
     file = unit.folder / "challenges.py"
     if not file.is_file():
         return ()
-    challenges = getattr(import_file(unit, "challenges"), "CHALLENGES", None)
+    challenges: Any = getattr(import_file(unit, "challenges"), "CHALLENGES", None)
     is_sequence = isinstance(challenges, tuple | list)
     if not is_sequence or not all(isinstance(item, Challenge) for item in challenges):
         raise CourseError(f"{file} must define CHALLENGES = (Challenge(...), ...)")
-    return challenges
+    return tuple(challenges)
 
 
 def find_challenge(name: str) -> Challenge:
