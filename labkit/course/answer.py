@@ -15,6 +15,7 @@ from labkit.course.imports import refuse_unavailable_imports
 from labkit.course.kernel import executed_cells, find_failed_cell, find_outdated_class, is_notebook
 from labkit.course.prerequisites import advice_to_pass, is_available, labs_used_by
 from labkit.course.program import Program, assemble
+from labkit.course.skipped_cells import advice_for_names
 from labkit.engine.tracebacks import compile_cell
 from labkit.node import Node, as_node, undefined_node
 
@@ -89,6 +90,8 @@ def _executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any
         raise CourseError(problem)
     if program.missing:
         raise CourseError(_explain_missing_name(lab, program, notebook))
+    if advice := advice_for_names(undefined_names, notebook):
+        raise CourseError(advice)
     if problem := find_outdated_class(selected_statements, definitions):
         raise CourseError(problem)
     if program.objections:

@@ -20,7 +20,7 @@ from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult
 from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
-from labkit.course import remembered, sealed
+from labkit.course import remembered, sealed, skipped_cells
 from labkit.course.answer import Find, answer, earlier_labs, run_program, unavailable_labs
 from labkit.course.kernel import executed_cells
 from labkit.course.prerequisites import save_passing_answer
@@ -38,6 +38,7 @@ from labkit.explore.counterexample_view import sentence
 from labkit.explore.experiment import Plan
 from labkit.explore.output import is_worth_repeating, output_note, run_aloud
 from labkit.explore.repeatability import MakeRun, repeatability_warning
+from labkit.view.kernel import shell
 
 # The shortest time between two updates of the progress bar, in seconds. Each update is a message
 # to the browser, and a run may take only milliseconds.
@@ -80,6 +81,7 @@ def check(
             the answer has not run or has failed, or the answer imports something that the grader
             does not provide.
     """
+    skipped_cells.explain_errors(shell())
     exercise = load(name)
     lab = current_course().lab(name)
     if part is not None:

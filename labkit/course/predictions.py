@@ -14,7 +14,7 @@ from typing import Any
 
 from labkit.catalog import CourseError
 from labkit.cluster import Cluster
-from labkit.course import progress, sealed
+from labkit.course import progress, sealed, skipped_cells
 from labkit.course.kernel import INPUT_HISTORY, is_notebook
 from labkit.course.unrun_edits import record_run_times
 from labkit.display import STYLE, Card, markup
@@ -22,7 +22,7 @@ from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.figures.style import themed_svg
-from labkit.view.kernel import main_loop
+from labkit.view.kernel import main_loop, shell
 from labkit.view.question import Question, QuestionPanel
 
 # The relative error up to which a typed number counts as close to the answer.
@@ -81,6 +81,7 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
         options = tuple(cluster.ids)
     # A unit asks before its first task, so `step` will know when each cell of the answer ran.
     record_run_times(sys._getframe(1).f_globals)
+    skipped_cells.explain_errors(shell())
     prediction = Prediction(question, options, answer, show)
     _close_figures(show)
 
@@ -106,7 +107,8 @@ def run_prediction(question: str) -> Awaitable[None] | None:
         None, or something to await if the code itself awaits.
 
     Raises:
-        CourseError: The caller is not a notebook, or the course has no such prediction.
+        CourseError: The caller is not a notebook, the course has no such prediction, or a cell
+            that it needs has not run.
     """
     notebook = sys._getframe(1).f_globals
     if not is_notebook(notebook):
@@ -117,6 +119,9 @@ def run_prediction(question: str) -> Awaitable[None] | None:
             "This course has no prediction with that question. Undo any edit to this cell, or get "
             "a new copy of the notebook."
         )
+    skipped_cells.explain_errors(shell())
+    if advice := skipped_cells.advice_for_prediction(source, notebook):
+        raise CourseError(advice)
 
     notebook[INPUT_HISTORY][-1] += f"\n{source}"  # `step` looks for definitions in the history
     awaitable: Awaitable[None] | None = eval(_compile_as_cell(source, notebook), notebook)
@@ -125,7 +130,7 @@ def run_prediction(question: str) -> Awaitable[None] | None:
 
 def _compile_as_cell(source: str, notebook: dict[str, Any]) -> CodeType:
     """Compile a prediction's code as IPython would, and keep its lines for `source` and `debug`."""
-    label = f"the prediction of In [{len(notebook[INPUT_HISTORY]) - 1}]"
+    label = f"{skipped_cells.SEALED_LABEL}In [{len(notebook[INPUT_HISTORY]) - 1}]"
     linecache.cache[label] = (len(source), None, source.splitlines(keepends=True), label)
     module: ast.Module = notebook["get_ipython"]().transform_ast(ast.parse(source))
     return compile(module, label, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)

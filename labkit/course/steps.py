@@ -20,7 +20,7 @@ from labkit.authoring.result_view import unrun_edit_html
 from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.catalog.cells import unwritten
-from labkit.course import sealed
+from labkit.course import sealed, skipped_cells
 from labkit.course.definitions import Cell, Definitions, Statement
 from labkit.course.kernel import (
     defining_cell,
@@ -43,6 +43,7 @@ from labkit.explore.guide import guide_html
 from labkit.explore.output import is_worth_repeating, output_note, run_aloud
 from labkit.message import Message
 from labkit.view import Replay
+from labkit.view.kernel import shell
 
 # The notebook's global variable that maps the name of each unfinished step to its `_Attempt`.
 ATTEMPTS_VARIABLE = "_labkit_attempts"
@@ -139,8 +140,9 @@ def step(name: str) -> StepCard:
         A card with the verdict and hints.
 
     Raises:
-        CourseError: There is no such step.
+        CourseError: There is no such step, or a cell that it needs has not run.
     """
+    skipped_cells.explain_errors(shell())
     notebook = sys._getframe(1).f_globals
     unit, steps = _steps_up_to(name)
     *earlier_steps, this_step = steps
@@ -149,6 +151,11 @@ def step(name: str) -> StepCard:
     for earlier_step in earlier_steps:
         if earlier_step.name not in attempts and _is_unwritten(earlier_step, notebook):
             _install_reference(earlier_step, notebook)
+
+    # The learner's code most likely needs what the reference code needs.
+    needed_names = skipped_cells.needed_names(Cell.parse("", sealed.step(name).code))
+    if advice := skipped_cells.advice_for_names(needed_names, notebook):
+        raise CourseError(advice)
 
     own_notebook = unit.solved if sealed.solved() else unit.notebook
     unrun_edit = find_unrun_edit(this_step.writes, notebook, own_notebook)

@@ -42,6 +42,11 @@ def record_run_times(notebook: dict[str, Any]) -> None:
 
 def open_notebook_path(notebook: Mapping[str, Any], default: Path) -> Path:
     """Return the running notebook's file as Jupyter or VS Code reports it, or else the default."""
+    return reported_notebook_path(notebook) or default
+
+
+def reported_notebook_path(notebook: Mapping[str, Any]) -> Path | None:
+    """Return the running notebook's file, if Jupyter or VS Code reports it."""
     reported_path = Path(
         notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", "")
     )
@@ -50,7 +55,7 @@ def open_notebook_path(notebook: Mapping[str, Any], default: Path) -> Path:
     for path in (reported_path, Path(reported_path.name)):
         if path.suffix == ".ipynb" and path.is_file():
             return path.resolve()
-    return default
+    return None
 
 
 def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file: Path) -> str:
@@ -94,9 +99,13 @@ def code_cells(file: Path) -> list[Cell]:
         OSError: The file cannot be read.
         CourseError: It is not a notebook.
     """
+    return [Cell.parse("", sealed.with_sealed_code(source)) for source in code_sources(file)]
+
+
+def code_sources(file: Path) -> list[str]:
+    """Return the texts of a saved notebook's code cells. This raises like `code_cells`."""
     saved_cells = read_notebook(file.read_bytes())["cells"]
-    sources = [cells.source_of(cell) for cell in saved_cells if cell.get("cell_type") == "code"]
-    return [Cell.parse("", sealed.with_sealed_code(source)) for source in sources]
+    return [cells.source_of(cell) for cell in saved_cells if cell.get("cell_type") == "code"]
 
 
 def _edited_name(executed: Statement, saved_cells: Sequence[Cell]) -> str:

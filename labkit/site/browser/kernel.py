@@ -14,6 +14,8 @@ import js
 import pyodide_js
 from pyodide.code import run_js
 
+from labkit.course import sealed
+from labkit.course.skipped_cells import explain_errors
 from labkit.engine.watchdog import watchdog
 from labkit.site.browser import unpacking
 from labkit.site.browser.figures import MissingMatplotlib
@@ -95,8 +97,6 @@ class Kernel:
 
 
 def _may_draw(source: str) -> bool:
-    from labkit.course import sealed  # slow to import, so the kernel starts without it
-
     return bool(DRAWING_CODE.search(sealed.with_sealed_code(source)))
 
 
@@ -116,6 +116,7 @@ def load_ipython_extension(shell: Any) -> None:
     kernel = Kernel(shell)
     shell.Completer.use_jedi = False
     shell.rl_next_input = None
+    explain_errors(shell)
     shell.kernel.lite_transform_manager.cleanup_transforms.append(kernel.before_cell)
     shell.events.register("post_run_cell", kernel.after_cell)
     signal.signal(signal.SIGUSR1, kernel.tick)

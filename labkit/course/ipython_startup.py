@@ -1,0 +1,27 @@
+"""Installed as a startup file of IPython, so that a kernel can explain a restart.
+
+After a restart no cell has imported labkit, and even `step` is undefined. This file does nothing
+outside the folder of a course, and imports labkit only when a cell fails.
+"""
+
+
+def _start_labkit() -> None:
+    from pathlib import Path
+
+    from IPython import get_ipython
+
+    def show_error(*arguments: object, **options: object) -> None:
+        from labkit.course import skipped_cells
+
+        skipped_cells.show_error(*arguments, **options)  # type: ignore[arg-type]
+
+    shell = get_ipython()  # type: ignore[no-untyped-call]
+    folder = Path.cwd()
+    is_in_course = any((parent / "course.toml").is_file() for parent in (folder, *folder.parents))
+    if is_in_course and not shell.custom_exceptions:
+        shell.set_custom_exc((Exception, KeyboardInterrupt), show_error)
+
+
+if __name__ == "__main__":
+    _start_labkit()
+del _start_labkit  # IPython runs this file in the notebook's namespace.
