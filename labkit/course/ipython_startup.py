@@ -6,6 +6,7 @@ outside the folder of a course, and imports labkit only when a cell fails.
 
 
 def _start_labkit() -> None:
+    import sys
     from pathlib import Path
 
     from IPython import get_ipython
@@ -15,11 +16,16 @@ def _start_labkit() -> None:
 
         skipped_cells.show_error(*arguments, **options)  # type: ignore[arg-type]
 
+    def print_advice(result: object) -> None:
+        if skipped_cells := sys.modules.get("labkit.course.skipped_cells"):
+            skipped_cells.print_advice(shell, result)
+
     shell = get_ipython()  # type: ignore[no-untyped-call]
     folder = Path.cwd()
     is_in_course = any((parent / "course.toml").is_file() for parent in (folder, *folder.parents))
     if is_in_course and not shell.custom_exceptions:
         shell.set_custom_exc((Exception, KeyboardInterrupt), show_error)
+        shell.events.register("post_run_cell", print_advice)
 
 
 if __name__ == "__main__":

@@ -18,6 +18,7 @@ from labkit.catalog import CourseError, cells, find_course
 from labkit.course.definitions import Cell, FunctionOrClass, Import, Statement
 from labkit.course.kernel import defining_cell, executed_cells
 from labkit.course.unrun_edits import code_cells, code_sources, reported_notebook_path
+from labkit.view.kernel import is_colab
 
 # The code of a prediction is compiled under a file name that begins like this.
 SEALED_LABEL = "the prediction of "
@@ -32,6 +33,20 @@ def explain_errors(shell: Any) -> None:
     """Let `show_error` display an IPython shell's errors, unless it has a handler already."""
     if shell is not None and not shell.custom_exceptions:
         shell.set_custom_exc((Exception, KeyboardInterrupt), show_error)
+        shell.events.register("post_run_cell", lambda result: print_advice(shell, result))
+
+
+def print_advice(shell: Any, result: Any) -> None:
+    """Say what to run after a cell that lacks a name but has not failed, as when a node crashes."""
+    if result is None or not result.success:
+        return
+    executed = executed_cells(shell.user_ns)
+    read_names = {name for cell in executed for name in needed_names(cell)}
+    if not any(_is_undefined(name, shell.user_ns) for name in read_names):
+        return  # This is the usual case, and needs no file.
+    running = _RunningNotebook(shell.user_ns)
+    if running.position is not None and (advice := running.advice(needed_names(executed[-1]))):
+        print(advice)
 
 
 def show_error(
@@ -113,6 +128,9 @@ class _RunningNotebook:
         notebook: The notebook's globals.
         is_strict: Whether a cell must also run if its name has a value from elsewhere: from another
             cell, or from a task that has not been checked.
+
+    Attributes:
+        position: The index of the running cell among the saved ones, or None if that is unknown.
     """
 
     def __init__(self, notebook: Mapping[str, Any], *, is_strict: bool = False):
@@ -120,9 +138,9 @@ class _RunningNotebook:
         self._is_strict = is_strict
         self._executed = executed_cells(notebook)
         self._saved = _saved_cells(notebook, self._executed)
-        self._position = _position_of(self._executed[-1], self._saved) if self._executed else None
+        self.position = _position_of(self._executed[-1], self._saved) if self._executed else None
         # A new cell that has not been saved may be anywhere, so then all cells count.
-        self._above = self._saved[: self._position]
+        self._above = self._saved[: self.position]
 
     def advice(self, names: Iterable[str]) -> str:
         """Return a sentence that says what to run for these names, or "" if nothing is missing."""
@@ -132,12 +150,12 @@ class _RunningNotebook:
         last_cell = max(skipped, key=self._above.index)
         name = skipped[last_cell]
 
-        if self._position is None and len(skipped) > 1:
+        if self.position is None and len(skipped) > 1:
             return (
                 f"This cell needs `{name}`: run the notebook from the top down to "
                 f"{_describe(last_cell)}, then this cell again."
             )
-        if self._position is not None and not any(map(self._has_completed, self._above)):
+        if self.position is not None and not any(map(self._has_completed, self._above)):
             return (
                 f"This cell needs `{name}`, but the kernel has forgotten or not yet run the cells "
                 f"above: {self._run_all_above()}, then this cell again."
@@ -192,7 +210,7 @@ class _RunningNotebook:
 
     def _providing_cell(self, name: str) -> Cell | None:
         """Return the last cell above that defines a name, or the first if "above" is unknown."""
-        if self._position is None:
+        if self.position is None:
             return defining_cell(name, self._above[::-1])
         return defining_cell(name, self._above)
 
@@ -200,13 +218,13 @@ class _RunningNotebook:
         definition = _definition(name, cell)
         if definition is None or not isinstance(definition.code, FunctionOrClass):
             return set()
-        running_cell = self._executed[-1] if self._position is None else self._saved[self._position]
+        running_cell = self._executed[-1] if self.position is None else self._saved[self.position]
         return {read for read in definition.reads if not running_cell.defines(read)}
 
     def _is_from_another_cell(self, name: str, cell: Cell) -> bool:
         """Return whether the kernel's definition of a name is that of a different saved cell."""
         executed = _definition(name, defining_cell(name, self._executed))
-        if not self._is_strict or self._position is None:
+        if not self._is_strict or self.position is None:
             return False
         if executed is None or isinstance(executed.code, Import):
             return False
@@ -234,7 +252,7 @@ class _RunningNotebook:
     def _run_all_above(self) -> str:
         if "__vsc_ipynb_file__" in self._globals:
             return "run them in order (Execute Above Cells, in this cell's toolbar)"
-        if "google.colab" in type(self._globals["get_ipython"]()).__module__:
+        if is_colab(self._globals["get_ipython"]()):
             return "run them in order (Runtime ▸ Run before)"
         return "run them in order (Run ▸ Run All Above Selected Cell)"
 

@@ -20,6 +20,7 @@ from labkit.catalog import Lab, Unit
 from labkit.course import sealed, system_model
 from labkit.display import markup
 from labkit.site.execution import ANSI_COLOUR
+from labkit.view import assets, shared_player
 from labkit.view.fallback import NOTICE
 
 MEDIA = "_media"  # the site's folder for replays, their player, and figures
@@ -65,8 +66,9 @@ def write_replay(media: Path, page: str, name: str = "") -> str:
 
     def extract_player(element: re.Match[str]) -> str:
         # The shared script puts the element back, where the page's loader expects it.
-        player = f"player-{_digest(element[0])}.js"
-        script = f'document.currentScript.insertAdjacentHTML("afterend", {json.dumps(element[0])});'
+        html = element[0].replace("></", f">{assets.packed_player()}</")  # empty in a notebook
+        player = f"player-{_digest(html)}.js"
+        script = f'document.currentScript.insertAdjacentHTML("afterend", {json.dumps(html)});'
         (media / player).write_text(script, "utf-8")
         return f'<script src="{player}"></script>'
 
@@ -176,6 +178,8 @@ def _with_attachments(cell: Any) -> str:
 def _output_html(output: Any) -> str:
     """Return one output of a cell as HTML, or "" if it has nothing to show without a kernel."""
     data = output.get("data", {})
+    if shared_player.holds_player(output):
+        return ""  # The site has a file for that.
     if "text/html" in data:
         # A live view's placeholder is dropped, because the view itself was saved as a recording.
         is_placeholder = '"labkit-replay" data-live=' in data["text/html"]

@@ -1,6 +1,7 @@
 """Reads the frontend's bundles, which `make frontend` builds from `labkit/view/frontend`."""
 
 import base64
+import hashlib
 import json
 import zlib
 from functools import cache
@@ -38,13 +39,16 @@ def pack(text: str) -> str:
 
 
 @cache
-def packed_player(name: str = "replay.js") -> str:
-    """Return the style sheet and the script of a replay, packed as `loader.js` expects them.
+def packed_player() -> str:
+    """Return the style sheet and the script of a replay, packed as `loader.js` expects them."""
+    return pack(json.dumps([style(), script("replay.js")], ensure_ascii=False))
 
-    Args:
-        name: The script: "replay.js", or "report.js", which lacks the views that are charts.
-    """
-    return pack(json.dumps([style(), script(name)], ensure_ascii=False))
+
+@cache
+def player_version() -> str:
+    """Return a name for this build of the player, which is valid as a CSS class."""
+    digest = hashlib.sha256(f"{style()}{script('replay.js')}".encode()).hexdigest()
+    return f"player-{digest[:12]}"
 
 
 @cache

@@ -10,12 +10,14 @@ from __future__ import annotations
 from typing import Any
 
 from labkit.display import Card
+from labkit.view.caretaker import start_caretaker
 
 NOTICE = (
     '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">'
     "Static version. For the interactive one, run the notebook up to here. If this line remains, "
-    "run <code>pip install anywidget</code> in the Jupyter server's environment and reload the "
-    "page.</p>"
+    "the page cannot load widgets: either the Jupyter server's environment lacks the package "
+    "<code>anywidget</code>, or its content security policy forbids <code>blob:</code> scripts, "
+    "which only its administrator can change.</p>"
 )
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
 _RENDERED = "> :not(.jupyter-widgets-error-widget)"
@@ -32,6 +34,7 @@ class Fallback:
     def __init__(self, widget: Any, card: Card):
         from IPython.display import display
 
+        start_caretaker()
         self._css_class = f"labkit-{widget.model_id}"
         widget.add_class("labkit-widget").add_class(self._css_class)
         bundle = widget._repr_mimebundle_()

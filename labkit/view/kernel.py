@@ -17,6 +17,11 @@ def shell() -> Any:
     return ipython if getattr(ipython, "kernel", None) is not None else None
 
 
+def is_colab(ipython: Any) -> bool:
+    """Return whether an IPython shell is that of Google Colab."""
+    return type(ipython).__module__.startswith("google.colab")
+
+
 def main_loop() -> asyncio.AbstractEventLoop | None:
     """Return the event loop of the notebook's kernel, or None in a script or a terminal."""
     if shell() is None:

@@ -20,6 +20,7 @@ import traitlets
 
 from labkit.errors import LabkitError
 from labkit.view import assets
+from labkit.view.caretaker import start_caretaker
 from labkit.view.director import Director, Focus
 from labkit.view.director.drawing_rows import without_first_events
 from labkit.view.kernel import main_loop, shell
@@ -116,6 +117,8 @@ class LiveView(anywidget.AnyWidget):
             speed=speed,
             views=chosen(views),
         )
+        if shell() is not None:
+            start_caretaker()
         self._unwatchers: list[Callable[[], None]] = []
         self._watch(0)
         self.on_msg(self._on_message)

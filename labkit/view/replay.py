@@ -11,7 +11,7 @@ from typing import Any
 
 from labkit.display import STYLE, markup
 from labkit.engine.trace import Trace
-from labkit.view import assets, take_over
+from labkit.view import assets, shared_player, take_over
 from labkit.view.cited import drawn_values
 from labkit.view.director import Focus, say, story
 from labkit.view.director.drawing_rows import describe_nodes
@@ -22,9 +22,9 @@ from labkit.view.scene import Scene, moment
 from labkit.view.verdicts import verdict_document, violation
 from labkit.view.views import CHARTS, COMPACT, DEBUGGER_HEIGHT, chosen, chosen_layout, height
 
-# A failure may add 200 kB to a saved notebook, of which its texts and style sheets take up to
-# 45 kB. If its page and its poster need more bytes than this, the poster does without its image.
-MAX_REPORT_BYTES = 155_000
+# Apart from the player, a failure may add 86 kB to a saved notebook, of which its texts and style
+# sheets take half. If its run and its poster need more bytes than this, the poster has no image.
+MAX_REPORT_BYTES = 42_000
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
@@ -61,7 +61,7 @@ _FRAGMENT = """
   <div class="labkit-hold{% if small %} labkit-small{% endif %}" style="--high:{{ height }}px">
     {{ poster|safe }}
     <iframe sandbox="allow-scripts" loading="lazy" title="{{ title }}: a recording of the run" \
-srcdoc="{{ page }}"></iframe>
+{% if shared_player %}data-player="{{ shared_player }}" {% endif %}srcdoc="{{ page }}"></iframe>
   </div>
 </div>
 """
@@ -74,7 +74,9 @@ _POSTER_NOTE = (
     _DRAWN_NOTE
     + """
 {% if outcome %}<p><b>Outcome:</b> {{ outcome }}</p>{% endif %}
-<p>This is a still image of a recording. It plays here if scripts are allowed.</p>
+<p>This is a still image of a recording. It plays here if scripts are allowed\
+{% if is_shared %} and the notebook's player is there, which running its cells restores\
+{% endif %}.</p>
 """
 )
 _PAGE = """
@@ -205,14 +207,17 @@ class Replay:
         if self.layout == "compact":
             scene = replace(scene, mark=None)  # a report has the verdict above the replay
         data = self.player_data()
-        page = self._page(data, still=None)
+        is_shared = shared_player.promise()
+        player = "" if is_shared else assets.packed_player()
+        page = self._page(data, player, still=None)
         note = markup(
             _POSTER_NOTE,
             outcome=" ".join(say(phrase) for phrase in outcome_phrases),
             drawn=self._drawn_in_words(data),
+            is_shared=is_shared,
         )
         still = poster(self.document, scene, note)
-        if self._is_report() and len(f"{page}{still}".encode()) > MAX_REPORT_BYTES:
+        if self._is_report() and len(f"{page}{still}".encode()) - len(player) > MAX_REPORT_BYTES:
             still = poster(self.document, scene, note, with_image=False)
         offer = take_over.Offer(self.subject, self.views, self.layout, self._focus, self.speed)
         html = markup(
@@ -226,6 +231,7 @@ class Replay:
             height=self._height(),
             poster=still,
             title=self._title(),
+            shared_player=assets.player_version() if is_shared else "",
             page=page,
         )
         return str(html)
@@ -238,9 +244,11 @@ class Replay:
         """
         data = self.player_data()
         if not still:
-            return self._page(data, still=None)
+            return self._page(data, assets.packed_player(), still=None)
         note = markup(_DRAWN_NOTE, drawn=self._drawn_in_words(data))
-        return self._page(data, still=poster(self.document, self.moment, note))
+        return self._page(
+            data, assets.packed_player(), still=poster(self.document, self.moment, note)
+        )
 
     def _drawn_in_words(self, data: dict[str, Any]) -> dict[str, str]:
         """Describe each node's elements at the opening moment. A report has no room for that."""
@@ -249,15 +257,14 @@ class Replay:
         scene = self.moment
         return describe_nodes(data["story"].get("drawings", []), scene.count, scene.time)
 
-    def _page(self, data: dict[str, Any], still: str | None) -> str:
-        needs_charts = not self._is_report() or not CHARTS.isdisjoint(self.views)
+    def _page(self, data: dict[str, Any], packed_player: str, still: str | None) -> str:
         page = markup(
             _PAGE,
             title=self._title(),
             style=STYLE,
             poster=still,
             packed_run=assets.pack(json.dumps(data, separators=(",", ":"))),
-            packed_player=assets.packed_player("replay.js" if needs_charts else "report.js"),
+            packed_player=packed_player,
             loader=assets.script("loader.js"),
         )
         return str(page)
@@ -324,6 +331,9 @@ class Replay:
             rows = document["story"].get("drawings", [])
             rows = [row for row in rows if row[1] not in document["drawn_values"]]
             document["story"] = document["story"] | {"drawings": rows}
+
+        if self._is_report() and CHARTS.isdisjoint(self.views):
+            document["withheld_views"] = sorted(CHARTS)
 
         if isinstance(self.at, int):
             opens_at: dict[str, Any] = {"seq": self.at, "time": 0}

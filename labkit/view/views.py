@@ -50,8 +50,8 @@ CONTROLS_HEIGHT = 140  # the header, the timeline and the row of buttons togethe
 CAPTION_HEIGHT = 115  # the caption, when there is no cluster picture for it to stand beside
 LEGEND_HEIGHT = 26  # the legend of message symbols, which is hidden if only the cluster is shown
 
-# The views that the player of a failure's report lacks, which makes it smaller. Several of
-# them count messages, and would mislead where a long run has only some of its messages.
+# The views that the menu of a failure's report does not offer. Several of them count
+# messages, and would mislead where a long run has only some of its messages.
 CHARTS = frozenset({"load", "rates", "ring"})
 
 # The height of the whole page, in pixels, for each of the small layouts.

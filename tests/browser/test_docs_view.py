@@ -28,7 +28,7 @@ def test_the_documented_example_view_works(page: Page, tmp_path, monkeypatch):
     serve_sources(page)
     page.route(f"{SOURCES_URL}views/sent.js", lambda route: serve_module(route, example))
     player = assets.pack(json.dumps([assets.style(), PLAYER_WITH_EXAMPLE]))
-    monkeypatch.setattr(assets, "packed_player", lambda name: player)
+    monkeypatch.setattr(assets, "packed_player", lambda: player)
     Replay(eventful_run(), at=0.8).save(tmp_path / "run.html")
     page.goto((tmp_path / "run.html").as_uri())
     page.click(".lk-menu-holder > button")

@@ -14,7 +14,7 @@ from labkit.view import assets, replay
 from tests.harness.courses import notebook
 from tests.harness.suites import COURSE, lab_suite
 
-MAX_BYTES_IN_NOTEBOOK = 200_000
+MAX_BYTES_IN_NOTEBOOK = 86_000
 
 
 @pytest.fixture(scope="module")
@@ -24,33 +24,34 @@ def result() -> ExerciseResult:
     return suite.only(["memory"]).evaluate(suite.build(source), range(20), is_interactive=True)
 
 
-def test_a_failure_adds_at_most_200_kb_to_the_saved_notebook(result: ExerciseResult) -> None:
+def test_a_failure_adds_at_most_86_kb_and_the_player_to_a_notebook(result: ExerciseResult) -> None:
     saved = json.dumps(result._repr_mimebundle_(), ensure_ascii=False)
     assert "labkit-replay" in saved
-    assert len(saved.encode()) <= MAX_BYTES_IN_NOTEBOOK
+    assert len(saved.encode()) - len(assets.packed_player()) <= MAX_BYTES_IN_NOTEBOOK
 
 
-def test_the_player_leaves_room_for_the_largest_document() -> None:
+def test_a_report_has_room_for_the_largest_document() -> None:
     document_bytes = MAX_COMPRESSED_BYTES * 4 / 3  # in base64
-    assert len(assets.packed_player("report.js")) + document_bytes < replay.MAX_REPORT_BYTES
+    assert document_bytes < replay.MAX_REPORT_BYTES
 
 
 def test_a_large_report_does_without_its_still_image(result: ExerciseResult, monkeypatch) -> None:
     assert "<img" in result_html(result)
-    monkeypatch.setattr(replay, "MAX_REPORT_BYTES", 100_000)
+    monkeypatch.setattr(replay, "MAX_REPORT_BYTES", 1_000)
     assert "<img" not in result_html(result)
 
 
 @pytest.mark.parametrize(
-    ("options", "player"),
+    ("options", "is_withheld"),
     [
-        ({"layout": "compact"}, "report.js"),
-        ({"layout": "compact", "views": ["rates"]}, "replay.js"),
-        ({}, "replay.js"),
+        ({"layout": "compact"}, True),
+        ({"layout": "compact", "views": ["rates"]}, False),
+        ({}, False),
     ],
 )
-def test_only_a_report_without_charts_has_the_small_player(result, options, player) -> None:
-    assert assets.packed_player(player) in result.counterexample.view(**options).html()
+def test_only_a_report_without_charts_withholds_them(result, options, is_withheld) -> None:
+    data = result.counterexample.view(**options).player_data()
+    assert ("load" in data.get("withheld_views", ())) == is_withheld
 
 
 def test_the_evidence_and_the_next_steps_come_before_the_replay(result: ExerciseResult) -> None:

@@ -79,7 +79,6 @@ def unit(kernel: Kernel, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ker
         (["imports", "run"], RUN_ALL_ABOVE),
         (["imports", "limit", "child"], "run the cell that begins with `class Base(Node):`"),
         (["imports", "limit", "class Child(Base):\n    edited = True"], "`class Base(Node):`"),
-        (["imports", "base", "child", "run"], "needs `LIMIT`: run the cell `LIMIT = 1`"),
         (["imports", "limit", "limit?"], "run the cell `LIMIT = 2`"),
         (["imports", "task", "double?"], 'run the cell `step("double")`'),
         (["imports", "task", "use"], 'not written yet: run the cell `step("double")`'),
@@ -91,6 +90,13 @@ def test_a_skipped_cell_gets_one_sentence_that_says_what_to_run(unit, executed, 
     sentence = unit.error_of(*executed)
     assert expected in sentence
     assert sentence.startswith("This cell needs") and "\n" not in sentence
+
+
+def test_a_node_that_crashes_for_a_skipped_cell_gets_the_sentence_too(unit, capsys):
+    unit.error_of("imports", "base", "child")
+    capsys.readouterr()
+    unit.error_of("run")
+    assert "needs `LIMIT`: run the cell `LIMIT = 1`" in capsys.readouterr().out
 
 
 def test_running_the_cell_that_the_sentence_names_helps(unit):

@@ -235,23 +235,14 @@ class Lab:
         return page
 
     def reload(self, page: Page) -> None:
-        """Reload a page with a widget, discarding unsaved changes. The kernel keeps running.
-
-        On a busy machine JupyterLab sometimes fails to restore any widget, and then the page is
-        reloaded again.
-        """
+        """Reload a page with a widget, discarding unsaved changes. The kernel keeps running."""
         path = page.evaluate("() => window.jupyterapp.shell.currentWidget.context.path")
+        # JupyterLab logs this before labkit's caretaker shows the widget after all.
         self.guard.allow("widget model not found")
         page.on("dialog", lambda dialog: dialog.accept())
-        restored = page.locator(".labkit-widget")
-        lost = page.get_by_text("model not found")
-        for _ in range(4):
-            page.reload()
-            self._wait_open(page, path, kernel=True)
-            restored.or_(lost).first.wait_for(state="attached", timeout=60_000)
-            if not lost.count():
-                return
-        raise AssertionError("JupyterLab did not restore the widgets")
+        page.reload()
+        self._wait_open(page, path, kernel=True)
+        page.locator(".labkit-widget").first.wait_for(state="attached", timeout=60_000)
 
     def _wait_open(self, page: Page, path: str, kernel: bool) -> None:
         page.wait_for_function(

@@ -19,6 +19,7 @@ from nbclient import NotebookClient
 from nbformat import NotebookNode
 
 from labkit.catalog import read_course
+from labkit.view.shared_player import holds_player
 from tests.notebooks import recorder
 
 REPOSITORY = Path(__file__).resolve().parents[2]
@@ -114,7 +115,11 @@ def _tidy_outputs(outputs: list[NotebookNode]) -> Iterator[NotebookNode]:
             yield output
             continue
         is_widget = any("widget-view" in kind for kind in output.data)
-        if is_widget or "labkit-fallback" in output.data.get("text/html", ""):
+        if (
+            is_widget
+            or holds_player(output)
+            or "labkit-fallback" in output.data.get("text/html", "")
+        ):
             continue
         output.metadata = NotebookNode()
         output.data = NotebookNode(

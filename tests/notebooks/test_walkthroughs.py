@@ -6,11 +6,29 @@ import nbformat
 import pytest
 
 from labkit.catalog import read_course
+from labkit.view import assets
+from labkit.view.shared_player import COPIES, holds_player
+from tests.course.test_failure_report import MAX_BYTES_IN_NOTEBOOK as FAILURE_BYTES
 from tests.harness.lab import Lab
 from tests.notebooks.executor import REPOSITORY, SOLVED, complaints, differences, execute, tidy
 
 QUICK = ("01-welcome", "rpc")  # these run in `make test`
 LEARNERS = [unit.notebook for unit in read_course(REPOSITORY).units]
+# By default nginx refuses to save a larger file.
+MAX_NOTEBOOK_BYTES = 1_000_000
+
+
+def assert_small_enough(executed: nbformat.NotebookNode) -> None:
+    """Check the size of a notebook as JupyterLab would save it with three more failures.
+
+    An open prediction holds its explanation and its replay already, folded in its static version.
+    """
+    outputs = [output for cell in executed.cells for output in cell.get("outputs", [])]
+    missing_players = COPIES - sum(map(holds_player, outputs))
+    assert missing_players >= 0
+    saved_bytes = len(nbformat.writes(nbformat.v4.new_notebook(cells=executed.cells)).encode())
+    further_bytes = missing_players * len(assets.packed_player()) + 3 * FAILURE_BYTES
+    assert saved_bytes + further_bytes < MAX_NOTEBOOK_BYTES
 
 
 def as_parameters(paths: list[Path]) -> list[object]:
@@ -23,7 +41,9 @@ def as_parameters(paths: list[Path]) -> list[object]:
 @pytest.mark.notebook
 @pytest.mark.parametrize("path", as_parameters(SOLVED))
 def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
-    fresh = tidy(execute(path))
+    executed = execute(path)
+    assert_small_enough(executed)
+    fresh = tidy(executed)
     assert not complaints(fresh)
     difference = differences(nbformat.read(path, as_version=4), fresh)
     assert not difference, (
@@ -34,7 +54,9 @@ def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
 @pytest.mark.notebook
 @pytest.mark.parametrize("path", as_parameters(LEARNERS))
 def test_run_all_in_a_learners_copy_gives_no_error(path: Path) -> None:
-    assert not complaints(execute(path))
+    executed = execute(path)
+    assert not complaints(executed)
+    assert_small_enough(executed)
 
 
 @pytest.mark.slow

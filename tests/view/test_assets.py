@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.view import assets, views
+from labkit.view import assets
 from tests.harness.frontend import FRONTEND, needs_node
 
 BUNDLES = [
@@ -15,7 +15,7 @@ BUNDLES = [
     "history_editor.js",
     "widget.js",
     "replay.js",
-    "report.js",
+    "caretaker.js",
     "loader.js",
     "host.js",
     "verdict.js",
@@ -41,11 +41,6 @@ def test_a_bundle_is_valid_javascript(name, line_break, tmp_path: Path):
     path = tmp_path / "bundle.mjs"
     path.write_text(assets.script(name).replace("\n", line_break), encoding="utf-8")
     subprocess.run(["node", "--check", str(path)], check=True)
-
-
-def test_the_player_of_a_report_lacks_exactly_the_charts():
-    bundle = assets.script("report.js")
-    assert {name for name in views.names() if f'name:"{name}",title:' not in bundle} == views.CHARTS
 
 
 def test_the_style_sheet_loads_no_other_file():

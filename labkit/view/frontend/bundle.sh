@@ -21,7 +21,4 @@ bundle() {
 bundle \
   $source/widget.js $source/replay.js $source/loader.js $source/ask.js $source/history_editor.js \
   $source/host.js $source/verdict.js $source/bridge.js $source/index.css $source/steering.css \
-  $source/challenge.css
-
-# Every failure saves its player with the notebook, so that player comes without the charts.
-bundle report=$source/replay.js --drop-labels=CHARTS
+  $source/challenge.css $source/caretaker.js

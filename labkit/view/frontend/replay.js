@@ -7,7 +7,8 @@ import { offerTakeOver } from "./offer.js";
 import { watchSize } from "./page.js";
 import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
-import { unpackElement } from "./unpack.js";
+import { unpack } from "./unpack.js";
+import { VIEWS } from "./views.js";
 
 /** @import { Recording, RunEntry, TraceHeader } from "./types.d.ts" */
 
@@ -124,7 +125,9 @@ class RecordedTree extends RunTree {
 }
 
 async function main() {
-  const recording = /** @type {Recording} */ (await unpackElement("labkit-run"));
+  const packed = document.getElementById("labkit-run").textContent;
+  const recording = /** @type {Recording} */ (await unpack(packed));
+  for (const name of recording.withheld_views ?? []) VIEWS.delete(name);
   const isInIframe = window.parent !== window;
 
   const root = html("div", { class: "labkit-view" });

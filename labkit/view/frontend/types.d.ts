@@ -135,6 +135,8 @@ export interface RoleSpan {
 
 /** The document in a saved page, as labkit/view/replay.py writes it. */
 export interface Recording extends TraceHeader {
+  /** The views that the menu must not offer. */
+  withheld_views?: string[];
   /** The events of the run that is shown first. */
   events: EventColumns;
   /** Where the player opens: at the event `seq`, or at `time` if that is null. */

@@ -19,14 +19,13 @@ const views = [
   commitView,
   electionsView,
   historyView,
+  loadView,
   logsView,
+  ratesView,
+  ringView,
   spacetimeView,
   tableView,
 ];
-
-// bundle.sh leaves this statement out of a report's player. labkit/view/views.py lists them too.
-// deno-lint-ignore no-unused-labels
-CHARTS: views.push(loadView, ratesView, ringView);
 
 views.sort((a, b) => (a.name < b.name ? -1 : 1));
 
