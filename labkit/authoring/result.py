@@ -80,6 +80,7 @@ class ExerciseResult:
         is_scored: False if the caller chose the runs. Passing those earns no points.
         output_note: Sentences that say where to find what the program printed, and how to reach
             its breakpoints. They are empty if it has neither.
+        next_link: After full marks, the label and the address of what comes next in the course.
     """
 
     exercise: str
@@ -91,6 +92,7 @@ class ExerciseResult:
     unrun_edit: str = ""
     is_scored: bool = True
     output_note: str = ""
+    next_link: tuple[str, str] | None = None
 
     @property
     def score(self) -> float:

@@ -69,6 +69,9 @@ def result_html(result: ExerciseResult) -> str:
         )
     else:
         body += _remark_html(result.output_note)
+    if result.next_link is not None:
+        label, url = result.next_link
+        notes += f'<p>Next → <strong><a href="{escape(url)}">{escape(label)}</a></strong></p>'
     heading = f"<h4>{escape(_heading(result))}</h4>"
     return verdict_html(f"{heading}{unrun_edit_html(result.unrun_edit)}{notes}{body}")
 

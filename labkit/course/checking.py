@@ -23,6 +23,7 @@ from labkit.check import Violation
 from labkit.course import remembered, sealed, skipped_cells
 from labkit.course.answer import Find, answer, earlier_labs, run_program, unavailable_labs
 from labkit.course.kernel import executed_cells
+from labkit.course.overview import link_after
 from labkit.course.prerequisites import save_passing_answer
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.course.progress import record_lab
@@ -100,10 +101,17 @@ def check(
         return result  # the learner chose the runs, so this is not a score
 
     record_lab(result, notebook)
-    passed_whole_lab = part is None and result.score == result.max
-    if passed_whole_lab and (note := save_passing_answer(lab, exercise.nodes, notebook)):
-        return replace(result, notes=(*result.notes, note))
-    return result
+    if part is not None or result.score < result.max:
+        return result
+    if note := save_passing_answer(lab, exercise.nodes, notebook):
+        result = replace(result, notes=(*result.notes, note))
+    return _with_next_link(result, lab)
+
+
+def _with_next_link(result: ExerciseResult, lab: Lab) -> ExerciseResult:
+    if result.score < result.max or sealed.solved():
+        return result
+    return replace(result, next_link=link_after(lab))
 
 
 def _seeds_to_run(seed: int | None, count: int | None) -> Sequence[int] | None:
@@ -193,7 +201,11 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
         notes.append(reminder)
 
     record_lab(result, notebook)
-    return replace(result, notes=(f"hand in the file {short_path}", *notes, *result.notes))
+    if result.score > 0:
+        advice = f"hand in the file {short_path}"
+    else:
+        advice = f"{short_path} earns no points yet: work on it, save it, and run this cell again"
+    return _with_next_link(replace(result, notes=(advice, *notes, *result.notes)), lab)
 
 
 def _own_notebook(lab: Lab) -> Path:

@@ -10,7 +10,7 @@ from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
 from labkit.catalog.stock import PACKAGED
 from labkit.course import progress
 from labkit.course.generated import Changes, Files, update
-from labkit.course.release import generated_files, start_notebook
+from labkit.course.release import START, generated_files, start_notebook
 
 MANIFEST = ".labkit-handout.json"
 KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
@@ -47,11 +47,11 @@ def write(
     _check_target(course, target.resolve())
 
     files = _read_public_files(course, [course.file, *included_files(course)])
-    files |= start_notebook(course)
-    files |= extra or {}
     for owner in course.entries:
         if _is_due(owner, week):
             files |= _files_of(course, owner)
+    files |= start_notebook(course, files)
+    files |= extra or {}
 
     answers = _labs_with_answers(course, week, self_study)
     answer_folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
@@ -61,6 +61,8 @@ def write(
     refuse_key(course, files)
 
     changes = update(target, files, MANIFEST, dry_run=dry_run)
+    if START in changes.conflicts and start_notebook(course, {}):
+        changes.conflicts.remove(START)  # Running it updates its map, so nothing is missed.
     # Any other file in the handout's solutions/ may give an answer away, so report it too.
     solutions = {path.relative_to(target).as_posix() for path in source_files(target / "solutions")}
     changes.conflicts.extend(sorted(solutions - {*files, *changes.removed, *changes.conflicts}))

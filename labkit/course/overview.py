@@ -6,8 +6,9 @@ import ast
 import json
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
 
@@ -31,6 +32,7 @@ _STYLE = """
 .labkit-overview[class] table tbody tr.current{background:#0072b21f}
 .labkit-overview .done{color:#007a59;font-weight:600}
 body:is([data-jp-theme-light="false"],.vscode-dark) .labkit-overview .done{color:#3fcfa5}
+.labkit-overview summary{cursor:pointer}
 .labkit-overview small{font-size:12.5px;opacity:.8}
 """
 _OVERVIEW_HTML = """
@@ -39,13 +41,26 @@ _OVERVIEW_HTML = """
   <div class="next">
     {{ prompt }}
     {% if upcoming %}
-      <strong><a href="{{ upcoming.url }}">{{ upcoming.label }}</a></strong>
+      <strong><a href="{{ url(upcoming) }}">{{ upcoming.label }}</a></strong>
     {% endif %}
   </div>
   <p>
     <progress value="{{ completed }}" max="{{ statuses|length }}" aria-label="Completed"></progress>
     {{ totals }}
   </p>
+  {% for name, stops in paths.items() %}
+    <details>
+      <summary>
+        A shorter path, “{{ name }}”:
+        {{ stops|selectattr("complete")|list|length }} of {{ stops|length }} units and labs complete
+      </summary>
+      <ol>
+        {% for stop in stops %}
+          <li><a href="{{ url(stop) }}">{{ stop.label }}</a>{{ " ✓" if stop.complete }}</li>
+        {% endfor %}
+      </ol>
+    </details>
+  {% endfor %}
   <table>
     <thead><tr><th>Unit</th><th>Title</th><th>Progress</th></tr></thead>
     <tbody>
@@ -53,11 +68,11 @@ _OVERVIEW_HTML = """
         <tr class="{{ 'lab' if status.is_lab }} {{ 'current' if status is sameas upcoming }}">
           {% if status.is_lab %}
             <td></td>
-            <td>Lab: <a href="{{ status.url }}">{{ status.title }}</a></td>
+            <td>Lab: <a href="{{ url(status) }}">{{ status.title }}</a></td>
           {% else %}
             <td>{{ status.entry.number }}</td>
             <td>
-              <strong><a href="{{ status.url }}">{{ status.title }}</a></strong><br>
+              <strong><a href="{{ url(status) }}">{{ status.title }}</a></strong><br>
               <small>{{ status.entry.question }}</small>
             </td>
           {% endif %}
@@ -129,11 +144,6 @@ class Status:
         )
         return f"✓ {counts}" if self.complete else counts
 
-    @property
-    def url(self) -> str:
-        """A link to the notebook, relative to the running notebook's working directory."""
-        return quote(os.path.relpath(self.entry.notebook).replace(os.sep, "/"))
-
 
 def overview(path: str | None = None) -> Card:
     """Show the units and labs of the course, the learner's progress in each, and what comes next.
@@ -145,9 +155,34 @@ def overview(path: str | None = None) -> Card:
         CourseError: The notebook is not inside a course, or there is no such path.
     """
     course = current_course()
-    entries = _entries_on_path(course, path)
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal)
-    statuses = [_status(entry, records) for entry in entries if entry.notebook.is_file()]
+    notebooks = {entry: content for entry in course.entries if (content := _read(entry))}
+    return course_map(course, notebooks, Path.cwd(), records, path)
+
+
+def course_map(
+    course: Course,
+    notebooks: Mapping[Unit | Lab, bytes],
+    folder: Path,
+    records: Sequence[Record] = (),
+    path: str | None = None,
+) -> Card:
+    """Draw the map of a course.
+
+    Args:
+        course: The course.
+        notebooks: The content of each learner's notebook that has been handed out.
+        folder: The folder to which links are relative.
+        records: The learner's progress.
+        path: The only path to show, if any.
+
+    Raises:
+        CourseError: There is no such path.
+    """
+    entries = _entries_on_path(course, path)
+    statuses = [
+        _status(entry, notebooks[entry], records) for entry in entries if entry in notebooks
+    ]
     if not statuses:
         empty_notice = "This folder has no units or labs yet."
         return Card(f"<p>{empty_notice}</p>", empty_notice)
@@ -155,7 +190,8 @@ def overview(path: str | None = None) -> Card:
     upcoming = _next_to_work_on(statuses)
     prompt = _prompt(upcoming, statuses)
     totals = _totals(statuses)
-    notes = " ".join([LEGEND, *_notes(course, entries, path)])
+    future_entries = [entry for entry in entries if entry not in notebooks]
+    notes = f"{LEGEND} {_note_on_future(future_entries)}".strip()
     html = markup(
         _OVERVIEW_HTML,
         style=" ".join(_STYLE.split()),
@@ -165,11 +201,22 @@ def overview(path: str | None = None) -> Card:
         totals=totals,
         statuses=statuses,
         notes=notes,
+        paths=_shorter_paths(course, statuses) if path is None else {},
+        url=lambda status: _url(status.entry, folder),
     )
 
     headline = prompt + upcoming.label if upcoming else prompt
     rows = [f"{status.label}  {status.summary}".rstrip() for status in statuses]
     return Card(str(html), "\n".join([headline, totals, *rows, notes]))
+
+
+def link_after(lab: Lab) -> tuple[str, str] | None:
+    """Return the label and the address of what follows a lab, if it has been handed out."""
+    entries = _entries_on_path(current_course(), None)
+    for entry in entries[entries.index(lab) + 1 :]:
+        if notebook := _read(entry):
+            return Status(entry, _title(entry, notebook), counts={}).label, _url(entry, Path.cwd())
+    return None
 
 
 def reset_progress(what: int | str) -> None:
@@ -187,7 +234,7 @@ def reset_progress(what: int | str) -> None:
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal, DefenceState)
     if what != "all":
         entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
-        records = _records_of(entry, records)
+        records = _records_of(entry, _read(entry), records)
 
     for record in records:
         progress.delete(type(record), record.name, record.key)
@@ -225,6 +272,18 @@ def _entries_on_path(course: Course, path: str | None) -> list[Unit | Lab]:
     return entries
 
 
+def _shorter_paths(course: Course, statuses: Sequence[Status]) -> dict[str, list[Status]]:
+    status_of = {status.entry: status for status in statuses}
+    return {
+        name: [status_of[entry] for entry in _entries_on_path(course, name) if entry in status_of]
+        for name in course.paths
+    }
+
+
+def _url(entry: Unit | Lab, folder: Path) -> str:
+    return quote(os.path.relpath(entry.notebook, folder).replace(os.sep, "/"))
+
+
 def _all_unit_numbers(course: Course) -> list[int]:
     """List the units' numbers in course order, including the numbers that only labs have."""
     unit_numbers = [unit.number for unit in course.units]
@@ -258,30 +317,33 @@ def _prompt(upcoming: Status | None, statuses: Sequence[Status]) -> str:
     return "Start here → "
 
 
-def _status(entry: Unit | Lab, all_records: Sequence[Record]) -> Status:
-    records = _records_of(entry, all_records)
-    counts = _lab_counts(entry, records) if isinstance(entry, Lab) else _unit_counts(entry, records)
+def _status(entry: Unit | Lab, notebook: bytes, all_records: Sequence[Record]) -> Status:
+    records = _records_of(entry, notebook, all_records)
+    if isinstance(entry, Lab):
+        counts = _lab_counts(entry, records)
+    else:
+        counts = _unit_counts(notebook, records)
     updated = max((record.time for record in records), default=0)
-    return Status(entry, _title(entry), counts, updated)
+    return Status(entry, _title(entry, notebook), counts, updated)
 
 
-def _title(entry: Unit | Lab) -> str:
+def _title(entry: Unit | Lab, notebook: bytes) -> str:
     """Return the first heading of the entry's notebook, or else the entry's name."""
-    markdown = "\n".join(_cell_sources(entry, "markdown"))
+    markdown = "\n".join(_cell_sources(notebook, "markdown"))
     heading = re.search(r"^# +(?:Lab: *)?(.+)", markdown, re.MULTILINE)
     title = heading[1].strip().replace("`", "") if heading else entry.name
     return title[:1].upper() + title[1:]
 
 
-def _unit_counts(unit: Unit, records: Sequence[Record]) -> dict[str, Count]:
+def _unit_counts(notebook: bytes, records: Sequence[Record]) -> dict[str, Count]:
     counts = {}
-    if tasks := _first_arguments(unit, "step"):
+    if tasks := _first_arguments(notebook, "step"):
         passed_tasks = {record.name for record in records if isinstance(record, PassedStep)}
         counts["tasks"] = Count(len(passed_tasks), len(tasks))
-    if questions := _first_arguments(unit, "run_prediction"):
+    if questions := _first_arguments(notebook, "run_prediction"):
         answered_questions = {record.name for record in records if isinstance(record, Answer)}
         counts["predictions"] = Count(len(answered_questions), len(questions))
-    if challenges := _first_arguments(unit, "challenge"):
+    if challenges := _first_arguments(notebook, "challenge"):
         met_challenges = {record.name for record in records if isinstance(record, ReachedGoal)}
         counts["challenges"] = Count(len(met_challenges), len(challenges))
     return counts
@@ -301,22 +363,22 @@ def _lab_counts(lab: Lab, records: Sequence[Record]) -> dict[str, Count]:
     return {"points": Count(round(points, 2), exercise.max)}
 
 
-def _records_of(entry: Unit | Lab, records: Sequence[Record]) -> list[Record]:
+def _records_of(entry: Unit | Lab, notebook: bytes, records: Sequence[Record]) -> list[Record]:
     """Select the records that were made in one unit or lab."""
     names: dict[type[Record], set[str]] = {
-        ReachedGoal: _first_arguments(entry, "challenge"),
-        PassedStep: _first_arguments(entry, "step"),
-        Answer: _first_arguments(entry, "run_prediction"),
+        ReachedGoal: _first_arguments(notebook, "challenge"),
+        PassedStep: _first_arguments(notebook, "step"),
+        Answer: _first_arguments(notebook, "run_prediction"),
     }
     if isinstance(entry, Lab):
         names |= {PartScore: {entry.name}, DefenceState: {entry.name}}
     return [record for record in records if record.name in names.get(type(record), ())]
 
 
-def _first_arguments(entry: Unit | Lab, function: str) -> set[str]:
-    """Return the strings that the entry's notebook passes to a function as its first argument."""
+def _first_arguments(notebook: bytes, function: str) -> set[str]:
+    """Return the strings that a notebook passes to a function as its first argument."""
     arguments = set()
-    for source in _cell_sources(entry, "code"):
+    for source in _cell_sources(notebook, "code"):
         if f"{function}(" not in source:
             continue  # most cells need not be parsed
         try:
@@ -332,12 +394,20 @@ def _first_arguments(entry: Unit | Lab, function: str) -> set[str]:
     return arguments
 
 
-def _cell_sources(entry: Unit | Lab, cell_type: str) -> list[str]:
-    """Return the cells of one type in the learner's notebook, or none if it cannot be read."""
+def _read(entry: Unit | Lab) -> bytes:
+    """Return the content of the learner's notebook, which is empty if there is no such file."""
     try:
-        all_cells = json.loads(entry.notebook.read_bytes())["cells"]
+        return entry.notebook.read_bytes()
+    except OSError:
+        return b""
+
+
+def _cell_sources(notebook: bytes, cell_type: str) -> list[str]:
+    """Return the cells of one type in a notebook, or none if it is damaged."""
+    try:
+        all_cells = json.loads(notebook)["cells"]
         return [cells.source_of(cell) for cell in all_cells if cell["cell_type"] == cell_type]
-    except (OSError, ValueError, LookupError, TypeError):
+    except (ValueError, LookupError, TypeError):
         return []
 
 
@@ -358,13 +428,11 @@ def _totals(statuses: Sequence[Status]) -> str:
     return " · ".join(totals)
 
 
-def _notes(course: Course, entries: Sequence[Unit | Lab], path: str | None) -> Iterator[str]:
-    if future_entries := [entry for entry in entries if not entry.notebook.is_file()]:
-        first_week = min(entry.week for entry in future_entries)
-        yield (
-            f"Units and labs that are not in this folder yet: {len(future_entries)}, from week "
-            f"{first_week} onwards."
-        )
-    if path is None and course.paths:
-        calls = " or ".join(f'overview("{name}")' for name in course.paths)
-        yield f"For a shorter path through the course, run {calls}."
+def _note_on_future(entries: Sequence[Unit | Lab]) -> str:
+    if not entries:
+        return ""
+    first_week = min(entry.week for entry in entries)
+    return (
+        f"Units and labs that are not in this folder yet: {len(entries)}, from week {first_week} "
+        "onwards."
+    )

@@ -15,6 +15,7 @@ from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.course.generated import Changes, Files, update
 from labkit.course.imports import GRADED_MODULES, imported_modules
+from labkit.course.overview import course_map
 from labkit.course.prerequisites import labs_used_by
 from labkit.course.steps import find_step
 from labkit.course.walkthrough import for_learners
@@ -29,22 +30,33 @@ def release(course: Course, dry_run: bool = False) -> Changes:
     Raises:
         CourseError: A solved notebook is unusable.
     """
-    files = start_notebook(course)
+    files: Files = {}
     for owner in course.entries:
         files |= generated_files(course, owner)
+    files |= start_notebook(course, files)
     return update(course.root, files, MANIFEST, dry_run=dry_run)
 
 
-def start_notebook(course: Course) -> Files:
+def start_notebook(course: Course, files: Files) -> Files:
     """Generate the notebook that shows the map of the course, unless a unit has its file name.
 
-    It computes the map when it is run, so it needs no update when a handout grows.
+    Its saved output is the map of the notebooks among `files`, without any progress.
     """
     if any(unit.notebook == course.root / START for unit in course.units):
         return {}
     template = (Path(__file__).parent / "template" / "start.ipynb").read_text("utf-8")
     escaped_title = json.dumps(course.title, ensure_ascii=False)[1:-1]  # without the quotes
-    return {START: template.replace("COURSE_TITLE", escaped_title).encode()}
+    start = json.loads(template.replace("COURSE_TITLE", escaped_title))
+
+    names = {entry: entry.notebook.relative_to(course.root).as_posix() for entry in course.entries}
+    notebooks = {entry: files[name] for entry, name in names.items() if name in files}
+    card = course_map(course, notebooks, (course.root / START).parent)
+    # Line by line, so that two changes to the course can be merged.
+    html_lines = card.html.replace("</tr>", "</tr>\n").splitlines(keepends=True)
+    data = {"text/html": html_lines, "text/plain": card.text.splitlines(keepends=True)}
+    (map_cell,) = (cell for cell in start["cells"] if cell["id"] == "overview")
+    map_cell["outputs"] = [{"data": data, "metadata": {}, "output_type": "display_data"}]
+    return {START: f"{json.dumps(start, ensure_ascii=False, indent=1)}\n".encode()}
 
 
 def generated_files(course: Course, owner: Unit | Lab) -> Files:

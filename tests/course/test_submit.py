@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from labkit.catalog import Course, CourseError, cells
-from tests.harness.courses import Notebook, notebook
+from labkit.catalog import Course, CourseError, cells, use_course
+from tests.harness.courses import Notebook, labkit, notebook
 
 
 @pytest.fixture
@@ -69,6 +69,20 @@ def test_submit_judges_the_file_and_says_when_it_is_not_saved(
         10,
         (f"hand in the file {lab.notebook.relative_to(course.root)}",),
     )
+
+
+def test_submit_does_not_ask_for_an_untouched_lab(course: Course) -> None:
+    with notebook() as untouched:
+        result = untouched.run("from labkit.course import submit\nsubmit('first')")
+    assert "earns no points yet" in result.notes[0]
+    assert result.next_link is None
+
+
+def test_full_marks_link_to_what_comes_next(course: Course, session: Notebook) -> None:
+    assert labkit("lab", "new", "second").exit_code == 0
+    use_course(course.root)
+    html = session.run("check('first')")._repr_mimebundle_()["text/html"]
+    assert '/second.ipynb">Lab: ' in html
 
 
 def test_submit_finds_a_renamed_notebook(

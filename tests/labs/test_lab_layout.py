@@ -48,7 +48,9 @@ def test_a_unit_depends_on_no_lab(unit: Unit) -> None:
 def test_a_hint_quotes_only_what_the_checks_can_say(name: str) -> None:
     lab = COURSE.lab(name)
     messages = "\n".join(file.read_text("utf-8") for file in public_files(lab))
-    (hints,) = (cell.source for cell in cells.read(lab.solved).cells if cell.id == "hints")
+    hint_cells = [cell for cell in cells.read(lab.solved).cells if cell.id.endswith("hints")]
+    assert hint_cells
+    hints = "\n".join(cell.source for cell in hint_cells)
     quotes = re.findall(r'<summary>"(.+)"</summary>', hints)
     assert quotes and not [
         words for quote in quotes for words in quote.split(" … ") if words not in messages

@@ -7,6 +7,8 @@ import nbformat
 import pytest
 from nbformat import NotebookNode
 
+from labkit.catalog import read_course
+from labkit.course.release import START
 from tests.notebooks.executor import PLAYER, REPOSITORY
 
 FOLDERS = ["notebooks", "exercises", "solutions"]
@@ -17,7 +19,9 @@ NOTEBOOKS = [
     if ".ipynb_checkpoints" not in path.parts
 ]
 WITHOUT_OUTPUTS = [
-    path for path in NOTEBOOKS if path.relative_to(REPOSITORY).parts[0] != "solutions"
+    path
+    for path in NOTEBOOKS
+    if path.relative_to(REPOSITORY).parts[0] != "solutions" and path != REPOSITORY / START
 ]
 ABSOLUTE_PATH = re.compile(
     r"(?<![\w./:\-])(?:/(?:home|Users|root|work|tmp|var|opt|usr|mnt|srv|private)/\w|[A-Z]:\\\w)"
@@ -72,3 +76,16 @@ def test_the_learners_copies_have_no_outputs(path: Path) -> None:
     for cell in read(path).cells:
         if cell.cell_type == "code":
             assert (cell.outputs, cell.execution_count) == ([], None), f"cell {cell.id}"
+
+
+def test_the_start_page_links_to_every_notebook_and_path_before_it_is_run() -> None:
+    (output,) = (
+        output for cell in read(REPOSITORY / START).cells for output in cell.get("outputs", [])
+    )
+    html = output.data["text/html"]
+    course = read_course(REPOSITORY)
+    links = {
+        (REPOSITORY / "notebooks" / link).resolve() for link in re.findall(r'href="(.*?)"', html)
+    }
+    assert links == {entry.notebook for entry in course.entries}
+    assert html.count("<details>") == len(course.paths)
