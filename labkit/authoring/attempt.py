@@ -36,14 +36,14 @@ class Move(NamedTuple):
         verb: "set", "press", "say", or the name of a fault.
         args: The positional arguments.
         options: The keyword arguments.
-        count: The number of events before it.
+        event_count: The number of events before it.
     """
 
     time: float
     verb: str
     args: tuple[Any, ...]
     options: Mapping[str, Any]
-    count: int
+    event_count: int
 
 
 class InFlight(NamedTuple):
@@ -326,7 +326,9 @@ class Attempt:
             **options: Its keyword arguments.
         """
         event_count = len(self.cluster.trace)
-        move = Move(time=self.cluster.now, verb=verb, args=args, options=options, count=event_count)
+        move = Move(
+            time=self.cluster.now, verb=verb, args=args, options=options, event_count=event_count
+        )
         if verb == "set":
             self._set(move)
         elif verb == "press":

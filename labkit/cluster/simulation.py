@@ -150,7 +150,8 @@ class Cluster(FaultInjection, display.Displayable):
             self.trace.programs = tuple(dict.fromkeys(self.programs.values()))
         if type(self) is Cluster:  # A subclass may have inputs of its own.
             self.trace.origin = Origin(self.arguments, self.inputs, self.trace.programs)
-        self.nodes: Mapping[str, Node] = Nodes(self)
+        # Callers read the attributes of their own programs, which `Node` does not have.
+        self.nodes: Mapping[str, Any] = Nodes(self)
         self.faults = Faults()
         self.schedule: Timetable | None = None
         self.observer: Observer | None = None

@@ -112,7 +112,7 @@ class Game:
         """Make a move, and forget what came after it.
 
         Args:
-            wanted: The move. Its `time` and `count` are those of the picture on screen.
+            wanted: The move. Its `time` and `event_count` are those of the picture on screen.
         """
         attempt = self.attempt
         if wanted.verb == "set" and self.challenge.parameter(wanted.args[0]).apply is None:
@@ -121,9 +121,9 @@ class Game:
 
         time = max(_time_of(wanted, attempt.cluster.trace), attempt.start_time)
         kept_moves = [move for move in attempt.moves if move.time <= time]
-        if wanted.count < attempt.cluster.trace.count(time):
+        if wanted.event_count < attempt.cluster.trace.count(time):
             # The picture stands within this instant, and may not show all its moves yet.
-            kept_moves = [move for move in kept_moves if move.count < wanted.count]
+            kept_moves = [move for move in kept_moves if move.event_count < wanted.event_count]
         takes_moves_back = len(kept_moves) < len(attempt.moves)
         if takes_moves_back or time < attempt.cluster.now:
             attempt = attempt.rewound(time, len(kept_moves))
@@ -219,7 +219,7 @@ class Game:
             return Stop("idle", time, "Your move", ("Nothing more happens until you act.",))
 
         time = attended_until + self.challenge.horizon
-        if len(cluster.trace) - (last_move.count if last_move else 0) > MAX_UNATTENDED_EVENTS:
+        if len(cluster.trace) - (last_move.event_count if last_move else 0) > MAX_UNATTENDED_EVENTS:
             time = min(time, cluster.now)
         advice = "Make a move, go back on the timeline, or start again."
         return Stop("over", time, "Your move", ("The cluster waits for you.", advice))
@@ -269,14 +269,14 @@ def _time_of(wanted: Move, trace: Trace) -> float:
     A move comes after all steps at its time, but the picture may stand between two of them. If the
     move's node or message has only steps that are not shown yet, it comes just before that instant.
     """
-    unshown = trace[wanted.count : trace.count(wanted.time)]
+    unshown = trace[wanted.event_count : trace.count(wanted.time)]
     if not unshown:
         # The player rounds, and may show an event a moment before its time.
-        return max(wanted.time, trace[wanted.count - 1].time)
+        return max(wanted.time, trace[wanted.event_count - 1].time)
 
     instant = unshown[0].time
     just_before = math.nextafter(instant, -math.inf)
-    shown = trace[trace.count(just_before) : wanted.count]
+    shown = trace[trace.count(just_before) : wanted.event_count]
     if wanted.verb in NODE_CONTROLS:
         pending_nodes = {event.node for event in unshown} - {event.node for event in shown}
         return just_before if wanted.args[0] in pending_nodes else instant

@@ -56,7 +56,7 @@ class ChallengeView(LiveView):
             views=challenge.views,
             focus=replace(challenge.focus, outcome=None),
         )
-        self.header: dict[str, Any] = self.header | {"is_challenge": True}
+        self.header = self.header | {"is_challenge": True}
         self._css += assets.challenge_style()
         self._readings_sent = 0
         self._marked_moves = 0
@@ -169,14 +169,14 @@ class ChallengeView(LiveView):
             verb=verb,
             args=tuple(args),
             options=request["options"],
-            count=request["count"],
+            event_count=request["count"],
         )
         if request.get("is_at_present"):
-            wanted = wanted._replace(time=cluster.now, count=len(cluster.trace))
+            wanted = wanted._replace(time=cluster.now, event_count=len(cluster.trace))
         game.move(wanted)
 
         has_restarted = not game.attempt.moves
-        return 0 if has_restarted else min(request["count"], game.attempt.moves[-1].count)
+        return 0 if has_restarted else min(request["count"], game.attempt.moves[-1].event_count)
 
     def _replace_run(self, shared: int) -> None:
         """Tell the player of a new run, which begins with `shared` events of the old one."""
@@ -197,7 +197,9 @@ class ChallengeView(LiveView):
         at = attempt.cluster.now
         self._draw_goal()
         self._draw_sliders(at)
-        header = attempt.cluster.trace.header() | {"marks": [], "title": self.header["title"]}
+        header = attempt.cluster.trace.header()
+        header.pop("marks", None)
+        del header["title"]  # The view keeps the one that it was opened with.
         self.send(
             {
                 "type": "attempt",
@@ -223,7 +225,7 @@ class ChallengeView(LiveView):
             "goal_count": len(challenge.goals),
             "is_helped": self._game.is_helped,
             "remarks": [
-                {"time": move.time, "count": move.count, "text": move.args[0]}
+                {"time": move.time, "count": move.event_count, "text": move.args[0]}
                 for move in self._game.script
                 if move.verb == "say"
             ],
@@ -267,7 +269,7 @@ class ChallengeView(LiveView):
             (label,) = move.args
         else:
             return
-        mark = {"seq": move.count - 1, "time": move.time, "label": label, "kind": "move"}
+        mark = {"seq": move.event_count - 1, "time": move.time, "label": label, "kind": "move"}
         self._cluster.trace.marks.append(mark)
 
     def _outcome(self, run: int) -> dict[str, Any] | None:
