@@ -21,10 +21,22 @@ const OUTLINES = ".lk-cross, .lk-crown, .lk-ring, .lk-client rect, .lk-badge cir
  * A piece of text that is visible.
  * @typedef {object} Text
  * @property {Element} element
+ * @property {number} order Its place in the document. What comes later is drawn on top.
  * @property {string} content
  * @property {number} fontPixels
- * @property {DOMRect[]} lines The boxes around its letters, one for each line.
+ * @property {Box[]} lines The boxes around its letters, one for each line.
  */
+/**
+ * A rectangle. It is a plain object, because reading a DOMRect is slow.
+ * @typedef {{left: number, top: number, right: number, bottom: number}} Box
+ */
+/**
+ * An element that hides what sticks out of it.
+ * @typedef {{element: Element, box: Box, scrolls: boolean, hasScrollBar: boolean}} Frame
+ */
+
+/** @type {Map<Element, Frame[]>} What `framesAround` has found in the current inspection. */
+const framesByElement = new Map();
 
 /**
  * Yield what is wrong with the texts within an element.
@@ -33,8 +45,10 @@ const OUTLINES = ".lk-cross, .lk-crown, .lk-ring, .lk-client rect, .lk-badge cir
  *   the same fault of the same kind of element.
  */
 export function* illegibleTexts(root) {
-  const texts = visibleTexts(root);
-  const shapes = visibleShapes(root);
+  framesByElement.clear();
+  const orders = new Map([...root.querySelectorAll("*")].map((element, i) => [element, i]));
+  const texts = visibleTexts(root, orders);
+  const shapes = visibleShapes(root, orders);
   for (const [index, text] of texts.entries()) {
     const { element, content, fontPixels } = text;
     const problem = (fault, detail = "") => ({
@@ -71,7 +85,7 @@ function isVisible(element) {
 }
 
 /** @returns {Text[]} */
-function visibleTexts(root) {
+function visibleTexts(root, orders) {
   const texts = [];
   const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
   const range = document.createRange();
@@ -88,29 +102,45 @@ function visibleTexts(root) {
       .filter((line) => line.width > 0)
       .map(({ x, y, width, height }) => {
         const inkHeight = Math.min(height, fontPixels * INK_HEIGHT);
-        return new DOMRect(x, y + (height - inkHeight) / 2, width, inkHeight);
+        const top = y + (height - inkHeight) / 2;
+        return { left: x, top, right: x + width, bottom: top + inkHeight };
       })
       .filter((line) => !isScrolledAway(line, element, root));
-    if (lines.length) texts.push({ element, content, fontPixels, lines });
+    if (lines.length) texts.push({ element, order: orders.get(element), content, fontPixels, lines });
   }
   return texts;
 }
 
-function* ancestors(element, root) {
-  for (let ancestor = element; ancestor !== root; ancestor = ancestor.parentElement) yield ancestor;
+/**
+ * @param {Element} element
+ * @param {number} [margin] By how much the box is enlarged on each side.
+ * @returns {Box}
+ */
+function boxOf(element, margin = 0) {
+  const { left, top, right, bottom } = element.getBoundingClientRect();
+  return { left: left - margin, top: top - margin, right: right + margin, bottom: bottom + margin };
+}
+
+/** @returns {Frame[]} The innermost first. The root is one, because a notebook's output ends there. */
+function framesAround(element, root) {
+  if (!framesByElement.has(element)) {
+    const { overflowX, display, scrollbarWidth } = getComputedStyle(element);
+    const isBox = element instanceof HTMLElement ? display !== "inline" : !element.ownerSVGElement;
+    const frames = element === root ? [] : [...framesAround(element.parentElement, root)];
+    if (element === root || (isBox && overflowX !== "visible")) {
+      // Nobody scrolls a caption while it plays.
+      const scrolls = ["auto", "scroll"].includes(overflowX) && !element.matches(".lk-beside");
+      const hasScrollBar = scrolls && scrollbarWidth !== "none";
+      frames.unshift({ element, box: boxOf(element), scrolls, hasScrollBar });
+    }
+    framesByElement.set(element, frames);
+  }
+  return framesByElement.get(element);
 }
 
 /** Return whether a line is out of sight, but can be scrolled to. */
 function isScrolledAway(line, element, root) {
-  return ancestors(element, root).some((ancestor) =>
-    canScroll(ancestor) && !overlap(line, ancestor.getBoundingClientRect())
-  );
-}
-
-function canScroll(element) {
-  // Nobody scrolls a caption while it plays.
-  if (element.matches(".lk-beside")) return false;
-  return ["auto", "scroll"].includes(getComputedStyle(element).overflowX);
+  return framesAround(element, root).some(({ box, scrolls }) => scrolls && !overlap(line, box));
 }
 
 /** @param {Text} text */
@@ -121,49 +151,53 @@ function isCut({ element, content }) {
 
 /** Return the element that hides a part of a text for good, if there is one. */
 function findClipper({ element, lines }, root) {
-  const sticksOutOf = (container) => {
-    const box = container.getBoundingClientRect();
-    return lines.some((line) => !contains(box, line));
-  };
-  for (const ancestor of ancestors(element, root)) {
-    const { overflowX, display, scrollbarWidth } = getComputedStyle(ancestor);
-    const isBox = ancestor instanceof HTMLElement ? display !== "inline" : !ancestor.ownerSVGElement;
-    if (overflowX === "visible" || !isBox || !sticksOutOf(ancestor)) continue;
-    // A scroll bar tells the reader how to see the rest.
-    return canScroll(ancestor) && scrollbarWidth !== "none" ? null : ancestor;
-  }
-  return sticksOutOf(root) ? root : null;
+  const frames = framesAround(element, root);
+  const frame = frames.find(({ box }) => lines.some((line) => !contains(box, line)));
+  // A scroll bar tells the reader how to see the rest.
+  return frame?.hasScrollBar ? undefined : frame?.element;
 }
 
-function visibleShapes(root) {
+function visibleShapes(root, orders) {
   return [...root.querySelectorAll("svg :is(path, circle, ellipse, rect, line, polygon, polyline)")]
     .filter(isVisible)
-    .map((element) => ({ element, box: element.getBoundingClientRect() }));
+    .map((element) => ({
+      element,
+      order: orders.get(element),
+      isOutline: element.matches(OUTLINES),
+      // A level line has no height, and its stroke is not part of its box.
+      reach: boxOf(element, 2),
+    }));
 }
 
 /** Return whether a shape lies on a text, or is an outline that runs through it. */
-function spoils({ element, box }, text) {
-  // A level line has no height, and its stroke is not part of its box.
-  const reach = new DOMRect(box.x - 2, box.y - 2, box.width + 4, box.height + 4);
+function spoils({ element, order, isOutline, reach }, text) {
   const lines = text.lines.filter((line) => overlap(line, reach));
   if (!lines.length) return false;
 
-  const position = text.element.compareDocumentPosition(element);
-  const isAbove = Boolean(position & Node.DOCUMENT_POSITION_FOLLOWING);
-  if (!isAbove && (!element.matches(OUTLINES) || hasOwnBackground(text, element))) return false;
+  const isAbove = order > text.order;
+  if (!isAbove && (!isOutline || hasOwnBackground(text, element))) return false;
 
   const style = getComputedStyle(element);
   const covers = (paint, opacity) =>
     !["none", "rgba(0, 0, 0, 0)"].includes(paint) &&
     opacity * style.opacity >= MIN_COVERING_OPACITY;
   const hasStroke = covers(style.stroke, style.strokeOpacity);
-  const hasFill = covers(style.fill, style.fillOpacity) && (isAbove || !hasStroke);
-  const toShape = element.getScreenCTM().inverse();
-  return lines.flatMap(probePoints).some((screenPoint) => {
-    const point = screenPoint.matrixTransform(toShape);
-    if (hasStroke && element.isPointInStroke(point)) return true;
-    return isAbove && hasFill && element.isPointInFill(point);
-  });
+  const hasFill = isAbove && covers(style.fill, style.fillOpacity);
+  if (!hasStroke && !hasFill) return false;
+
+  const { a, b, c, d, e, f } = element.getScreenCTM().inverse();
+  const toShape = ({ x, y }) => ({ x: a * x + c * y + e, y: b * x + d * y + f });
+  const isInside = (point) => element.isPointInFill(toShape(point));
+  // Probing is slow, and most texts lie well within the outline around them.
+  if (!hasFill && lines.flatMap(corners).every(isInside)) return false;
+  return lines.flatMap(probePoints).some((point) =>
+    (hasStroke && element.isPointInStroke(toShape(point))) || (hasFill && isInside(point))
+  );
+}
+
+/** @param {Box} line */
+function corners({ left, right, top, bottom }) {
+  return [left, right].flatMap((x) => [{ x, y: top }, { x, y: bottom }]);
 }
 
 /** Return whether a text is on a plate, such as a badge, which hides a shape further down. */
@@ -171,17 +205,17 @@ function hasOwnBackground(text, shape) {
   const plate = text.element.previousElementSibling;
   if (!plate?.matches("rect, circle") || plate === shape) return false;
   const position = shape.compareDocumentPosition(plate);
-  const box = plate.getBoundingClientRect();
+  const box = boxOf(plate);
   return Boolean(position & Node.DOCUMENT_POSITION_FOLLOWING) &&
     text.lines.every((line) => contains(box, line));
 }
 
-/** @param {DOMRect} line */
+/** @param {Box} line */
 function probePoints({ left, right, top, bottom }) {
   const points = [];
   for (let x = left + TOLERANCE; x <= right - TOLERANCE; x += PROBE_DISTANCE) {
     for (const y of [top + TOLERANCE, (top + bottom) / 2, bottom - TOLERANCE]) {
-      points.push(new DOMPoint(x, y));
+      points.push({ x, y });
     }
   }
   return points;

@@ -10,7 +10,7 @@ const MAX_WORDS_PER_MINUTE = 200;
 const TICK_SECONDS = 0.05;
 /** No animation is this long, in real seconds. It ends one that never finishes. */
 const MAX_SECONDS = 1200;
-/** While a caption stays, the picture is inspected again after this many real seconds. */
+/** While the picture moves, it is inspected again after this many real seconds. */
 const SAMPLE_SECONDS = 1.5;
 /**
  * JupyterLab shows 646 pixels of a notebook in a window of 1366 x 768. This leaves room for a
@@ -66,11 +66,15 @@ function currentMoment() {
 function playThrough() {
   const { captionPanel, film } = player;
   const playedShots = [];
+  let drawnCaption;
   player.seek(0, 0);
   player.play();
   for (let seconds = 0; seconds < MAX_SECONDS; seconds += TICK_SECONDS) {
-    player.scene = player._sceneAtCursor();
-    captionPanel.draw();
+    // Most of the time, the cursor stands still for the reader.
+    const hasMoved = player.scene?.time !== player.time || player.scene.count !== player.count;
+    if (hasMoved) player.scene = player._sceneAtCursor();
+    if (hasMoved || player.caption !== drawnCaption || !player.playing) captionPanel.draw();
+    drawnCaption = player.caption;
     const headline = captionPanel.headline.textContent;
     const explanation = captionPanel.explanation.textContent;
     const last = playedShots.at(-1);
@@ -138,7 +142,10 @@ function* sampledMoments() {
   yield opening;
   const ticksPerSample = Math.round(SAMPLE_SECONDS / TICK_SECONDS);
   for (const { moments } of shots) {
-    yield* moments.filter((_, tick) => tick % ticksPerSample === 0);
+    const moves = moments.filter(({ time }, tick) => time !== moments[tick - 1]?.time);
+    // The first sample after the caption's own moment finds messages halfway to their receivers.
+    const offset = Math.floor(Math.min(moves.length, ticksPerSample) / 2);
+    yield* moves.filter((_, tick) => tick === 0 || tick % ticksPerSample === offset);
   }
   yield shots.at(-1).moments.at(-1);
 }
