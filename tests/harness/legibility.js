@@ -81,6 +81,8 @@ function nameOf(element) {
 }
 
 function isVisible(element) {
+  // Chromium calls the children of a hidden SVG group visible.
+  if (element.closest("g[style*='display: none'], g[hidden]")) return false;
   return element.checkVisibility({ opacityProperty: true, visibilityProperty: true });
 }
 
