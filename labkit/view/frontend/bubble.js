@@ -2,6 +2,7 @@
 import { boxAround, overlap } from "./boxes.js";
 import { setAttribute, setText, svg } from "./dom.js";
 import { formatPoint } from "./layout.js";
+import { measureText } from "./measure.js";
 import { clamp } from "./numbers.js";
 import { clip } from "./words.js";
 
@@ -10,7 +11,7 @@ import { clip } from "./words.js";
 
 const MAX_TEXT_LENGTH = 34;
 // Sizes in pixels.
-const LETTER_WIDTH = 6.1;
+const FONT_SIZE = 11;
 const PADDING = 8;
 /** Half the bubble's height, with a small margin. */
 const HALF_HEIGHT = 12;
@@ -54,7 +55,7 @@ export class Bubble {
     if (key === this.drawnKey) return;
     this.drawnKey = key;
 
-    const halfWidth = (text.length * LETTER_WIDTH) / 2 + PADDING;
+    const halfWidth = measureText(text, FONT_SIZE) / 2 + PADDING;
     const { x, y } = bestPosition(node, halfWidth, geometry);
     this.box = boxAround({ x, y }, 2 * halfWidth, 2 * HALF_HEIGHT);
     setText(this.text, text);
@@ -86,14 +87,14 @@ function bestPosition(node, halfWidth, { size, centres, radius, panelBoxes = [] 
 
   const candidates = offsetsByPreference.map(([dx, dy]) => {
     const x = clamp(node.x + dx, halfWidth + 2, size.width - halfWidth - 2);
-    const y = node.y + dy;
+    const y = clamp(node.y + dy, HALF_HEIGHT, size.height - HALF_HEIGHT);
     const isDetached = Math.abs(x - node.x) > touchDistance + 12;
-    const coversOwnNode = dy === 0 && Math.abs(x - node.x) < touchDistance;
-    const isOutside = y < HALF_HEIGHT || y > size.height - HALF_HEIGHT;
+    const coversOwnNode = Math.abs(x - node.x) < touchDistance &&
+      Math.abs(y - node.y) < HALF_HEIGHT + radius;
     const coveredNodes = otherCentres.filter((other) =>
       Math.abs(other.x - x) < touchDistance && Math.abs(other.y - y) < HALF_HEIGHT + radius
     );
-    const penalty = isDetached || coversOwnNode || isOutside ? MISFIT_PENALTY : 0;
+    const penalty = isDetached || coversOwnNode ? MISFIT_PENALTY : 0;
     const box = boxAround({ x, y }, 2 * halfWidth, 2 * HALF_HEIGHT);
     const coveredPanels = panelBoxes.filter((panelBox) => overlap(box, panelBox));
     return { x, y, cost: coveredNodes.length + coveredPanels.length + penalty };

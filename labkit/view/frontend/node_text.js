@@ -18,7 +18,7 @@ const NAME_FONT_WEIGHT = 700;
 const LINE_HEIGHT = 1.14;
 const LETTER_HEIGHT = 0.76;
 /** For a detail, a node becomes at most this many times as wide as it is high. */
-const MAX_STRETCH = 1.4;
+const MAX_STRETCH = 1.5;
 
 /**
  * @typedef {{text: string, size: number, y: number, fontWeight: number}} Line
