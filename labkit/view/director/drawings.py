@@ -42,14 +42,20 @@ class Drawings:
         self._focus = focus
         self._narrators = narrators
         self._call_focus = call_focus
+        self._nodes_with_state: set[str] = set()
         self._current: dict[str, list[ElementData]] = {}
         # For each node that the focus draws: its elements, and those that outlast a crash.
         self._chosen: dict[str, list[ElementData]] = {}
         self._durable: dict[str, list[ElementData]] = {}
 
+    @property
+    def authors_nodes(self) -> list[str]:
+        """The nodes and clients that the focus has drawn so far."""
+        return list(self._durable)
+
     def shows_state_of(self, node: str) -> bool:
-        """Return whether records or a queue are drawn at a node."""
-        return any("items" in element for element in self._current.get(node, ()))
+        """Return whether the focus has drawn a node, or a narrator its records or its queue."""
+        return node in self._durable or node in self._nodes_with_state
 
     def read(self, step: NarratedStep, state: Mapping[str, Any] | None) -> None:
         """Draw the node of a step again.
@@ -68,12 +74,13 @@ class Drawings:
             self._chosen[node] = self._durable[node]
 
         elements = self._chosen[node] if node in self._chosen else self._ask_narrators(node)
-        # The first row of the focus counts even if it is empty, because it replaces the badge.
-        previous = self._current.get(node, None if node in self._chosen else [])
+        previous = self._current.get(node, [])
         if elements == previous:
             return
-        self.rows.append([step.seq, node, differences(previous or [], elements)])
+        self.rows.append([step.seq, node, differences(previous, elements)])
         self._current[node] = elements
+        if any("items" in element for element in elements):
+            self._nodes_with_state.add(node)
 
     def read_send(self, flight: SendRecord, seq: int) -> None:
         """Record the tag of a message, if it has one. Its step ends with the event `seq`."""

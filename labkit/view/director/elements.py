@@ -141,7 +141,8 @@ class Countdown:
         title: What runs out.
         start: The virtual time at which the bar is full.
         end: The virtual time at which it is empty.
-        timer: The name of the timer's method. The default is the node's next timer.
+        timer: The name of the timer's method. The default is the node's next timer. While no
+            such timer is set, nothing is drawn. The timeout of a `call` is not a timer.
         durable: Whether it stays, dimmed, while the node is down.
 
     Example:

@@ -90,6 +90,7 @@ class Director:
             - "captions" replace the player's captions from the index "start" on.
             - "carries" is the result of `carries`.
             - "drawings" are the new rows of elements and tags (see `drawing_rows`).
+            - "authors_nodes" lists the nodes that the focus has drawn.
             - "watched" holds each node's new labels, if the focus has a `watch` function.
             - "read" is the number of events that have been read.
             - "groups" lists the nodes in each frame, by its title.
@@ -110,6 +111,7 @@ class Director:
             "captions": self._pacing.captions[start:] + tail,
             "carries": self.carries(),
             "drawings": _rows_from(read, self._drawings.rows),
+            "authors_nodes": self._drawings.authors_nodes,
             "read": len(self._trace),
             "groups": self._groups(),
         }

@@ -58,7 +58,7 @@ const NO_PANELS_COST = 1000;
 /** The nodes of a live run move only if that saves more than this. */
 const MOVING_COST = 40;
 /** With more nodes than this, all panels go on the same side, to keep the search short. */
-const MAX_NODES_FOR_MIXED_SIDES = 12;
+const MAX_NODES_FOR_MIXED_SIDES = 8;
 
 /**
  * Where a panel goes. "away" is above a node in the upper half and below any other. "outside" is
@@ -153,10 +153,17 @@ function search(problem, fixed) {
   );
   choices.sort((a, b) => a.cost - b.cost);
 
+  // Panels only push the nodes closer together, so most choices need not be tried.
+  const leastPlacingCosts = new Map(radii.map((radius) => {
+    const choice = { ...withoutPanels(problem), radius, centres: fixed?.centres };
+    const { centres } = place(problem, choice, problem.nodes.map(() => SIDES[0]));
+    return [radius, spacingCost(centres, radius)];
+  }));
+
   /** @type {Arrangement | null} */
   let best = null;
   for (const choice of choices) {
-    if (best && choice.cost >= best.cost) break; // Placing the panels only adds to the cost.
+    if (best && choice.cost + leastPlacingCosts.get(choice.radius) >= best.cost) continue;
     const arrangement = withBestSides(problem, { ...choice, centres: fixed?.centres });
     if (!best || arrangement.cost < best.cost) best = arrangement;
   }
@@ -171,6 +178,15 @@ function radiusCost(radius, maxRadius) {
   const statusCost = radius < MIN_RADIUS_FOR_STATUS ? NO_STATUS_COST : 0;
   return statusCost + maxRadius - radius +
     SMALL_RADIUS_COST * Math.max(0, COMFORTABLE_RADIUS - radius);
+}
+
+/**
+ * @param {Point[]} centres
+ * @param {number} radius
+ */
+function spacingCost(centres, radius) {
+  const spacing = smallestSpacing(centres) - 2 * radius;
+  return SPACING_COST * Math.max(0, COMFORTABLE_SPACING - spacing) ** 2;
 }
 
 /**
@@ -208,13 +224,19 @@ function panelChoices({ nodes, clients }) {
     const cost = Math.max(0, ...allPanels.map(({ loss }) => loss));
     if (!choices.has(key)) choices.set(key, { cost, panels, clientPanels });
   }
-  /** @type {Choice} */
-  const noPanels = {
+  return [...choices.values(), withoutPanels({ nodes, clients })];
+}
+
+/**
+ * @param {{nodes: Subject[], clients: Subject[]}} problem
+ * @returns {Choice}
+ */
+function withoutPanels({ nodes, clients }) {
+  return {
     cost: NO_PANELS_COST,
     panels: new Array(nodes.length).fill(null),
     clientPanels: new Array(clients.length).fill(null),
   };
-  return [...choices.values(), noPanels];
 }
 
 /**
@@ -299,14 +321,13 @@ function place(problem, choice, sides) {
   const frames = groups.map((members) => frameAround(members.flatMap((i) => boxesByNode[i])));
   const clients = placeClients(choice.clientPanels, problem.size.height);
 
-  const spacing = smallestSpacing(centres) - 2 * radius;
   let overlapDepth = clients.excess + panelOverlaps(panels, boxesByNode, problem.obstacles, stage);
   if (!problem.onlyPanels) {
     overlapDepth += bodyOverlaps(placedBodies, stage) + frameOverlaps(frames, groups, boxesByNode);
   }
   const cost = choice.cost +
     (overlapDepth > 0.5 ? OVERLAP_COST + overlapDepth : 0) +
-    SPACING_COST * Math.max(0, COMFORTABLE_SPACING - spacing) ** 2 +
+    spacingCost(centres, radius) +
     CROSSING_COST * crossedShare(problem.links, centres, panels) +
     VARIETY_COST * new Set(sides).size;
   return { cost, radius, centres, panels, frames, clients: clients.places };

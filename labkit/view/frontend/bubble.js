@@ -17,7 +17,7 @@ const PADDING = 8;
 const HALF_HEIGHT = 12;
 
 /** A bubble that does not fit beside its node is as bad as one that covers this many others. */
-const MISFIT_PENALTY = 3;
+const MISFIT_PENALTY = 8;
 
 export class Bubble {
   /** @type {Box | null} Where it is, if it is visible. */

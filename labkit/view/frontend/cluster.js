@@ -49,7 +49,7 @@ const CLIENT_COLUMN_SHARE = 0.17;
 const MIN_NODE_WIDTH = 24;
 const MAX_NODE_WIDTH = 280;
 /** The space between a node and a panel beside it. */
-const PANEL_DISTANCE = 8;
+const PANEL_DISTANCE = 6;
 /** How far a cause's arrow is shifted from its lane, so that both directions can be seen. */
 const CAUSE_ARROW_SHIFT = 7;
 /** How far the pointer must move before a click becomes a line that cuts the network. */
@@ -448,7 +448,7 @@ export class Picture {
       return outsiders.some((point) => isWithinHull(point, side));
     });
 
-    const margin = this.radius + (this.spacing > 70 ? 17 : 8);
+    const margin = this.radius + (this.spacing > 70 ? 13 : 8);
     const hulls = sides.map((side, i) =>
       svg("path", { class: `lk-hull lk-hull-${i % HULL_COLOUR_COUNT}`, d: hullPath(side, margin) })
     );
@@ -486,7 +486,7 @@ export class Picture {
       const hasValueLines = this.valueLines.draw(id, scene.count);
       // A fill needs no room, and would mislead if only the nodes without lines had it.
       const hasCarry = !hasValueLines || film.carries[id]?.kind === "fill";
-      const hasBadge = node.badge && !film.drawings.has(id);
+      const hasBadge = node.badge && !film.drawings.replacesBadge(id);
       shape.draw(node, {
         badge: hasBadge ? badgeText(this.trace.drawn[id].badge, node.badge) : "",
         elementsText: this._panels.get(id)?.description ?? "",

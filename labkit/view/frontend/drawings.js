@@ -9,6 +9,9 @@ import { textWidth } from "./words.js";
 
 const UNCHANGED = 0;
 
+const NARROW_LETTERS = /[ .,:;!'()Ifijlrt-]/g;
+const WIDE_LETTERS = /[mwMW%]/g;
+
 // The extent of a live run is not known yet. Its elements get room to spare, so that the nodes
 // rarely have to move: at least this many items, and then twice as many each time.
 const MIN_LIVE_COUNTS = { records: 4, queue: 128 };
@@ -27,6 +30,8 @@ export class Drawings {
   combinations = new Map();
   /** @type {Map<string, string>} For each node, the longest text from the `watch` function. */
   longestLabels = new Map();
+  /** @type {string[]} The nodes and clients that the animation's `draw` function has drawn. */
+  authorsNodes = [];
 
   /** @type {Map<string, Version[]>} By node, in order. */
   _versions = new Map();
@@ -55,17 +60,19 @@ export class Drawings {
    * @param {string} text
    */
   addLabel(id, text) {
-    if (textWidth(text) <= textWidth(this.longestLabels.get(id) ?? "")) return;
+    if (roughWidth(text) <= roughWidth(this.longestLabels.get(id) ?? "")) return;
     this.longestLabels.set(id, text);
     this.demandVersion += 1;
   }
 
   /**
-   * Return whether a node's state is drawn by elements at any time.
+   * Return whether a node does without its badge: if the author draws it, or if it has a queue,
+   * whose length is what a badge usually says.
    * @param {string} id
    */
-  has(id) {
-    return this._versions.has(id);
+  replacesBadge(id) {
+    if (this.authorsNodes.includes(id)) return true;
+    return [...this.demands.get(id)?.values() ?? []].some(({ kind }) => kind === "queue");
   }
 
   /**
@@ -146,7 +153,9 @@ function applyDifferences(oldElements, differences) {
     const previous = oldElements[position];
     const { items, ...fields } = difference === UNCHANGED ? previous : difference;
     countsByKind[fields.kind] = (countsByKind[fields.kind] ?? 0) + 1;
-    const slot = `${fields.kind} ${countsByKind[fields.kind]}`;
+    // Records with a title are a card and those without are not, so they cannot share their room.
+    const look = fields.kind === "records" && !fields.title ? "bare" : "card";
+    const slot = `${fields.kind} ${countsByKind[fields.kind]} ${look}`;
     if (difference === UNCHANGED && slot === previous.slot) return previous;
     return { ...fields, ...(items && splice(previous, items)), slot };
   });
@@ -209,7 +218,18 @@ function needsKey({ patience, last }) {
 
 /** @param {(string | undefined)[]} texts */
 function longest(texts) {
-  return texts.reduce((best, text = "") => (textWidth(text) > textWidth(best) ? text : best), "");
+  return texts.reduce((best, text = "") => (roughWidth(text) > roughWidth(best) ? text : best), "");
+}
+
+/**
+ * Estimate a text's width in letters, well enough to tell which of two is wider. Measuring would
+ * take a browser, and too long for every row of a run.
+ * @param {string} text
+ */
+function roughWidth(text) {
+  const narrowCount = text.match(NARROW_LETTERS)?.length ?? 0;
+  const wideCount = text.match(WIDE_LETTERS)?.length ?? 0;
+  return textWidth(text) + (wideCount - narrowCount) / 2;
 }
 
 /** @param {DrawnItem} item */

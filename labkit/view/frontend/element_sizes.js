@@ -91,6 +91,15 @@ function flatSize(demand, limits) {
   };
 }
 
+/**
+ * Return the text that states a queue's length. An author's own title says what is counted.
+ * @param {string} title
+ * @param {string} length
+ */
+export function queueNote(title, length) {
+  return !title || title === "queue" ? `${length} waiting` : length;
+}
+
 /** @param {string} text */
 export function blockWidth(text) {
   return Math.max(MIN_BLOCK_WIDTH, measureText(text, FONT_SIZE) + BLOCK_PADDING);
@@ -105,7 +114,7 @@ const BODY_SIZES = {
   queue: queueSize,
   tally: tallySize,
   gauge: ({ text }, { width }) => barSize(`${text}.00`, width),
-  countdown: (_demand, { width }) => barSize("not set", width),
+  countdown: (_demand, { width }) => barSize("00.00 s", width),
 };
 
 /**
@@ -138,7 +147,7 @@ function recordsSize({ count, text, title, isStacked, isCut }, limits) {
  * @param {Demand} demand
  * @param {Limits} limits
  */
-function queueSize({ count, hasKey }, limits) {
+function queueSize({ count, hasKey, title }, limits) {
   /** @param {number} pitch */
   const rowsAt = (pitch) => Math.max(1, Math.ceil(count / Math.floor(limits.width / pitch)));
   const maxHeight = limits.rows * (BLOCK_HEIGHT + BLOCK_GAP);
@@ -159,7 +168,7 @@ function queueSize({ count, hasKey }, limits) {
     rows,
     pitch,
     showsKey,
-    widestNote: `${"0".repeat(String(count).length)} waiting`,
+    widestNote: queueNote(title, String(count)),
   };
 }
 

@@ -15,6 +15,7 @@ import {
   KEY_HEIGHT,
   NO_RECORDS,
   OMISSION_WIDTH,
+  queueNote,
   QUORUM_GAP,
   SQUARE_PITCH,
   SQUARE_SIZE,
@@ -285,7 +286,7 @@ function drawQueue(queue, { width, height, rows, pitch, showsKey }, moment) {
     ...[...marksByLook.values()].map(({ look, path }) => drawMarks(look, path)),
   ];
   if (showsKey) shapes.push(...drawKey(queueKey(queue, moment), height - KEY_HEIGHT / 2 + 2));
-  return { shapes, note: `${queue.count} waiting` };
+  return { shapes, note: queueNote(queue.title, String(queue.count)) };
 }
 
 /** @typedef {{retry?: boolean, stale?: boolean, colour?: string}} MarkLook */
@@ -446,6 +447,26 @@ function drawCountdown(countdown, { width }, moment) {
 }
 
 /**
+ * Return the pending timers that a countdown without times may stand for.
+ * @param {DrawnElement} countdown
+ * @param {SceneNode | undefined} node
+ */
+function timersOf({ timer }, node) {
+  const timers = Object.values(node?.record.timers ?? {});
+  return timers.filter(({ name, due }) => due != null && (timer === undefined || name === timer));
+}
+
+/**
+ * Return whether an element is the countdown of a timer that is not set.
+ * @param {DrawnElement} element
+ * @param {SceneNode | undefined} node
+ */
+export function isIdle(element, node) {
+  if (element.kind !== "countdown" || element.end !== undefined) return false;
+  return !timersOf(element, node).length;
+}
+
+/**
  * Return how much of a countdown remains, as a fraction and as text.
  * @param {DrawnElement} countdown
  * @param {Moment} moment
@@ -453,9 +474,7 @@ function drawCountdown(countdown, { width }, moment) {
 function countdownAt(countdown, { time, node }) {
   let { start, end } = countdown;
   if (end === undefined) {
-    const timers = Object.values(node?.record.timers ?? {})
-      .filter(({ name, due }) => due != null && [undefined, name].includes(countdown.timer));
-    if (!timers.length) return { fraction: 0, text: "not set" };
+    const timers = timersOf(countdown, node);
     const nextTimer = timers.reduce((best, timer) => (timer.due < best.due ? timer : best));
     start = nextTimer.set;
     end = nextTimer.due;

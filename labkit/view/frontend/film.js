@@ -108,10 +108,11 @@ export class Film {
    * @param {Story} story
    * @param {boolean} isLive
    */
-  _addRows({ drawings = [], watched, groups = {}, read = 0 }, isLive) {
+  _addRows({ drawings = [], authors_nodes = [], watched, groups = {}, read = 0 }, isLive) {
     /** @param {[number, ...unknown[]]} row */
     const isNew = ([seq]) => seq >= this.read;
     this.drawings.add(drawings.filter(isNew), isLive);
+    this.drawings.authorsNodes = authors_nodes;
     if (watched) this.watched ??= {};
     for (const [id, rows] of Object.entries(watched ?? {})) {
       this.watched[id] ??= [];

@@ -28,6 +28,8 @@ const TEXT_BELOW_OFFSET = 19;
 const TIMER_DISTANCE = 6;
 /** The space around a circle for its timer and the ring that marks it. */
 const HALO = 9;
+/** Which of a node's texts is the widest is only estimated, so it gets this much to spare. */
+const WIDTH_ALLOWANCE = 2;
 const CROWN_HEIGHT = 14;
 const BADGE_HEIGHT = 18;
 const BADGE_PADDING = 12;
@@ -309,8 +311,8 @@ export function nodeExtent(id, radius, { label, badge }) {
   const { lines, halfWidth } = inscribe(id, [label ?? TYPICAL_STATUS], room);
   const halo = Math.min(HALO, radius / 3);
   const boxes = [{
-    left: -halfWidth - halo,
-    right: halfWidth + halo,
+    left: -halfWidth - halo - WIDTH_ALLOWANCE,
+    right: halfWidth + halo + WIDTH_ALLOWANCE,
     top: -radius - CROWN_HEIGHT * crownScale(radius) - 3,
     bottom: radius + halo,
   }];

@@ -3,7 +3,7 @@ import { ELEMENT_GAP, FRAME_TITLE_HEIGHT } from "./arrangement.js";
 import { classes, setAttribute, svg } from "./dom.js";
 import { isBlank } from "./drawings.js";
 import { BOLD, FONT_SIZE } from "./element_sizes.js";
-import { clockReading, describeElement, drawElement } from "./elements.js";
+import { clockReading, describeElement, drawElement, isIdle } from "./elements.js";
 import { formatPoint } from "./layout.js";
 import { measureText } from "./measure.js";
 import { clamp } from "./numbers.js";
@@ -49,7 +49,9 @@ export class PanelShape {
     const { box, sizes } = this.panel;
     const { current, previous } = drawings.at(this.id, scene.count);
     const allElements = node?.record.member === false ? [] : current?.elements ?? [];
-    const elements = allElements.filter((element) => sizes.has(element.slot) && !isBlank(element));
+    const elements = allElements.filter((element) =>
+      sizes.has(element.slot) && !isBlank(element) && !isIdle(element, node)
+    );
     const isChangedNow = current?.seq >= scene.step[0];
     const anchor = clamp((this.centre.x - box.left) / (box.right - box.left), 0, 1);
 

@@ -83,7 +83,7 @@ function subject({ film: { drawings }, drawnValues }, id) {
  */
 function nodeSubject(trace, id, index) {
   const { drawings } = trace.film;
-  const badgeName = drawings.has(id) ? undefined : trace.drawn[id]?.badge;
+  const badgeName = drawings.replacesBadge(id) ? undefined : trace.drawn[id]?.badge;
   const texts = {
     label: drawings.longestLabels.get(id),
     badge: badgeName && badgeText(badgeName, "000"),

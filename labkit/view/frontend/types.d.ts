@@ -214,6 +214,8 @@ export interface Story {
   watched?: Record<string, [seq: number, text: string, colour: string | null][]>;
   /** Every change in the nodes' elements, and the messages' tags. */
   drawings?: DrawingRow[];
+  /** The nodes and clients that the `draw` function has drawn. */
+  authors_nodes?: string[];
   /** The nodes in each frame, by its title. */
   groups?: Record<string, string[]>;
   /** How many events the director has read. */
