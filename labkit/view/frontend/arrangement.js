@@ -22,7 +22,7 @@ import { MAX_ASPECT_RATIO, smallestSpacing } from "./layout.js";
 
 // All lengths are in pixels.
 const RADII = [37, 34, 31, 28, 24, 20, 16, 12, 9];
-const PANEL_WIDTHS = [460, 380, 300, 240, 195, 160, 130, 100];
+const PANEL_WIDTHS = [460, 380, 300, 240, 195, 170, 150, 130, 100];
 const PANEL_ROWS = [9, 6, 4, 3, 2, 1];
 /** The widths of panels that are only rows of squares. */
 const SQUARES_WIDTHS = [110, 70, 45];

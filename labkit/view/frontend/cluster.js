@@ -41,6 +41,8 @@ const HULL_COLOUR_COUNT = 4;
 const CLIENT_SPACING_FOR_TEXT_BELOW = 56;
 /** A client's box is this wide, and grows to the right if its name needs more. */
 const MIN_CLIENT_WIDTH = 54;
+const CLIENT_HEIGHT = 30;
+const MIN_CLIENT_HEIGHT = 16;
 /** The space left of the clients' boxes, and between their column and the nodes. */
 const CLIENT_MARGIN = 7;
 /** The clients' column is at least this wide, so that their messages can be seen to fly. */
@@ -332,7 +334,7 @@ export class Picture {
     const { x, y } = this.centres.get(id);
     const left = x - MIN_CLIENT_WIDTH / 2;
     const width = clientBoxWidth(id);
-    const box = boxAround({ x: left + width / 2, y }, width, 30);
+    const box = boxAround({ x: left + width / 2, y }, width, CLIENT_HEIGHT);
     if (!text) return [box];
     const textWidth = clientTextWidth(text);
     const start = this._hasClientTextBelow() ? { x: left, y: y + 28 } : { x: box.right, y };
@@ -344,13 +346,16 @@ export class Picture {
     const { x, y } = this.centres.get(id);
     const left = -MIN_CLIENT_WIDTH / 2;
     const width = clientBoxWidth(id);
+    // Many clients share the picture's height.
+    const spacing = this.size.height / (this.trace.clients.length + 1);
+    const height = clamp(spacing - 2, MIN_CLIENT_HEIGHT, CLIENT_HEIGHT);
     const textPosition = this._hasClientTextBelow()
       ? { x: left, y: 28 }
       : { x: left + width + 5, y: 0 };
     return svg(
       "g",
       { class: "lk-client", role: "img", transform: `translate(${x} ${y})` },
-      svg("rect", { x: left, y: -15, width, height: 30, rx: 7 }),
+      svg("rect", { x: left, y: -height / 2, width, height, rx: 7 }),
       svg("text", { x: left + width / 2, dy: "0.35em" }, id),
       svg("text", { class: "lk-state", ...textPosition, dy: "0.35em" }),
     );
