@@ -226,10 +226,8 @@ class Pacing:
         if self._attach_to_open(caption, occasion.time, occasion.last_due):
             return
         summary_template = caption.words[0]
-        is_summary_due = self._skips_since_summary >= SKIPS_PER_SUMMARY * (
-            self._summaries_shown + 1
-        )
-        if summary_template and is_summary_due:
+        skips_needed = SKIPS_PER_SUMMARY * (self._summaries_shown + 1)
+        if summary_template and self._skips_since_summary >= skips_needed:
             self._summaries_shown += 1
             self._skips_since_summary = 0
             self._open(replace(caption, weight=DETAIL), summary_template, occasion)

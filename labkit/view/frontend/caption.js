@@ -94,7 +94,8 @@ export class CaptionPanel {
     if (keyMessage >= 0) {
       const sender = trace.node[keyMessage];
       const label = film.labels.get(trace.id[keyMessage]);
-      setText(this.whatIfButton.lastChild, `What if ${sender}'s “${label}” is lost?`);
+      const question = formatPhrase(["What if {}'s “{}” is lost?", sender, label]);
+      setText(this.whatIfButton.lastChild, question);
     }
     this.problems.hidden = !film.problems.length;
     setText(this.problems, film.problems.join("\n"));

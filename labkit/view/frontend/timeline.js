@@ -17,8 +17,8 @@ const SCROLL_ANCHOR = 0.4;
 
 /** A chapter's name takes two lines if it has more characters than this. */
 const MAX_ONE_LINE_LENGTH = 16;
-/** A caption fits in this. A longer name, such as an error's text, loses its last words. */
-const MAX_NAME_LENGTH = 110;
+/** A longer description of a violation would take up much of the timeline. */
+const MAX_VIOLATION_LENGTH = 60;
 
 export class Timeline {
   /** @type {Chapter[]} The chapters that are shown. */
@@ -192,7 +192,8 @@ export class Timeline {
     const name = formatPhrase(chapter.name).replace(/\.$/, "");
     let heading = name;
     let subheading = formatSeconds(chapter.from, 2);
-    if (firstCaption.kind === "violation" && !this._namesViolation) heading = "Violation";
+    const fitsViolation = this._namesViolation && name.length <= MAX_VIOLATION_LENGTH;
+    if (firstCaption.kind === "violation" && !fitsViolation) heading = "Violation";
     const isOrdinary = !["fault", "violation"].includes(firstCaption.kind);
     if (isOrdinary && !this._namesSteps) heading = `from ${formatSeconds(chapter.from)}`;
     if (isGap(firstCaption)) {
@@ -278,11 +279,7 @@ function fillBlock(block, { kind, weight, heading, subheading }) {
 function inTwoLines(name) {
   if (name.length <= MAX_ONE_LINE_LENGTH) return name;
   const words = name.split(" ");
-  const wordCount = words.length;
-  while (words.length > 1 && words.join(" ").length > MAX_NAME_LENGTH) words.pop();
-  if (words.length < wordCount) words.push("…");
-
-  const halfLength = words.join(" ").length / 2;
+  const halfLength = name.length / 2;
   let firstLine = words.shift();
   while (words.length > 1 && firstLine.length + words[0].length / 2 < halfLength) {
     firstLine += ` ${words.shift()}`;
