@@ -41,3 +41,18 @@ def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
     view.play()
     view.expect_stop("Shown to you")
     assert not game.was_reached
+
+
+def test_a_line_drawn_between_the_nodes_splits_them(page: Page):
+    game = Game(COUNTING)
+    view = show_without_jupyter(page, game)
+    picture = view.box.locator(".lk-picture").bounding_box()
+    top_node = view.node("n1").locator(".lk-ring").bounding_box()
+    below_top_node = top_node["y"] + top_node["height"] + 20
+    page.mouse.move(picture["x"] + 5, below_top_node)
+    page.mouse.down()
+    page.mouse.move(picture["x"] + picture["width"] - 5, below_top_node, steps=2)
+    page.mouse.up()
+    view.press("Heal")
+    split, heal = game.attempt.moves
+    assert (sorted(split.args), heal.verb) == ([["n1"], ["n2", "n3"]], "heal")
