@@ -215,6 +215,20 @@ def test_the_still_picture_states_the_elements_in_words():
     assert "sent: 5 of 200" in fragment
 
 
+def test_a_gauge_with_a_unit_does_not_state_its_maximum():
+    cluster = overloaded(0.01)
+    gauge = Gauge(6, maximum=30, title="sent", unit="a second")
+    replay = Replay(cluster, at=cluster.now, draw=lambda node, state: [gauge])
+    assert "sent: 6 a second" in replay.fragment()
+
+
+def test_the_player_is_told_the_capacity_of_a_queue():
+    trace = overloaded(0.01).trace
+    focus = Focus(draw=lambda node, state: [Queue([Item()], capacity=8)])
+    (queue,) = elements_after(story(trace, focus)["drawings"], len(trace))["server"]
+    assert (queue["count"], queue["slots"]) == (1, 8)
+
+
 def test_a_run_that_is_taken_over_keeps_its_drawing():
     focus = Focus(draw=draw_queue, messages=tag_job, groups={"A": ["server"]})
     assert focus.for_any_run() == focus

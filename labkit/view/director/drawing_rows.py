@@ -111,6 +111,7 @@ def _queue_data(queue: Queue) -> ElementData:
         "items": [_waiting_item_data(item) for item in items[:MAX_QUEUE_ITEMS]],
         "count": len(items),
         "patience": _optional_number(queue.patience, "Queue.patience"),
+        "slots": _optional_number(queue.capacity, "Queue.capacity"),
     }
 
 
@@ -140,6 +141,7 @@ def _gauge_data(gauge: Gauge) -> ElementData:
         "kind": "gauge",
         "value": _number(gauge.value, "Gauge.value"),
         "maximum": maximum,
+        "unit": str(gauge.unit),
         "threshold": _optional_number(gauge.threshold, "Gauge.threshold"),
         "colour": gauge.colour,
     }
@@ -272,6 +274,8 @@ def _describe(element: ElementData, time: float) -> str:
             text = f"{element['count']} waiting"
         case "tally" if element["voters"] or "title" in element:
             text = f"{', '.join(element['voters']) or 'none'} ({element['needed']} needed)"
+        case "gauge" if "unit" in element:
+            text = f"{element['value']:.3g} {element['unit']}"
         case "gauge":
             text = f"{element['value']:.3g} of {element['maximum']:g}"
         case "countdown" if "end" in element:

@@ -69,6 +69,7 @@ class Queue:
         items: What is waiting, the next to be served first.
         title: What the queue is called.
         patience: An item looks stale once it has waited this many virtual seconds.
+        capacity: The most items that can wait, if there is a limit. The grid is made for them.
         durable: Whether it stays, dimmed, while the node is down.
 
     Example:
@@ -80,6 +81,7 @@ class Queue:
     title: str = "queue"
     _: KW_ONLY
     patience: float | None = None
+    capacity: int | None = None
     durable: bool = False
 
 
@@ -116,6 +118,7 @@ class Gauge:
         maximum: The value at which the bar is full.
         title: What it measures.
         threshold: A value that is marked on the bar.
+        unit: What follows the number, in place of the maximum. Use it if that is only a scale.
         colour: One of the colours of docs/captions.md, or None.
         durable: Whether it stays, dimmed, while the node is down.
 
@@ -129,6 +132,7 @@ class Gauge:
     title: str = ""
     _: KW_ONLY
     threshold: float | None = None
+    unit: str = ""
     colour: str | None = None
     durable: bool = False
 

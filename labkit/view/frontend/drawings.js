@@ -187,12 +187,13 @@ function splice(previous, [dropped, kept, ...added]) {
  */
 function grownDemand(demand, element, isLive) {
   const { kind } = element;
-  let count = element.slots ?? element.length ?? 0;
+  let count = Math.max(element.slots ?? 0, element.length ?? 0);
   let texts = element.voters ?? [];
   if (kind === "records") texts = itemsOf(element).map(recordText);
   if (kind === "gauge") texts = [gaugeText(element)];
 
-  if (isLive && (kind === "queue" || kind === "records") && !element.stacked) {
+  const mayGrow = kind === "queue" ? !element.slots : kind === "records" && !element.stacked;
+  if (isLive && mayGrow) {
     const minimum = MIN_LIVE_COUNTS[kind];
     count = Math.max(minimum, 2 ** Math.ceil(Math.log2(count)));
     texts = [...texts, MIN_LIVE_TEXT];
@@ -238,7 +239,8 @@ export function recordText({ text = "", retry }) {
 }
 
 /** @param {DrawnElement} gauge */
-export function gaugeText({ value, maximum }) {
+export function gaugeText({ value, maximum, unit }) {
+  if (unit) return `${formatNumber(value)} ${unit}`;
   return `${formatNumber(value)} of ${formatNumber(maximum)}`;
 }
 

@@ -306,10 +306,11 @@ export interface DrawnElement {
   patience?: number;
   voters?: string[];
   needed?: number;
-  /** The number of a tally's slots. */
+  /** The number of a tally's slots, or the capacity of a queue. */
   slots?: number;
   value?: number;
   maximum?: number;
+  unit?: string;
   threshold?: number;
   colour?: string;
   start?: number;
