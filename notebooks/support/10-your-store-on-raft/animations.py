@@ -12,6 +12,7 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import (
     Element,
+    Gauge,
     Item,
     Label,
     NarratedStep,
@@ -22,6 +23,7 @@ from labkit.view.director import (
 )
 
 TINTS = {"go": "tint1", "turn": "tint2"}
+DISTANCE = 10  # the metres that Ann orders
 
 
 def places(cluster: Cluster) -> Replay:
@@ -51,23 +53,23 @@ def places(cluster: Cluster) -> Replay:
 
 def explore(cluster: Cluster) -> Replay:
     """Replicas apply a nondeterministic command."""
-    first_move: dict[str | None, float] = {}  # the time, by replica
-    for event in cluster.trace.select("state"):
-        if event.time > 0 and ("place" in event.data or "way" in event.data):
-            first_move.setdefault(event.node, event.time)
+    moves = [event for event in cluster.trace.select("state") if event.data.get("moves")]
+    # Only the first replica to make each choice is captioned.
+    example_of: dict[str, str | None] = {}
+    for event in moves:
+        example_of.setdefault(event.data["moves"][0], event.node)
 
     def caption_apply(step: NarratedStep) -> str | None:
-        if step.time > first_move[step.node]:
+        move = step.changed["moves"][0]
+        if step.node != example_of[move]:
             return None
-        verbs = {"place": "drives", "way": "turns"}
-        actions = [verb for name, verb in verbs.items() if name in step.changed]
-        return f"{step.node} applies “explore” and {join_names(actions)}."
+        return f"At {step.node}, the first “explore” becomes “{move}”."
 
-    start = min(first_move.values(), default=0.02) - 0.02
+    start = moves[0].time - 0.02
     return _replay_rover(
         cluster,
         "Does the same log give the same state?",
-        {"place": caption_apply, "way": caption_apply},
+        {"moves": caption_apply},
         start,
         _describe_agreement(cluster),
         draw=_draw_moves,
@@ -79,7 +81,7 @@ def done(cluster: Cluster) -> Replay:
 
     def order(step: NarratedStep) -> str | None:
         replied = any(flight.name == "Done" for flight in step.sent)
-        return f"{step.node} tells Ann “done” before her orders are committed." if replied else None
+        return f"{step.node} says “done” before the commit." if replied else None
 
     def log(step: NarratedStep) -> str | None:
         has_shrunk = len(step.changed["log"]) < len(step.before["log"])
@@ -90,9 +92,7 @@ def done(cluster: Cluster) -> Replay:
         f"Ann was told that {cluster.nodes['ann'].done} orders were done.",
     )
     says = {"Order": order, "log": log, "role": _caption_election}
-    return _replay_rover(
-        cluster, "Is an order done once the leader has it?", says, _partition_time(cluster), outcome
-    )
+    return _replay_rover(cluster, "When is an order done?", says, _partition_time(cluster), outcome)
 
 
 def twice(cluster: Cluster) -> Replay:
@@ -138,7 +138,12 @@ def where(cluster: Cluster) -> Replay:
         f"The rover is at {max(_places(cluster).values())} m.",
     )
     return _replay_rover(
-        cluster, "Can a leader answer a read on its own?", says, _partition_time(cluster), outcome
+        cluster,
+        "Can a leader read alone?",
+        says,
+        _partition_time(cluster),
+        outcome,
+        draw=_draw_place,
     )
 
 
@@ -168,7 +173,7 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
         return f"{state['done']} done", None
     if "place" not in state:
         return None
-    return f"at {state['place']} m", "blue" if state.get("role") == "leader" else None
+    return f"{state['place']} m", "blue" if state.get("role") == "leader" else None
 
 
 def _draw_moves(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -178,20 +183,32 @@ def _draw_moves(node: str, state: Mapping[str, Any]) -> list[Element]:
     return [Records([Item(move, colour=TINTS.get(move)) for move in state["moves"]])]
 
 
+def _draw_place(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw how far a computer believes the rover to have come."""
+    if "place" not in state:
+        return []
+    return [Gauge(state["place"], maximum=DISTANCE, title="rover", unit="m")]
+
+
 def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw the orders in a log, by their numbers if they have any."""
+    """Draw the orders in a log, by their numbers if they have any. A repetition is red."""
     if "log" not in state:
         return []
     items = []
+    previous_command = None
     for index, entry in enumerate(state["log"], start=1):
         command = entry["command"]
         if command is None:  # the entry with which a leader begins its term
             continue
-        text = command if isinstance(command, str) else f"#{command[0]}"
+        is_numbered = not isinstance(command, str)
+        text = str(command[0]) if is_numbered else command
         if index > state["commit_index"]:
             items.append(Item(text, colour="amber", tentative=True))
+        elif is_numbered and command == previous_command:
+            items.append(Item(text, colour="red"))
         else:
             items.append(Item(text, colour="green"))
+        previous_command = command
     return [Records(items, title="log")]
 
 
@@ -199,6 +216,8 @@ def _tag(flight: SendRecord) -> Tag | None:
     message = flight.message
     if flight.name == "Drive":
         return Tag(colour=TINTS.get(message["order"]))
+    if flight.name == "Done":
+        return Tag(colour="green")
     if flight.name == "There":
         return Tag(f"at {message['place']} m")
     return None

@@ -25,10 +25,13 @@ from labkit.view.director import (
 )
 
 LONG_QUEUE = 3  # the number of waiting orders from which a queue gets a caption
+SECONDS_BEFORE_REPORT = 2.0  # in which the reader sees the herd follow the previous report
 
 
 def label(node: str, state: Mapping[str, Any]) -> Label:
-    """Say whether a server is working."""
+    """Say whether a server is working, and how many orders the balancer has open."""
+    if "open" in state:
+        return f"{sum(state['open'].values())} open", None
     if "queue" not in state:
         return "", None
     if not state["active"]:
@@ -36,10 +39,10 @@ def label(node: str, state: Mapping[str, Any]) -> Label:
     return "busy", "amber" if state["queue"] else None
 
 
-def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw each server's queue, and the orders that went wrong."""
+def draw(node: str, state: Mapping[str, Any], capacity: int | None = None) -> list[Element]:
+    """Draw each server's queue, which may have a `capacity`, and the orders that went wrong."""
     if "queue" in state:
-        return [Queue([Item()] * state["queue"], title="waiting")]
+        return [Queue([Item()] * state["queue"], capacity=capacity)]
     if "served" not in state:
         return []
     outcomes = [Item(f"{state['served']} served", colour="green")]
@@ -51,9 +54,10 @@ def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 
 def tag(flight: SendRecord) -> Tag | None:
-    """Make the orders stand out, and the replies that are bad news."""
+    """Mark the orders, and tell good replies from bad ones."""
     tags = {
         "Request": Tag(),
+        "Response": Tag(colour="green"),
         "Busy": Tag("full", colour="red"),
         "Failed": Tag("error", colour="red"),
     }
@@ -84,15 +88,23 @@ def busy(cluster: Cluster) -> Replay:
     )
 
 
-def stale(cluster: Cluster, start: float) -> Replay:
+def stale(cluster: Cluster, reported_at: float) -> Replay:
     """Between two reports, all orders go to the server that had the shortest queue."""
 
     def draw_with_report(node: str, state: Mapping[str, Any]) -> list[Element]:
         if "reported" in state:
-            return [_draw_counts(state["reported"], "orders, as last reported")]
+            return [_draw_counts(state["reported"], "latest report")]
         return draw(node, state)
 
-    orders_by_server = _count_dispatched_orders(cluster, start)
+    def caption_report(step: NarratedStep) -> str:
+        lengths = step.changed["reported"]
+        return f"A new report says that {min(lengths, key=lengths.get)} is idle."
+
+    def caption_herd(step: NarratedStep) -> str | None:
+        has_grown = step.changed["queue"] > max(step.before["queue"], LONG_QUEUE)
+        return f"Every order goes to {step.node}." if has_grown else None
+
+    orders_by_server = _count_dispatched_orders(cluster, reported_at)
     server, count = orders_by_server.most_common(1)[0]
     outcome = (
         f"{server} got {count} of the last {orders_by_server.total()} orders.",
@@ -104,8 +116,8 @@ def stale(cluster: Cluster, start: float) -> Replay:
         watch=label,
         draw=draw_with_report,
         messages=tag,
-        says={"queue": _queue_caption},
-        start=start,
+        says={"reported": caption_report, "queue": caption_herd},
+        start=reported_at - SECONDS_BEFORE_REPORT,
         outcome=outcome,
     )
 
@@ -123,7 +135,7 @@ def faulty(cluster: Cluster, start: float) -> Replay:
 
     def caption_failure(step: NarratedStep) -> str:
         if step.node == "balancer":
-            return "s1 fails an order at once, so it looks least busy."
+            return "s1 fails at once, so it never looks busy."
         return "The customer gets an error."
 
     orders_by_server = _count_dispatched_orders(cluster, 0.0)

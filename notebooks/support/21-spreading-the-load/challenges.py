@@ -7,13 +7,14 @@ setting, and confirms the highest loads that are stated here.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Any
 
 from labkit import Cluster, on
 from labkit.authoring import Attempt, Challenge, Goal, Parameter
 from labkit.protocols.load_balancing import Crowd, Request, Server, by, shop
 from labkit.protocols.load_balancing.nodes.policies import LeastConnections, Random, RoundRobin
-from labkit.view.director import Countdown, Element, Focus, Label
+from labkit.view.director import Focus, Label
 
 from . import animations
 
@@ -54,7 +55,9 @@ def uneven_shop(load: int, policy: str) -> Cluster:
 
     servers = [SmallServer, SmallServer, SmallServer, OldServer]
     nodes = shop(by(POLICIES[policy]), crowd=Customers, server=servers)
-    return Cluster(nodes=nodes, seed=SEED, latency=0.05)
+    cluster = Cluster(nodes=nodes, seed=SEED, latency=0.05)
+    cluster.run(2.0)  # the layout follows who talks to whom, so it needs a few orders
+    return cluster
 
 
 def label(node: str, state: Mapping[str, Any]) -> Label:
@@ -66,26 +69,20 @@ def label(node: str, state: Mapping[str, Any]) -> Label:
     return animations.label(node, state)
 
 
-def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw the shop, and the time for which it must still keep up."""
-    elements = animations.draw(node, state)
-    if node == "crowd" and not state["refused"]:
-        elements.append(Countdown("two minutes", start=0.0, end=TRIAL_SECONDS))
-    return elements
-
-
 def has_kept_up(cluster: Cluster) -> bool:
     """Return whether the trial is over, and nobody has been turned away."""
     return cluster.now >= TRIAL_SECONDS and not cluster.nodes["crowd"].refused
 
 
-def status(cluster: Cluster, load: int) -> str:
+def status(cluster: Cluster, load: int, policy: str) -> str:
     """Say how the trial is going."""
     if cluster.nodes["crowd"].refused:
         return f"At {load} a second, orders were turned away. Try another setting."
-    if has_kept_up(cluster):
-        return f"The shop has kept up with {load} a second. Is that the most?"
-    return f"Nobody has been turned away in {cluster.now:.0f} of {TRIAL_SECONDS} s."
+    if not has_kept_up(cluster):
+        return f"{cluster.now:.0f} of {TRIAL_SECONDS} s, and nobody turned away."
+    limit = BEST_LIMIT if policy == "least connections" else ROUND_ROBIN_LIMIT
+    advice = "Try a higher load." if load < limit else "At a higher load, it would not."
+    return f"The shop has kept up with {load} a second. {advice}"
 
 
 def round_robin_at_its_limit(cluster: Cluster, load: int) -> str | None:
@@ -93,8 +90,8 @@ def round_robin_at_its_limit(cluster: Cluster, load: int) -> str | None:
     if load < ROUND_ROBIN_LIMIT or not has_kept_up(cluster):
         return None
     return (
-        f"Round robin carries only {load} orders a second, although the servers could do 6.7. "
-        "It gives s4 a quarter of the orders, so the slowest server sets the limit for all."
+        f"Round robin carries {load} orders a second, of a possible 6.7. "
+        "All get equal shares, so the slowest server sets the limit."
     )
 
 
@@ -103,8 +100,8 @@ def shop_at_its_limit(cluster: Cluster, load: int, policy: str) -> str | None:
     if load < BEST_LIMIT or not has_kept_up(cluster):
         return None
     return (
-        f"With {policy}, the same servers carry {load} orders a second, 90% of their capacity. "
-        "Nobody told the balancer that s4 is slow: its unanswered orders show it."
+        f"With {policy}, the shop carries {load} orders a second, 90% of its capacity. "
+        "A slow server answers later, so it gets fewer orders."
     )
 
 
@@ -147,7 +144,13 @@ CHALLENGES = (
             Parameter("load", "Load", values=range(1, 9), default=5, unit="orders a second"),
             Parameter("policy", "Policy", values=tuple(POLICIES), default="round robin"),
         ),
-        focus=Focus(watch=label, draw=draw, messages=animations.tag),
+        focus=Focus(
+            watch=label,
+            draw=partial(animations.draw, capacity=ROOM),
+            messages=animations.tag,
+            says={"refused": "A full queue turns an order away."},
+            outcome=lambda cluster: f"{cluster.nodes['crowd'].served} orders have been served.",
+        ),
         speed=SPEED,
         status=status,
         horizon=TRIAL_SECONDS + 5,

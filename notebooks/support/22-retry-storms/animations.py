@@ -42,16 +42,19 @@ def label(node: str, state: Mapping[str, Any]) -> Label:
     return "serving", "green"
 
 
-def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw the server's queue, and what the customers send and get."""
+def draw(node: str, state: Mapping[str, Any], room: int | None = None) -> list[Element]:
+    """Draw the server's queue, with its `room` if limited, and what the customers send and get."""
     if "line" in state:
-        return _draw_server(state)
+        return _draw_server(state, room)
     return _draw_customers(state)
 
 
-def _draw_server(state: Mapping[str, Any]) -> list[Element]:
+def _draw_server(state: Mapping[str, Any], room: int | None) -> list[Element]:
     waiting = [Item(since=sent_at, retry=is_retry) for sent_at, is_retry in state["line"]]
-    elements: list[Element] = [Queue(waiting, patience=TIMEOUT)]
+    queue = Queue(
+        waiting, title=f"queue: serves {CAPACITY} a second", patience=TIMEOUT, capacity=room
+    )
+    elements: list[Element] = [queue]
     if state["pause"]:
         start, end = state["pause"]
         elements.append(Countdown("pause", start=start, end=end))
@@ -63,14 +66,15 @@ def _draw_customers(state: Mapping[str, Any]) -> list[Element]:
     sending = Gauge(
         round(rate),
         maximum=FULL_SENDING_RATE,
-        title=f"sent a second (capacity {CAPACITY})",
+        title="sent",
         threshold=CAPACITY,
+        unit="a second",
         colour="red" if round(rate) > CAPACITY else None,
     )
     in_time = Item("✓", colour="green")
     too_late = Item("✕", colour="red")
     replies = [in_time if was_in_time else too_late for was_in_time in state["were_in_time"]]
-    elements: list[Element] = [sending, Records(replies, title="latest replies: in time?")]
+    elements: list[Element] = [sending, Records(replies, title="latest replies in time")]
 
     if state["budget"] is not None:
         budget = Gauge(state["budget"], maximum=Customers.BURST, title="retry budget", threshold=1)
@@ -91,20 +95,22 @@ def tag(flight: SendRecord) -> Tag | None:
     return Tag(colour="green")
 
 
+def caption_pause(step: NarratedStep) -> str:
+    """Caption the start or the end of the server's pause."""
+    if step.changed["pause"]:
+        return "The server pauses. Requests keep coming."
+    return "The server resumes, with the oldest request."
+
+
 def outage(cluster: Cluster, title: str) -> Replay:
     """The service, from just before the server's pause to the end of the run."""
     states = cluster.trace.select("state", node="server")
     paused_at, resumed_at = next(event.data["pause"] for event in states if event.data.get("pause"))
 
-    def caption_pause(step: NarratedStep) -> str:
-        if step.changed["pause"]:
-            return "The server pauses. Requests keep coming."
-        return "The server resumes, with the oldest request."
-
     def caption_rate(step: NarratedStep) -> str | None:
         # A second after the pause, so that the reader has seen the first wasted replies.
         if step.time > resumed_at + 1 and step.changed["sending_rate"] > 2 * CAPACITY:
-            return "Requests come twice as fast as the server can work."
+            return "The load is now over twice the capacity."
         return None
 
     def caption_success(step: NarratedStep) -> str | None:
@@ -119,8 +125,8 @@ def outage(cluster: Cluster, title: str) -> Replay:
     )
     says = {
         "pause": caption_pause,
-        "retries": "After a second without a reply, customers retry (↻).",
-        "refused_retries": "The budget is used up. It refuses further retries.",
+        "retries": "A request times out (✕), and is retried (◆).",
+        "refused_retries": "The budget is used up: a retry is refused.",
         "late_replies": "Its reply is too late: that work was wasted.",
         "sending_rate": caption_rate,
         "served": caption_success,

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from labkit import Cluster, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
 from labkit.protocols.load_balancing import Request
 from labkit.view.director import Focus
 
-from .animations import draw, label, tag
+from .animations import caption_pause, draw, label, tag
 from .service import CAPACITY, Customers, Pause, TicketServer
 
 NORMAL_LOAD = 60  # percent of the capacity
@@ -176,7 +178,12 @@ CHALLENGES = (
             ),
             Parameter("retries", "Retries", values=(1, 2, 3), default=3, apply=set_retries),
         ),
-        focus=Focus(watch=label, draw=draw, messages=tag),
+        focus=Focus(
+            watch=label,
+            draw=partial(draw, room=ObservedServer.BACKLOG),
+            messages=tag,
+            says={"pause": caption_pause},
+        ),
         speed=SPEED,
         status=status,
         horizon=75.0,  # a pause, and then a recovery from a full queue

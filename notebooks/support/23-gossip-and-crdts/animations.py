@@ -61,10 +61,9 @@ def doors(museum: Cluster) -> Replay:
         return f"says {visitors}", "red" if has_lost_its_own else None
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-        title = f"counted, of {visitor_total} visitors"
         return [
-            Gauge(state["visitors"], maximum=visitor_total, title=title),
-            Records(_entries(state["state"]), title="state"),
+            Gauge(state["visitors"], maximum=visitor_total, title="visitors"),
+            Records(_entries(state["state"])),
         ]
 
     def tag(flight: SendRecord) -> Tag | None:
@@ -92,7 +91,7 @@ def doors(museum: Cluster) -> Replay:
 
 
 def _entries(door_state: Mapping[str, float]) -> list[str]:
-    return [f"{key} {round(value, 2)}" for key, value in door_state.items()]
+    return [f"{key} {round(value, 2)}" for key, value in sorted(door_state.items())]
 
 
 class Items(Message):
@@ -180,7 +179,7 @@ def lists(phones: Cluster, title: str) -> Replay:
             return f"{name} adds {item}, with the new tag {tags}."
         return f"{name} removes {item}: a tombstone for {tags}."
 
-    final_lists = [
+    anns_list, bobs_list = [
         f"{name.title()}'s list: {', '.join(phone.value) or 'nothing'}."
         for name, phone in phones.nodes.items()
     ]
@@ -189,12 +188,12 @@ def lists(phones: Cluster, title: str) -> Replay:
     return Replay(
         phones,
         title=title,
-        watch=lambda node, state: ("", None),
+        watch=lambda node, state: ("phone", None),
         draw=_draw_list,
         messages=_tag_list,
         says=says,
         start=start,
-        outcome=" ".join(final_lists),
+        outcome=(bobs_list, anns_list),
     )
 
 
@@ -248,7 +247,7 @@ def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
     def caption_round(step: NarratedStep) -> str | None:
         if step.node != last_to_learn[step.time]:
             return None
-        return f"After round {int(step.time)}, {count_informed(step.time)} of {size} guides know."
+        return f"Round {int(step.time)}: {count_informed(step.time)} of {size} guides know."
 
     sent_count = sum(event.time >= 1 for event in guides.trace.select("send"))
     outcome = (

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit.view import Replay
-from labkit.view.director import Element, Label, NarratedStep, Records, SendRecord, Tag
+from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 from .choice import Choice, region_of
 from .experiments import simulate
@@ -30,22 +30,19 @@ def fire(choice: Choice, workload: Workload) -> Replay:
 
     def caption_write(step: NarratedStep) -> str | None:
         if step.node == primary and step.changed["writes"] == acknowledged_count:
-            return f"{primary} stores order {acknowledged_count}, and confirms it at once."
+            return f"The primary confirms order {acknowledged_count} at once."
         return None
 
     def caption_takeover(step: NarratedStep) -> str | None:
         if step.time == promotion_time:
-            return f"{backup} hears nothing more, and takes over."
+            return "The backup takes over."
         return None
 
-    summary = (
-        f"{backup} has {acknowledged_count - len(outcome.lost)} of "
-        f"the {acknowledged_count} orders that "
-        f"{primary} had confirmed."
-    )
+    kept_count = acknowledged_count - len(outcome.lost)
+    summary = f"It has {kept_count} of the {acknowledged_count} confirmed orders."
     return Replay(
         cluster.fork(at=promotion_time + 0.001),
-        title="Does the backup have every confirmed order?",
+        title="Does the backup have every order?",
         watch=_label,
         draw=_draw_orders,
         messages=_tag,
@@ -63,17 +60,17 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
 
 
 def _draw_orders(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "confirmed" in state:
+        numbers = [str(number) for number in range(1, state["confirmed"] + 1)]
+        return [Records([Item(number, colour="green") for number in numbers], title="confirmed")]
     if "writes" not in state:
         return []
     numbers = [str(number) for number in range(1, state["writes"] + 1)]
     # They stay in the picture after the fire, so that the reader can compare the two logs.
-    return [Records(numbers, title="orders", durable=True)]
+    return [Records(numbers, title="stored", durable=True)]
 
 
 def _tag(flight: SendRecord) -> Tag | None:
     if flight.name == "Done":
         return Tag("confirmed", colour="green")
-    if flight.name == "Ship" and flight.message["entries"]:
-        newest = flight.message["start"] + len(flight.message["entries"])
-        return Tag(f"order {newest}")
     return None

@@ -118,10 +118,12 @@ class Client(Node):
 
 class Writer(Client):
     async def work(self):
+        self.confirmed = 0  # how many of its writes have been acknowledged
         for serial in count(1):
             region = region_of(self.id)
             shard = serial % self.choice.shards
             await self.perform(shard, self.key(region, shard), f"{region}-{serial}", serial)
+            self.confirmed = serial
             await self.sleep(REQUEST_INTERVAL - self.now % REQUEST_INTERVAL)
 
 
