@@ -152,6 +152,15 @@ def test_a_message_is_tagged_even_if_its_step_changes_nothing():
     assert tag == {"text": "job number 50 of very many", "colour": "violet"}
 
 
+def test_with_tags_a_caption_does_not_label_the_other_messages_that_its_step_sends():
+    def labels(**options):
+        told = story(overloaded(0.015).trace, Focus(says={"sent": "It sends."}, **options))
+        return [label for caption in told["captions"] for _, label in caption.get("messages", ())]
+
+    assert labels() == ["Job 1"]
+    assert labels(messages=tag_job) == []
+
+
 @pytest.mark.parametrize(
     ("result", "error"),
     [

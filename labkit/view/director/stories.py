@@ -279,7 +279,8 @@ class Director:
 
         labels = {}
         has_part = "part" in self._run.drawn.get(step.node, {})
-        if len(step.sent) <= MAX_LABELLED_SENDS and not has_part:
+        # An author who tags messages has chosen which of them matter.
+        if len(step.sent) <= MAX_LABELLED_SENDS and not has_part and not self._focus.messages:
             labels = {flight.id: message_label(flight.message) for flight in step.sent}
         default_captions = list(self._default_narrator.tell(step))
         words = ("{}", sentence)
