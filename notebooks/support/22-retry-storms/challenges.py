@@ -124,10 +124,10 @@ def recovered_at_normal_load(cluster: Cluster, retries: int) -> str | None:
 def lower_the_load(attempt: Attempt) -> None:
     """Start a storm, and try two loads."""
     attempt.press(PAUSE_BUTTON)
-    attempt.run(PAUSE_SECONDS + 3)
+    attempt.run(PAUSE_SECONDS + 1)
     attempt.say("At 30% load, the queue stays full.")
     attempt.set("load", 30)
-    attempt.run(12.0)
+    attempt.run(8.0)
     attempt.say("At 20%, it shrinks.")
     attempt.set("load", HIGHEST_SAFE_LOAD)
     attempt.run(until=has_recovered)
@@ -137,9 +137,9 @@ def retry_only_once(attempt: Attempt) -> None:
     """Start a storm with the fewest retries."""
     attempt.set("retries", 1)
     attempt.press(PAUSE_BUTTON)
-    attempt.run(PAUSE_SECONDS + 3)
+    attempt.run(PAUSE_SECONDS + 1)
     attempt.say("With one retry, 12 requests a second arrive. The server does 10.")
-    attempt.run(12.0)
+    attempt.run(5.0)
 
 
 CHALLENGES = (
@@ -186,6 +186,6 @@ CHALLENGES = (
         ),
         speed=SPEED,
         status=status,
-        horizon=75.0,  # a pause, and then a recovery from a full queue
+        horizon=65.0,  # a pause, and then a recovery from a full queue
     ),
 )

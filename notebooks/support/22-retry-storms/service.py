@@ -97,7 +97,7 @@ class TicketServer(Server):
     """Serves one request at a time, in order of arrival, and can be paused."""
 
     # If set, a request that finds this many waiting is dropped without a reply.
-    BACKLOG = None
+    BACKLOG: int | None = None
 
     def start(self):
         super().start()

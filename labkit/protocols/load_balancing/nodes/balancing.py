@@ -100,7 +100,7 @@ class Server(Node):
     If `ROOM` is set, at most that many may wait.
     """
 
-    ROOM = None
+    ROOM: int | None = None
     drawn = {"badge": "queue"}
 
     def start(self):
