@@ -91,7 +91,7 @@ def blocked(cluster: Cluster) -> Replay:
 
     says = {
         "held": "The {node} votes yes, and holds a place.",
-        "crash": "The agency crashes before it has decided.",
+        "crash": "The agency crashes, with most trips undecided.",
         "drop": "The remaining votes cannot reach the agency.",
     }
     held_seats = len(cluster.nodes["airline"].held)

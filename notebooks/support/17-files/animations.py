@@ -25,15 +25,12 @@ def deal(cluster: Cluster) -> Replay:
         all((book, page) in surviving_pages for page in range(PAGES)) for book in range(BOOKS)
     )
 
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        return (f"{len(state['pages'])} pages", None) if "pages" in state else None
-
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         if "pages" not in state:
             return []
         books = sorted({book for book, _ in state["pages"]})
         # They stay in the picture after a crash, to show which books have lost pages.
-        return [Records([str(book) for book in books], title="from the books", durable=True)]
+        return [Records([str(book) for book in books], title="pages of the books", durable=True)]
 
     def crash(step: NarratedStep) -> str | None:
         pages = step.before["pages"]
@@ -47,7 +44,7 @@ def deal(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="How many books does one disk take with it?",
-        watch=watch,
+        watch=lambda node, state: ("", None),
         draw=draw,
         says={"Page": "The librarian deals out the pages.", "crash": crash},
         outcome=outcome,
@@ -55,9 +52,11 @@ def deal(cluster: Cluster) -> Replay:
 
 
 def chunks(handles: Iterable[Any], title: str, colour: str | None = None) -> Records:
-    """Draw a box with the number of each chunk, in ascending order."""
+    """Draw a box with the number of each chunk. After a crash, they show what was lost."""
     numbers = sorted(int(handle) for handle in handles)
-    return Records([Item(str(number), colour=colour) for number in numbers], title=title)
+    return Records(
+        [Item(str(number), colour=colour) for number in numbers], title=title, durable=True
+    )
 
 
 def word_count(cluster: Cluster, correct: bool) -> Replay:
@@ -105,11 +104,11 @@ def word_count(cluster: Cluster, correct: bool) -> Replay:
 
 def _count_mapped(node: str, state: Mapping[str, Any]) -> Label:
     if node != "coordinator":
-        return "", None
+        return "metadata" if node == "master" else "", None
     return f"{len(state['mapped'])} mapped", "blue"
 
 
 def _draw_mapped(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "coordinator" or not state.get("mapped"):
         return []
-    return [chunks(state["mapped"], "chunks mapped", colour="green")]
+    return [chunks(state["mapped"], "mapped", colour="green")]

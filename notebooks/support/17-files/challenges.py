@@ -132,7 +132,7 @@ def _count_copies(handle: Any, copies: int) -> Item:
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node != "master":
-        return [chunks(state["chunks"], "chunks")]
+        return [chunks(state["chunks"], title="")]
     replicas = sorted(state["replicas"].items())
     counts = [_count_copies(handle, len(servers)) for handle, servers in replicas]
     return [Records(counts, title="as far as it knows", stacked=True)]
@@ -185,7 +185,11 @@ CHALLENGES = (
             ),
         ),
         focus=Focus(
-            watch=_watch, draw=_draw, messages=_tag, says={"chunks": _caption_copy, "drop": ""}
+            watch=_watch,
+            draw=_draw,
+            messages=_tag,
+            groups={"chunk servers": SERVERS},
+            says={"chunks": _caption_copy, "drop": ""},
         ),
         speed=SPEED,
         horizon=15,

@@ -31,7 +31,7 @@ def election(cluster: Cluster) -> Replay:
         if step.changed["role"] != "candidate":
             return _caption_election(step)
         if step.sender:
-            return "Each higher server answers, and asks those above it."
+            return "Higher servers answer, and ask in turn."
         return "n1 starts an election."
 
     return Replay(
@@ -106,7 +106,7 @@ def _leader_label(node: str, state: Mapping[str, Any]) -> Label:
 
 def _draw_timeout(node: str, state: Mapping[str, Any]) -> list[Element]:
     """Show the timer at whose end a candidate without an answer declares itself the leader."""
-    return [Countdown("wins in", timer="win")] if state["role"] == "candidate" else []
+    return [Countdown("timer to win", timer="win")] if state["role"] == "candidate" else []
 
 
 def _tag_election(flight: SendRecord) -> Tag | None:

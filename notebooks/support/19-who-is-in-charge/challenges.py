@@ -255,6 +255,7 @@ CHALLENGES = (
             watch=_watch,
             draw=_draw,
             messages=_tag,
+            groups={"workers": ["w1", "w2"], "servers": ["lock", "storage"]},
             says={"holder": _caption_holder, "Store": _caption_store},
         ),
         speed=SPEED,

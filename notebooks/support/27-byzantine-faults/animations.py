@@ -95,6 +95,8 @@ def tag_order(flight: SendRecord) -> Tag:
 
 def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
     """Orders reach the lieutenants, who then decide."""
+    changes = cluster.trace.select("state", node="ann")
+    deadline = next(event.time for event in changes if event.data.get("decision"))
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if node == traitor:
@@ -122,10 +124,14 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
         if step.node == traitor:
             return None
         sender = "The general" if step.sender == "general" else step.sender.title()
+        if step.time > deadline:
+            return "The forwarded orders arrive too late."
         return f"{sender} tells {step.node.title()}: “{step.message['value']}”."
 
     def caption_decision(step: NarratedStep) -> str | None:
-        return None if step.node == traitor else "Time is up, and a decision is due."
+        if step.node == traitor:
+            return None
+        return f"Time is up. {step.node.title()} {step.changed['decision']}s."
 
     loyal_lieutenants = [id for id in ("ann", "bob") if id != traitor]
     decisions = [f"{id.title()} {cluster.nodes[id].decision}s" for id in loyal_lieutenants]
@@ -152,13 +158,13 @@ def tendermint(cluster: Cluster) -> Replay:
     def caption_decision(step: NarratedStep) -> str | None:
         value = step.changed["decision"]
         if value and step.node == "n4":
-            return f"n4 has three precommits for “{value}”, and decides."
+            return f"Three precommits: n4 decides “{value}”."
         return None
 
     def caption_lock(step: NarratedStep) -> str | None:
         value = step.changed["locked_value"]
         if value and step.node == "n4":
-            return f"n4 sees three prevotes for “{value}”, and precommits."
+            return f"Three prevotes: n4 precommits “{value}”."
         return None
 
     def caption_prevote(step: NarratedStep) -> str | None:
@@ -179,7 +185,7 @@ def tendermint(cluster: Cluster) -> Replay:
         watch=_officer_label,
         draw=_draw_votes,
         messages=tag,
-        groups={"one identity": ["n1", "n1'"]},
+        start=0.001,  # when the twin has started
         says=captions,
         outcome=f"The correct nodes decide {join_names(decisions)}.",
     )
@@ -193,7 +199,7 @@ def _tally(votes: Mapping[str, list[str]], kind: str, value: str) -> Tally:
 def _draw_votes(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node != "n4":  # the question is about this node
         vote = state["prevoted"]
-        return [Records([Item(f"prevote {vote}", colour=TINTS.get(vote))])] if vote else []
+        return [Records([Item(vote, colour=TINTS.get(vote))])] if vote else []
     prevotes = [_tally(state["prevotes"], "prevote", value) for value in TINTS]
     precommits = [
         _tally(state["precommits"], "precommit", value)

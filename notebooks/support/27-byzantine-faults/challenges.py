@@ -23,16 +23,8 @@ class Vote(Message):
     value: str
 
 
-class Puppet(Node):
-    """The traitor, which sends only what the learner's buttons say."""
-
-    @on(Vote)
-    def ignore(self, msg: Vote, sender: str) -> None:
-        pass
-
-
 def ballot(quorum: int) -> Cluster:
-    """Return four loyal nodes that wait for the traitor's proposal."""
+    """Return the traitor, and four loyal nodes that wait for its proposal."""
 
     class Voter(Node):
         """Votes once, for the first value that the proposer sends, and decides with a quorum."""
@@ -59,7 +51,8 @@ def ballot(quorum: int) -> Cluster:
             if self.decision is None and len(self.votes[value]) >= self.quorum:
                 self.decision = value
 
-    return Cluster(nodes={"you": Puppet} | dict.fromkeys(LOYAL, Voter), latency=LATENCY)
+    # The traitor's own program never acts, because nobody sends it anything.
+    return Cluster(nodes=dict.fromkeys(("you", *LOYAL), Voter), latency=LATENCY)
 
 
 def _vote_button(node: str, order: str) -> Action:
