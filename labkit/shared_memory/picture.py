@@ -33,18 +33,18 @@ def draw_memory(node: str, state: Mapping[str, Any]) -> list[Element]:
     return [Records(objects, stacked=True)]
 
 
-def tag_access(flight: SendRecord) -> Tag | None:
+def tag_access(flight: SendRecord) -> Tag:
     """Write the operation on a request to the memory, and the result on its reply.
 
     Args:
         flight: A message between a process and the memory.
 
     Returns:
-        The tag, for `Focus.messages`. Local steps and replies without a value have none.
+        The tag, for `Focus.messages`.
     """
     message = flight.message
     if flight.name == "Value":
         return Tag(str(message["value"]))
-    if not message.get("name"):
-        return None
+    if flight.name == "Done":
+        return Tag("done")
     return Tag(" ".join([message["op"], *map(str, message["args"])]))

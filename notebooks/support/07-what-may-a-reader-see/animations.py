@@ -128,7 +128,7 @@ class _Picture:
         reads = [
             self._item(reply["key"], reply["value"])
             for request, reply in operations
-            if request["$"] == "Read"
+            if request["$"] == "Read" and reply["value"] != "nothing"
         ]
         return [Records(reads, title="has read", stacked=True)] if reads else []
 
@@ -139,7 +139,7 @@ class _Picture:
         return Tag(item.text, colour=item.colour)
 
     def _item(self, key: str, value: str) -> Item:
-        text = f"{key}: {value}" if self._names_authors else value
+        text = f"{key}'s" if self._names_authors else value
         return Item(text, colour=self._tints.get((key, value)))
 
 

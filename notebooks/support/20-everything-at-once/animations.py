@@ -10,7 +10,7 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Element, Gauge, Item, Label, NarratedStep, Records, SendRecord, Tag
+from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 COINS_PER_BRANCH = 100
 
@@ -30,15 +30,15 @@ def audits(cluster: Cluster) -> Replay:
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         if "reported" in state:
-            return [Records([f"reported {state['reported']}"])]
+            return [Records([f"said {state['reported']}"])]
         if "total" not in state:
             return []
         colour = "green" if state["total"] == all_coins else "red"
-        return [Gauge(state["total"], all_coins, title=f"counted, of {all_coins}", colour=colour)]
+        return [Records([Item(f"{state['total']} of {all_coins}", colour=colour)])]
 
     def tag(flight: SendRecord) -> Tag | None:
         if flight.name == "Balance":
-            return Tag(f"I have {flight.message['money']}")
+            return Tag(str(flight.message["money"]))
         if flight.name == "Transfer" and is_missed(flight):
             return Tag(f"{flight.message['amount']} coins", colour="amber")
         return None

@@ -22,7 +22,7 @@ def coins(run: Execution) -> Replay:
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         if "result" in state:
-            return [Records([Item("1 coin paid in", colour="green")])]
+            return [Records([Item("1 coin", colour="green")], title="paid in")]
         return draw_memory(node, state)
 
     return Replay(
