@@ -42,7 +42,7 @@ def test_no_chunk_server_has_the_whole_file_without_repair(survivor: str):
             attempt.crash(node)
     attempt.run(1.0)
     assert attempt.achievement is None
-    assert attempt.status.endswith("Chunks lost for good: 2.")
+    assert attempt.status.endswith("Chunks lost: 2.")
 
 
 def test_both_orders_are_confirmed_and_kept_if_nobody_interferes():

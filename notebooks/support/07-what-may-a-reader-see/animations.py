@@ -130,6 +130,8 @@ class _Picture:
             for request, reply in operations
             if request["$"] == "Read" and reply["value"] != "nothing"
         ]
+        if any(request["$"] == "Read" for request in state["requests"][len(state["replies"]) :]):
+            reads.append(Item("no reply yet", colour="amber", tentative=True))
         return [Records(reads, title="has read", stacked=True)] if reads else []
 
     def tag(self, flight: SendRecord) -> Tag:

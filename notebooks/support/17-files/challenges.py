@@ -89,7 +89,7 @@ def lost_in_two_crashes(cluster: Cluster) -> str | None:
 
 def _status(cluster: Cluster) -> str:
     crashed = len(SERVERS) - len(_running_servers(cluster))
-    return f"Chunk servers crashed: {crashed}. Chunks lost for good: {len(_lost_chunks(cluster))}."
+    return f"Crashed: {crashed}. Chunks lost: {len(_lost_chunks(cluster))}."
 
 
 def _is_repaired(cluster: Cluster) -> bool:
@@ -132,7 +132,7 @@ def _count_copies(handle: Any, copies: int) -> Item:
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node != "master":
-        return [chunks(state["chunks"], title="")]
+        return [chunks(state["chunks"], title=f"on {node}")]
     replicas = sorted(state["replicas"].items())
     counts = [_count_copies(handle, len(servers)) for handle, servers in replicas]
     return [Records(counts, title="as far as it knows", stacked=True)]

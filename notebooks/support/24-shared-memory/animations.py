@@ -75,7 +75,7 @@ def fair(run: Execution) -> Replay:
     def caption_release(step: NarratedStep) -> str | None:
         if step.changed["phase"] != REMAINDER:
             return None
-        return f"{step.node} releases the lock, and wants it again."
+        return f"{step.node} releases the lock."
 
     return Replay(
         cluster,

@@ -59,7 +59,7 @@ def _vote_button(node: str, order: str) -> Action:
     def send(cluster: Cluster) -> None:
         cluster.send("you", node, Vote(order))
 
-    return Action(f"{node}: {order}", send)
+    return Action(f"Tell {node}: {order}", send)
 
 
 def loyal_nodes_disagree(cluster: Cluster, quorum: int) -> str | None:
@@ -75,22 +75,22 @@ def loyal_nodes_disagree(cluster: Cluster, quorum: int) -> str | None:
 
 def _tell_each_half_its_own_order(attempt: Attempt) -> None:
     attempt.say("Tell two nodes to attack.")
-    attempt.press("n1: attack")
-    attempt.press("n2: attack")
+    attempt.press("Tell n1: attack")
+    attempt.press("Tell n2: attack")
     attempt.run(2.5 * LATENCY)
     attempt.say("Tell the other two to retreat.")
-    attempt.press("n3: retreat")
-    attempt.press("n4: retreat")
+    attempt.press("Tell n3: retreat")
+    attempt.press("Tell n4: retreat")
     attempt.run(2.5 * LATENCY)
 
 
 def _win_one_quorum_and_try_another(attempt: Attempt) -> None:
     attempt.say("A quorum for “attack” takes three loyal votes.")
     for node in ("n1", "n2", "n3"):
-        attempt.press(f"{node}: attack")
+        attempt.press(f"Tell {node}: attack")
     attempt.run(2.5 * LATENCY)
     attempt.say("That leaves only one for “retreat”.")
-    attempt.press("n4: retreat")
+    attempt.press("Tell n4: retreat")
     attempt.run(2.5 * LATENCY)
 
 
@@ -141,7 +141,7 @@ CHALLENGES = (
             ),
         ),
         controls=(),
-        actions=tuple(_vote_button(node, order) for order in ORDERS for node in LOYAL),
+        actions=tuple(_vote_button(node, order) for node in LOYAL for order in ORDERS),
         parameters=(Parameter("quorum", "Quorum", values=(3, 4, 5), default=3),),
         focus=Focus(
             watch=_watch,
@@ -150,5 +150,6 @@ CHALLENGES = (
             says={"decision": "{node} has a quorum, and {decision}s.", "voted": _caption_vote},
         ),
         speed=1.0,
+        horizon=5 * LATENCY,
     ),
 )
