@@ -106,19 +106,7 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
         return decision_label(state["decision"])
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-        if node in (traitor, "general"):
-            return []
-        if "orders" in state:
-            signed = [Item(order, colour=TINTS.get(order)) for order in state["orders"]]
-            return [Records(signed, title="signed orders", stacked=True)]
-        other = "Bob" if node == "ann" else "Ann"
-        sources = {"general": state["order"], other: state["hearsay"]}
-        reports = [
-            Item(f"{source}: {order}", colour=TINTS.get(order))
-            for source, order in sources.items()
-            if order
-        ]
-        return [Records(reports, title="was told", stacked=True)]
+        return [] if node in (traitor, "general") else _draw_orders(node, state)
 
     def caption_order(step: NarratedStep) -> str | None:
         if step.node == traitor:
@@ -144,6 +132,21 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
         says={"Order": caption_order, "SignedOrder": caption_order, "decision": caption_decision},
         outcome=f"{join_names(decisions)}.",
     )
+
+
+def _draw_orders(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw what a loyal lieutenant has been told."""
+    if "orders" in state:
+        signed = [Item(order, colour=TINTS.get(order)) for order in state["orders"]]
+        return [Records(signed, title="signed orders", stacked=True)]
+    other = "Bob" if node == "ann" else "Ann"
+    sources = {"general": state["order"], other: state["hearsay"]}
+    reports = [
+        Item(f"{source}: {order}", colour=TINTS.get(order))
+        for source, order in sources.items()
+        if order
+    ]
+    return [Records(reports, title="was told", stacked=True)]
 
 
 def tendermint(cluster: Cluster) -> Replay:
