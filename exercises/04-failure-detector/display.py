@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labkit import LabkitError, Trace
 from labkit.protocols.failure_detector import invariants
-from labkit.view.figures.style import COLOURS, FAULT, GREY, axes, rows, trace_of
+from labkit.view.figures.style import COLOURS, FAULT, GREY, axes, rows, trace_of, use_style
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -51,6 +51,7 @@ def suspicions(run: Any, *, ax: Axes | None = None) -> Axes:
         raise LabkitError("no node has the attribute suspects (the set of ids that it suspects)")
 
     lane_inches = min(0.25 + 0.11 * (len(trace.nodes) - 1), 0.9)
+    use_style()
     ax = axes(ax, 7.0, 0.9 + lane_inches * len(trace.nodes))
     lanes = rows(ax, list(trace.nodes))
     downtimes = _downtimes(trace)
