@@ -26,7 +26,7 @@ def test_a_long_queue_has_a_mark_for_each_item_and_tells_them_apart(page: Page, 
     retry_count = sum(number % 3 == 0 for number in waiting)
     stale_count = sum(cluster.now - number / 100 > 0.5 for number in waiting)
     expect(queue.locator(".lk-remark")).to_have_text(
-        [f"{retry_count} retries", f"{stale_count} waited over 0.5 s"]
+        [f"{retry_count} retries", f"{stale_count} over 0.5 s old"]
     )
     paths = "".join(path.get_attribute("d") or "" for path in queue.locator(".lk-waiting").all())
     # A diamond is closed, and a circle is two arcs. The key has one of each.

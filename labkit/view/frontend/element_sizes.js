@@ -31,7 +31,7 @@ const QUEUE_PITCHES = [26, 22, 19, 16, 13, 10, 8, 6];
 const MIN_CLEAR_PITCH = 16;
 export const KEY_HEIGHT = 19;
 /** A narrower queue has no room for the key to its marks. */
-const MIN_WIDTH_FOR_KEY = 240;
+const MIN_WIDTH_FOR_KEY = 226;
 
 /** In a crowded picture, an element is one row of squares without text. */
 export const SQUARE_SIZE = 11;
@@ -44,7 +44,7 @@ const RECORD_LOSS = 70;
 const TITLED_WEIGHT = 4;
 const TEXT_LOSS = 60;
 const LOSS_PER_PIXEL_OF_PITCH = 4;
-const KEY_LOSS = 20;
+const KEY_LOSS = 40;
 /** A card sets records off more clearly than a single line does. */
 const FLAT_LOSS = 8;
 

@@ -340,7 +340,7 @@ function queueKey(queue, moment) {
     entries.push({ look: { retry: true }, text: `${retryCount}${orMore} ${noun}` });
   }
   if (staleCount) {
-    const text = `${staleCount}${orMore} waited over ${queue.patience} s`;
+    const text = `${staleCount}${orMore} over ${queue.patience} s old`;
     entries.push({ look: { stale: true }, text });
   }
   return entries;
