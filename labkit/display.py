@@ -112,7 +112,8 @@ _RULES = [
         ".labkit-result :is(button[data-step],a)",
         (
             "font:inherit;padding:0;border:0;background:none;cursor:pointer;"
-            "text-decoration:underline;color:var(--jp-content-link-color,LinkText)"
+            "text-decoration:underline;"
+            "color:var(--jp-content-link-color,var(--vscode-textLink-foreground,LinkText))"
         ),
     ),
     (".labkit-result .next", "margin:.5em 0;padding-top:.4em;border-top:1px solid #8884"),

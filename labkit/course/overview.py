@@ -51,8 +51,8 @@ _OVERVIEW_HTML = """
   {% for name, stops in paths.items() %}
     <details>
       <summary>
-        A shorter path, “{{ name }}”:
-        {{ stops|selectattr("complete")|list|length }} of {{ stops|length }} units and labs complete
+        A shorter path, “{{ name }}”: {{ stops|selectattr("complete")|list|length }} \
+of {{ stops|length }} units and labs complete
       </summary>
       <ol>
         {% for stop in stops %}

@@ -16,6 +16,8 @@ from typing import Any
 import mistune
 
 from labkit.catalog import CourseError, cells, find_course
+from labkit.course.formulas import formula_html
+from labkit.view.kernel import is_vs_code, shell
 
 
 @dataclass(frozen=True)
@@ -77,9 +79,23 @@ def solved() -> bool:
     return bool(os.environ.get("LABKIT_SOLVED"))
 
 
-_markdown = mistune.create_markdown(escape=False, plugins=["math", "table", "strikethrough"])
+class _FormulaDrawingRenderer(mistune.HTMLRenderer):
+    def inline_math(self, tex: str) -> str:
+        return formula_html(tex)
+
+    def block_math(self, tex: str) -> str:
+        return f'<p style="text-align:center">{formula_html(tex)}</p>'
+
+
+_PLUGINS = ["math", "table", "strikethrough"]
+_markdown = mistune.create_markdown(escape=False, plugins=_PLUGINS)
+_markdown_with_drawn_formulas = mistune.create_markdown(
+    renderer=_FormulaDrawingRenderer(escape=False), plugins=_PLUGINS
+)
 
 
 def rendered(markdown: str) -> str:
-    """Render Markdown as HTML. Formulas are left for JupyterLab to typeset."""
+    """Render Markdown as HTML. Formulas are left for the host to typeset, except in VS Code."""
+    if is_vs_code(shell()):
+        return str(_markdown_with_drawn_formulas(markdown))
     return str(_markdown(markdown))

@@ -18,7 +18,7 @@ from labkit.catalog import CourseError, cells, find_course
 from labkit.course.definitions import Cell, FunctionOrClass, Import, Statement
 from labkit.course.kernel import defining_cell, executed_cells
 from labkit.course.unrun_edits import code_cells, code_sources, reported_notebook_path
-from labkit.view.kernel import is_colab
+from labkit.view.kernel import is_colab, is_vs_code
 
 # The code of a prediction is compiled under a file name that begins like this.
 SEALED_LABEL = "the prediction of "
@@ -250,9 +250,10 @@ class _RunningNotebook:
         return bool(names) and names <= self._globals.keys()
 
     def _run_all_above(self) -> str:
-        if "__vsc_ipynb_file__" in self._globals:
+        shell = self._globals["get_ipython"]()
+        if is_vs_code(shell):
             return "run them in order (Execute Above Cells, in this cell's toolbar)"
-        if is_colab(self._globals["get_ipython"]()):
+        if is_colab(shell):
             return "run them in order (Runtime ▸ Run before)"
         return "run them in order (Run ▸ Run All Above Selected Cell)"
 

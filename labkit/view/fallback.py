@@ -15,9 +15,9 @@ from labkit.view.caretaker import start_caretaker
 NOTICE = (
     '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">'
     "Static version. For the interactive one, run the notebook up to here. If this line remains, "
-    "the page cannot load widgets: either the Jupyter server's environment lacks the package "
-    "<code>anywidget</code>, or its content security policy forbids <code>blob:</code> scripts, "
-    "which only its administrator can change.</p>"
+    "the page cannot load widgets. The Jupyter server may lack the package <code>anywidget</code>, "
+    "or have a content security policy that forbids them, which only its administrator can change. "
+    "VS Code may need the internet to load them.</p>"
 )
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
 _RENDERED = "> :not(.jupyter-widgets-error-widget)"
@@ -26,6 +26,13 @@ _HAS_WIDGET = f":has(.labkit-widget {_RENDERED})"
 _FAILED_WIDGET_OUTPUT = f"{_OUTPUT}:not({_HAS_WIDGET}):has(+ {_OUTPUT} .labkit-fallback)"
 _UNNEEDED_FALLBACK_OUTPUT = f"{_OUTPUT}{_HAS_WIDGET} + {_OUTPUT}:has(.labkit-fallback)"
 _JUPYTERLAB_STYLE = f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT}{{display:none}}"
+# VS Code puts every widget on white, even in a dark theme, where our text is light.
+_VS_CODE_STYLE = (
+    ".cell-output-ipywidget-background:has(.labkit-widget){background:transparent!important;"
+    "--jp-widgets-color:var(--vscode-editor-foreground);"
+    "--jp-widgets-label-color:var(--vscode-editor-foreground);"
+    "--jp-widgets-readout-color:var(--vscode-editor-foreground)}"
+)
 
 
 class Fallback:
@@ -60,9 +67,10 @@ class Fallback:
         other_hosts_style = (
             f"body:has(.{self._css_class} {_RENDERED}) "
             f'[data-widget="{self._css_class}"]{{display:none}}'
+            f".{self._css_class}:has(> .jupyter-widgets-error-widget){{display:none}}"
         )
         html = (
             f'<div class="labkit-fallback" data-widget="{self._css_class}">'
-            f"<style>{_JUPYTERLAB_STYLE}{other_hosts_style}</style>{card.html}</div>"
+            f"<style>{_JUPYTERLAB_STYLE}{_VS_CODE_STYLE}{other_hosts_style}</style>{card.html}</div>"
         )
         return {"text/html": html, "text/plain": card.text}

@@ -22,6 +22,11 @@ def is_colab(ipython: Any) -> bool:
     return type(ipython).__module__.startswith("google.colab")
 
 
+def is_vs_code(ipython: Any) -> bool:
+    """Return whether an IPython shell, which may be None, runs a notebook of VS Code."""
+    return ipython is not None and "__vsc_ipynb_file__" in ipython.user_ns
+
+
 def main_loop() -> asyncio.AbstractEventLoop | None:
     """Return the event loop of the notebook's kernel, or None in a script or a terminal."""
     if shell() is None:

@@ -6,6 +6,7 @@ import nbformat
 import pytest
 
 from labkit.catalog import cells
+from labkit.course import sealed
 from labkit.course.predictions import Prediction, predict
 from labkit.course.walkthrough import for_learners
 from labkit.errors import LabkitError
@@ -56,6 +57,20 @@ def test_text_and_figures_appear_only_after_the_answer(capsys):
     answered = Prediction("How many?", (1, 2), 2, shown).revealed("1").html
     assert "<strong>Count</strong>" in answered
     assert '<img class="figure"' in answered
+
+
+@pytest.mark.parametrize(
+    ("markdown", "expected"),
+    [
+        (r"So $q \le \frac{n}{2}$.", "<svg"),
+        ("$$\nx^2\n$$", "<svg"),
+        (r"$\unknown{<}$", r"<code>\unknown{&lt;}</code>"),
+    ],
+)
+def test_formulas_are_drawn_only_in_vs_code(monkeypatch, markdown, expected):
+    assert expected not in sealed.rendered(markdown)
+    monkeypatch.setattr(sealed, "is_vs_code", lambda shell: True)
+    assert expected in sealed.rendered(markdown)
 
 
 def test_an_answer_that_is_not_among_the_options_is_an_error():
