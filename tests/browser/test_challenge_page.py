@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.course.challenge_game import Game
+from labkit.view.director import Focus
 from tests.harness.challenge_page import show_without_jupyter
 from tests.harness.challenges import COUNTING
 
@@ -56,3 +57,12 @@ def test_a_line_drawn_between_the_nodes_splits_them(page: Page):
     view.press("Heal")
     split, heal = game.attempt.moves
     assert (sorted(split.args), heal.verb) == ([["n1"], ["n2", "n3"]], "heal")
+
+
+def test_with_reduced_motion_the_cluster_runs_on_between_captions(page: Page):
+    page.emulate_media(reduced_motion="reduce")
+    view = show_without_jupyter(page, Game(replace(COUNTING, focus=Focus(says={"drop": ""}))))
+    view.box.locator(".lk-pace").select_option("film 4")
+    view.on_message("Ping: n1 → n2", "Drop")
+    view.play()
+    view.expect_stop("Goal reached")

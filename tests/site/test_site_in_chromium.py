@@ -213,6 +213,7 @@ def complete_the_unit(lite: Workbench) -> None:
 
 
 def meet_two_challenges(lite: Workbench) -> None:
+    lite.page.emulate_media(reduced_motion="no-preference")  # It would rule out a higher speed.
     lite.run("challenge")
     rumour = ChallengePage(lite.page)
     rumour.on_node("n3", "Crash")
@@ -233,8 +234,9 @@ def meet_two_challenges(lite: Workbench) -> None:
     election.slide("Servers", -1)
     expect(election.box.locator(".lk-node")).to_have_count(3)
     election.on_node(election.box.locator(".lk-leader").get_attribute("data-node"), "Cut off")
-    election.play()
+    election.play(speed=0.5)
     election.expect_stop("Goal reached")
+    lite.page.emulate_media(reduced_motion="reduce")
 
 
 def complete_the_lab(lite: Workbench) -> None:

@@ -195,9 +195,9 @@ export class Playback extends Steps {
   keepClusterAhead() {
     if (!this.playing || !this.drivesCluster) return;
     const leadSeconds = Math.max(MIN_LEAD_VIRTUAL_SECONDS, MIN_LEAD_REAL_SECONDS * this.rate);
-    if (this.trace.now - this.time < leadSeconds) {
-      this.port.advance(this.time + leadSeconds * LEAD_OVERSHOOT);
-    }
+    // With reduced motion the cursor waits at the last caption, until the cluster yields the next.
+    const time = this._smoothTime ?? this.time;
+    if (this.trace.now - time < leadSeconds) this.port.advance(time + leadSeconds * LEAD_OVERSHOOT);
   }
 
   /**
