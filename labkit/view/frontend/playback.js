@@ -171,6 +171,7 @@ export class Playback extends Steps {
     this.pausedWhileDriving = this.drivesCluster;
     this.playing = false;
     this.drivesCluster = false;
+    this.isLagging = false;
     this.port?.reportSettled();
     this.refresh();
   }
