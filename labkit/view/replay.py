@@ -49,6 +49,7 @@ body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--t
   .labkit-replay[data-live]){display:none}
 .jp-OutputArea-child:has(.labkit-live) + .jp-OutputArea-child:has(
   .labkit-replay[data-live]){display:none}
+.cell-output-ipywidget-background:has(.labkit-live){background:transparent!important}
 .labkit-replay:has(.labkit-host) .labkit-hold{display:none}
 """
 

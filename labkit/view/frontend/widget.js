@@ -22,6 +22,8 @@ function hideOwnRecordings(viewId) {
     }
   };
   globalThis.addEventListener("message", listener);
+  // VS Code may render a widget long after its recording has loaded.
+  document.querySelector(`.labkit-replay[data-live="${viewId}"]`)?.setAttribute("hidden", "");
   return () => globalThis.removeEventListener("message", listener);
 }
 
