@@ -1,5 +1,11 @@
-"""Solved notebooks run and print what is committed, and the learners' copies run without error."""
+"""Solved notebooks print what is committed, with animations that can be read and taken over.
 
+The learners' copies run without error.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 import nbformat
@@ -10,10 +16,16 @@ from labkit.view import assets
 from labkit.view.shared_player import COPIES, holds_player
 from tests.course.test_failure_report import MAX_BYTES_IN_NOTEBOOK as FAILURE_BYTES
 from tests.harness.lab import Lab
+from tests.harness.loops import no_running_loop
+from tests.harness.projector import Projector, read_animations
 from tests.notebooks.executor import REPOSITORY, SOLVED, complaints, differences, execute, tidy
 
 QUICK = ("01-welcome", "rpc")  # these run in `make test`
-LEARNERS = [unit.notebook for unit in read_course(REPOSITORY).units]
+# These units are about real sockets and real databases, and show no animation.
+WITHOUT_CLUSTER = ("03-sockets", "28-real-systems")
+UNITS = read_course(REPOSITORY).units
+SOLVED_UNITS = [unit.solved for unit in UNITS]
+LEARNERS = [unit.notebook for unit in UNITS]
 # By default nginx refuses to save a larger file.
 MAX_NOTEBOOK_BYTES = 1_000_000
 
@@ -31,24 +43,77 @@ def assert_small_enough(executed: nbformat.NotebookNode) -> None:
     assert saved_bytes + further_bytes < MAX_NOTEBOOK_BYTES
 
 
+@dataclass(frozen=True)
+class Execution:
+    """An executed notebook, and the folder with its animations if it is a unit's."""
+
+    notebook: nbformat.NotebookNode
+    animations: Path
+
+
+@pytest.fixture(scope="session")
+def executed(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Path], Execution]:
+    """Executes a solved notebook, only once for all tests."""
+
+    @cache
+    def execute_once(path: Path) -> Execution:
+        folder = tmp_path_factory.mktemp("animations")
+        with no_running_loop():
+            notebook = execute(path, animations=folder if path in SOLVED_UNITS else None)
+        return Execution(notebook, folder)
+
+    return execute_once
+
+
 def as_parameters(paths: list[Path]) -> list[object]:
-    return [
-        pytest.param(path, id=path.stem, marks=() if path.stem in QUICK else pytest.mark.slow)
-        for path in paths
-    ]
+    parameters: list[object] = []
+    for path in paths:
+        # The tests of one notebook go to one process, where they share its execution.
+        marks = [pytest.mark.xdist_group(f"{path.parent.name}-{path.stem}")]
+        if path.stem not in QUICK:
+            marks.append(pytest.mark.slow)
+        parameters.append(pytest.param(path, id=path.stem, marks=marks))
+    return parameters
 
 
 @pytest.mark.notebook
 @pytest.mark.parametrize("path", as_parameters(SOLVED))
-def test_a_solved_notebook_prints_what_is_committed(path: Path) -> None:
-    executed = execute(path)
-    assert_small_enough(executed)
-    fresh = tidy(executed)
+def test_a_solved_notebook_prints_what_is_committed(
+    path: Path, executed: Callable[[Path], Execution]
+) -> None:
+    notebook = executed(path).notebook
+    assert_small_enough(notebook)
+    fresh = tidy(notebook)
     assert not complaints(fresh)
     difference = differences(nbformat.read(path, as_version=4), fresh)
     assert not difference, (
         f"{path.name} prints something else now; if it should, run `make notebooks`:\n{difference}"
     )
+
+
+@pytest.mark.notebook
+@pytest.mark.parametrize("path", as_parameters(SOLVED_UNITS))
+def test_every_recording_of_a_unit_can_be_taken_over(
+    path: Path, executed: Callable[[Path], Execution]
+) -> None:
+    animations = read_animations(executed(path).animations)
+    assert animations or path.stem in WITHOUT_CLUSTER
+    for animation in animations:
+        assert animation.take_over_problem is None, animation.title
+
+
+@pytest.mark.slow
+@pytest.mark.notebook
+@pytest.mark.parametrize("path", as_parameters(SOLVED_UNITS))
+def test_every_animation_of_a_unit_can_be_read(
+    path: Path, executed: Callable[[Path], Execution], projector: Projector
+) -> None:
+    problems = [
+        f"animation {animation.number} ({animation.title}): {problem}"
+        for animation in read_animations(executed(path).animations)
+        for problem in projector.inspect(animation)
+    ]
+    assert not problems, "`python -m bench.strips` shows these:\n" + "\n".join(problems)
 
 
 @pytest.mark.notebook
