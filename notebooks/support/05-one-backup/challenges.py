@@ -127,8 +127,8 @@ def sold_twice(cluster: Cluster) -> str | None:
         return None
     seat = next(seat for seat in seats if seats.count(seat) > 1)
     return (
-        f"The office and the backup both sold seat {seat}, although every sale was replicated. "
-        "A fan failed over while the office was still selling."
+        f"The office and the backup both sold seat {seat}, although the office waited for the "
+        "backup. A fan failed over while the office was still selling."
     )
 
 
