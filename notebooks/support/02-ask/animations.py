@@ -8,7 +8,9 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Countdown, Element, Label, NarratedStep, Records, SendRecord, Tag
+from labkit.view.director import Element, Gauge, Label, NarratedStep, SendRecord, Tag
+
+ORDERS = 100
 
 
 def cups(cluster: Cluster) -> Replay:
@@ -29,7 +31,6 @@ def cups(cluster: Cluster) -> Replay:
 
     says = {
         "paid": "The shop charges Ann for order {number}.",
-        "cups": "Ann receives coffee {number}.",
         "drop": _caption_loss,
     }
     return Replay(
@@ -50,10 +51,6 @@ def label_count(node: str, state: Mapping[str, Any]) -> Label:
     return f"cups: {state['cups']}", None
 
 
-def draw_ann(state: Mapping[str, Any]) -> list[Element]:
-    return [Records(["cup"] * state["cups"], title="received"), Countdown("timeout")]
-
-
 def tag_order(flight: SendRecord) -> Tag:
     """Write "order 3" or "coffee 3" on a message."""
     message = flight.message
@@ -62,8 +59,8 @@ def tag_order(flight: SendRecord) -> Tag:
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "shop":
-        return [Records(["cup"] * state["paid"], title="charged for", durable=True)]
-    return draw_ann(state)
+        return [Gauge(state["paid"], ORDERS, title="coffees paid for", durable=True)]
+    return [Gauge(state["cups"], ORDERS, title="coffees received")]
 
 
 def _last_order_before(cluster: Cluster, time: float) -> float:

@@ -7,9 +7,9 @@ from typing import Any
 
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Attempt, Challenge, Goal, Parameter
-from labkit.view.director import Element, Focus, Item, NarratedStep, Records
+from labkit.view.director import Countdown, Element, Focus, Item, NarratedStep, Records
 
-from .animations import draw_ann, label_count, tag_order
+from .animations import label_count, tag_order
 
 # The shop runs in real time, so these leave a person time to catch a message.
 LATENCY = 3.0
@@ -80,11 +80,13 @@ def cafe(remembers: str, timeout: float) -> Cluster:
             while True:
                 await self.get_coffee(self.cups + 1)
                 self.cups = self.disk["cups"] = self.cups + 1
+                self.waiting: tuple[float, float] | None = None
                 await self.sleep(DRINKING_SECONDS)
 
         async def get_coffee(self, number: int) -> None:
             order = Order(number=number, retry=False)
             while True:
+                self.waiting = (self.now, self.now + timeout)
                 try:
                     await self.call("shop", order, timeout=timeout)
                     return
@@ -123,9 +125,18 @@ def charged_twice_after_crash(cluster: Cluster) -> str | None:
     )
 
 
+def _draw_ann(state: Mapping[str, Any]) -> list[Element]:
+    cups = [str(number) for number in range(1, state["cups"] + 1)]
+    elements: list[Element] = [Records(cups, title="coffees received", durable=True)]
+    if state["waiting"]:
+        start, end = state["waiting"]
+        elements.append(Countdown("timeout", start, end))
+    return elements
+
+
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "ann":
-        return draw_ann(state)
+        return _draw_ann(state)
     charges = state["charges"]
     receipt = [
         Item(f"{number} again", colour="red") if number in charges[:index] else Item(str(number))

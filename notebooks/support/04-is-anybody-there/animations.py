@@ -18,6 +18,7 @@ MESSAGE_TEXTS = {"AreYouWell": "are you well?", "AllWell": "all well"}
 def hour(cluster: Cluster) -> Replay:
     """The first false alarm: a reply that arrives after the timeout."""
     trace = cluster.trace
+    timeout = cluster.nodes["guard"].TIMEOUT
     alarm_time = next(
         (event.time for event in trace.select("state") if event.data.get("flights")), 0.0
     )
@@ -31,7 +32,9 @@ def hour(cluster: Cluster) -> Replay:
         return f"alarms: {flights}", "red" if flights else None
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-        return [Countdown("timeout", timer=None)] if node == "guard" else []
+        if node == "boat":
+            return []
+        return [Countdown("time to reply", state["asked_at"], state["asked_at"] + timeout)]
 
     def caption_reply(step: NarratedStep) -> str | None:
         too_late = ": too late" if 0 < alarm_time < step.time else ""
@@ -39,7 +42,7 @@ def hour(cluster: Cluster) -> Replay:
 
     says = {
         "AreYouWell": "The boat replies that all is well.",
-        "flights": f"After {duration(alarm_time - question_time)}, the guard sends the helicopter.",
+        "flights": f"After {duration(timeout)}, the guard sends the helicopter.",
         "AllWell": caption_reply,
     }
     outcome = (

@@ -9,17 +9,14 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
-SEATS_SHOWN = 4
+SEATS_SHOWN = 3
 MESSAGE_TEXTS = {"Buy": "buy", "Seat": "seat {number}", "Sold": "sold {number}", "Noted": "noted"}
 
 
 def fire(cluster: Cluster) -> Replay:
     """The backup takes over without knowing what was sold."""
     crash_time = next(cluster.trace.select("crash")).time
-    resales = list(cluster.trace.select("send", node="backup"))
-    arrivals = [
-        event.time for event in cluster.trace.select("deliver") if event.time > resales[0].time
-    ]
+    backup_sales = [event.time for event in cluster.trace.select("send", node="backup")]
 
     def caption_sale(step: NarratedStep) -> str | None:
         is_first_resale = step.node == "backup" and step.changed["sold"] == 1
@@ -37,9 +34,9 @@ def fire(cluster: Cluster) -> Replay:
         watch=label_count,
         draw=draw_seats,
         messages=tag_message,
-        says={"sold": caption_sale, "Seat": caption_ticket},
+        says={"crash": "The office burns down.", "sold": caption_sale, "Seat": caption_ticket},
         start=crash_time - 0.03,
-        end=arrivals[3],  # by now, both fans have a seat from the backup
+        end=backup_sales[SEATS_SHOWN],
         outcome=(
             f"{len(seats) - len(set(seats))} seats are sold twice.",
             "The office and the backup each kept their own count.",
@@ -60,12 +57,18 @@ def draw_seats(node: str, state: Mapping[str, Any]) -> list[Element]:
         return [Records(_latest(sold), title="seats sold")]
 
     # Seats are sold in order, so a seat whose number is not the highest so far was sold before.
-    tickets = []
+    resold = []
     highest = 0
     for seat in state["seats"]:
-        tickets.append(Item(str(seat)) if seat > highest else Item(f"{seat} again", colour="red"))
+        if seat <= highest:
+            resold.append(Item(str(seat), colour="red"))
         highest = max(highest, seat)
-    return [Records(_latest(tickets), title="tickets")]
+
+    tickets = [Item(str(seat)) for seat in state["seats"]]
+    elements: list[Element] = [Records(_latest(tickets), title="tickets")]
+    if resold:
+        elements.append(Records(_latest(resold), title="sold twice"))
+    return elements
 
 
 def tag_message(flight: SendRecord) -> Tag:

@@ -17,7 +17,7 @@ TEXT_COLOURS = {"milk": "tint1", "oat milk": "tint2", "milk, eggs": "tint3", "mi
 
 def milk(cluster: Cluster) -> Replay:
     """A later write loses to an earlier one with a higher timestamp."""
-    return _replay_phones(cluster, "Does the later change win?", 0.0)
+    return _replay_phones(cluster, "Does the later change win?", 0.001)
 
 
 def clash(cluster: Cluster) -> Replay:
@@ -39,10 +39,10 @@ def _draw_phone(node: str, state: Mapping[str, Any]) -> list[Element]:
     return [Records([text, f"stamp {state['stamp']:.0f}"], title="list")]
 
 
-def _tag_note(flight: SendRecord) -> Tag | None:
-    if flight.name != "Note":
-        return None
+def _tag_note(flight: SendRecord) -> Tag:
     text = flight.message["text"]
+    if flight.name == "Typed":
+        return Tag(text if flight.sender.istitle() else "ok")  # Ann types at the phone "ann"
     return Tag(f"{text}: stamp {flight.message['stamp']:.0f}", colour=TEXT_COLOURS.get(text))
 
 

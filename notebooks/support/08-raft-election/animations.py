@@ -114,11 +114,10 @@ def _draw_timeout(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 def _draw_raft_server(node: str, state: Mapping[str, Any]) -> list[Element]:
     """Draw a follower's election timeout, and the votes of a candidate or a leader."""
-    term = state["term"]
     if state["role"] == "follower":
-        return [Countdown(f"term {term}: timeout", timer="start_election")]
+        return [Countdown("timeout", timer="start_election")]
     needed = state.get("votes_needed", MAJORITY)
-    return [Tally(sorted(state["votes"]), needed, out_of=SERVERS, title=f"term {term}: votes")]
+    return [Tally(sorted(state["votes"]), needed, out_of=SERVERS)]
 
 
 def _tag_granted_vote(flight: SendRecord) -> Tag | None:
@@ -131,7 +130,7 @@ def _caption_role(step: NarratedStep) -> str | None:
     if role == "leader":
         return f"{step.node} has enough votes, and leads term {step.message['term']}."
     if role == "candidate":
-        return f"{step.node}'s timeout expires. It asks for votes in term {step.changed['term']}."
+        return f"{step.node} times out, and stands for term {step.changed['term']}."
     if step.before["role"] == "leader":
         return f"{step.node} learns of term {step.changed['term']}, and steps down."
     return None

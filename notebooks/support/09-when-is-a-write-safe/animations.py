@@ -23,7 +23,7 @@ from labkit.view.director import (
 )
 
 ROLE_COLOURS = {"leader": "blue", "candidate": "amber"}
-GUESTS_SHOWN = 4
+GUESTS_SHOWN = 5
 
 
 def evening(cluster: Cluster) -> Replay:
@@ -36,8 +36,11 @@ def evening(cluster: Cluster) -> Replay:
         is_server = "log" in state
         count = len(state["log"] if is_server else state["replies"])
         first = len(requests) - GUESTS_SHOWN + 1
-        guests = [Item("…"), *(Item(str(number)) for number in range(first, count + 1))]
-        title = "guests in the log" if is_server else "told “saved”"
+        guests = [
+            Item(str(number), colour="tint1" if number > surviving else None)
+            for number in range(first, count + 1)
+        ]
+        title = "end of the guest list" if is_server else "told “saved”"
         return [Records(guests, title=title, durable=True)]
 
     def caption_election(step: NarratedStep) -> str | None:
@@ -70,7 +73,8 @@ def rosa(cluster: Cluster) -> Replay:
     def draw_guests(node: str, state: Mapping[str, Any]) -> list[Element]:
         if "log" not in state:
             return [Records([_guest(name) for name in _saved_names(state)], title="told “saved”")]
-        return [Records([_guest(name) for name in _names(state["log"])], durable=True)]
+        guests = [_guest(name) for name in _names(state["log"])]
+        return [Records(guests, title="log", durable=True)]
 
     def caption_acknowledgement(step: NarratedStep) -> str | None:
         return "Ann is told that Rosa is saved." if step.time == saved_at else None

@@ -91,7 +91,7 @@ def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "log" not in state:
         saved_entries = [reply["entry"] for reply in state["replies"]]
         return [_records(saved_entries, "told “saved”")]
-    return [_records(plain(state["log"]), f"log, in term {state['term']}")]
+    return [_records(plain(state["log"]), "log")]
 
 
 def _records(entries: list[dict[str, Any]], title: str) -> Records:

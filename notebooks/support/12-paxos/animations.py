@@ -12,10 +12,8 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import (
     Element,
-    Item,
     Label,
     NarratedStep,
-    Records,
     SendRecord,
     Tag,
     Tally,
@@ -51,29 +49,30 @@ def newest(cluster: Cluster) -> Replay:
     return _replay_morning(cluster, "What if clerks accept any higher number?", says)
 
 
-def label_sign(node: str, state: Mapping[str, Any]) -> Label:
+def label_value(node: str, state: Mapping[str, Any]) -> Label:
+    """Label an acceptor with the proposal that it has accepted, and a proposer with its sign."""
     if node in ACCEPTORS:
-        return "clerk", None
+        value = state["accepted_value"]
+        if value is None:
+            return "nothing", None
+        return f"{state['accepted_n']}: {value}", VALUE_COLOURS[value]
     if state["chosen"] is None:
         return "no sign", None
-    return state["chosen"], VALUE_COLOURS[state["chosen"]]
+    return f"sign: {state['chosen']}", VALUE_COLOURS[state["chosen"]]
 
 
-def draw_islander(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw the proposal that an acceptor has accepted, or who has accepted a proposer's."""
-    if node not in ACCEPTORS:
-        acceptors = sorted(state["accepted_by"])
-        return [Tally(acceptors, needed=QUORUM, out_of=len(ACCEPTORS), title="accepted by")]
-    value = state["accepted_value"]
-    if value is None:
-        return [Records([], title="accepted")]
-    proposal = Item(f"{state['accepted_n']}: {value}", colour=VALUE_COLOURS[value])
-    return [Records([proposal], title="accepted")]
+def draw_acceptances(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Count the acceptors that have accepted a proposer's proposal."""
+    if node in ACCEPTORS:
+        return []
+    acceptors = sorted(state["accepted_by"])
+    return [Tally(acceptors, needed=QUORUM, out_of=len(ACCEPTORS), title="accepted by")]
 
 
-def tag_proposal(flight: SendRecord) -> Tag | None:
-    if flight.name != "Accept":
-        return None
+def tag_proposal(flight: SendRecord) -> Tag:
+    """Write the proposal on an Accept, and "yes" on its reply."""
+    if flight.name == "Accepted":
+        return Tag("yes")
     value = flight.message["value"]
     return Tag(f"{flight.message['n']}: {value}", colour=VALUE_COLOURS[value])
 
@@ -95,10 +94,10 @@ def _replay_morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Repla
     return Replay(
         cluster,
         title=title,
-        watch=label_sign,
-        draw=draw_islander,
+        watch=label_value,
+        draw=draw_acceptances,
         messages=tag_proposal,
-        groups={"Proposers": proposers, "Acceptors": ACCEPTORS},
+        start=0.001,  # the proposals have just left
         says=says | {"chosen": caption_sign},
         outcome=outcome,
     )

@@ -9,12 +9,14 @@ from labkit import Cluster, Message, Node, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
 from labkit.view.director import Element, Focus, NarratedStep, Records, SendRecord, Tag
 
-from .animations import ACCEPTORS, QUORUM, caption_sign, draw_islander, label_sign, tag_proposal
+from .animations import ACCEPTORS, QUORUM, caption_sign, draw_acceptances, label_value, tag_proposal
 
 PROPOSALS = {"ann": (1, "left"), "bob": (2, "right")}  # (number, wish)
-# The island runs in real time. Ann lives further away, so that pressing both buttons at once is not
-# a solution: Bob's value is then accepted first.
-LATENCIES = {"ann": 3.0, "bob": 2.0}
+# The island runs in real time, so this leaves a person time to catch a message.
+LATENCY = 2.0
+# Ann hesitates before she proposes, so that pressing both buttons at once is not a solution: Bob's
+# value is then accepted first.
+HESITATION = {"ann": 3.0, "bob": 0.0}
 
 
 class Prepare(Message):
@@ -83,10 +85,12 @@ class Proposer(Node):
     @on(Promise)
     def promise(self, msg: Promise, sender: str) -> None:
         self.promises.append(msg)
-        if len(self.promises) != QUORUM:
-            return
+        if len(self.promises) == QUORUM:
+            self.after(HESITATION[self.id], self.propose)
+
+    def propose(self) -> None:
         n, wish = PROPOSALS[self.id]
-        newest = max(self.promises, key=lambda promise: promise.accepted_n)
+        newest = max(self.promises[:QUORUM], key=lambda promise: promise.accepted_n)
         self.value = newest.accepted_value or wish
         for acceptor in ACCEPTORS:
             self.send(acceptor, Accept(n=n, value=self.value))
@@ -104,9 +108,7 @@ ACCEPTOR_PROGRAMS = {"only report": Reporting, "also promise": Promising}
 def island(acceptors: str) -> Cluster:
     """Three acceptors, and two proposers who have not started yet."""
     nodes: dict[str, type[Node]] = dict.fromkeys(ACCEPTORS, ACCEPTOR_PROGRAMS[acceptors])
-    cluster = Cluster(nodes=nodes | dict.fromkeys(PROPOSALS, Proposer), seed=1)
-    for proposer, latency in LATENCIES.items():
-        cluster.link(proposer, latency=latency)
+    cluster = Cluster(nodes=nodes | dict.fromkeys(PROPOSALS, Proposer), seed=1, latency=LATENCY)
     cluster.run(0.1)
     return cluster
 
@@ -135,13 +137,13 @@ def two_signs(cluster: Cluster) -> str | None:
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    elements = draw_islander(node, state)
+    elements = draw_acceptances(node, state)
     if state.get("promised"):
         elements.append(Records([f"nothing below {state['promised']}"], title="promised"))
     return elements
 
 
-def _tag(flight: SendRecord) -> Tag | None:
+def _tag(flight: SendRecord) -> Tag:
     if flight.name == "Prepare":
         return Tag(f"ask {flight.message['n']}")
     if flight.name == "Promise":
@@ -154,21 +156,23 @@ def _caption_proposal(step: NarratedStep) -> str:
 
 
 def _caption_refusal(step: NarratedStep) -> str | None:
-    return None if step.sent else f"A clerk ignores proposal {step.message['n']}: it is too old."
+    if step.sent:
+        return None
+    return f"A clerk ignores {step.sender.title()}: number {step.message['n']} is too low."
 
 
 def let_bobs_replies_go_stale(attempt: Attempt) -> None:
     attempt.say("Let Bob ask, and pause him before the replies arrive.")
     attempt.press("Bob starts")
-    attempt.run(LATENCIES["bob"] / 2)
+    attempt.run(LATENCY / 2)
     attempt.pause("bob")
-    attempt.run(2 * LATENCIES["bob"])
+    attempt.run(2 * LATENCY)
     attempt.say("Meanwhile, let Ann try to get her value chosen.")
     attempt.press("Ann starts")
-    attempt.run(4.5 * LATENCIES["ann"])
+    attempt.run(4.5 * LATENCY + HESITATION["ann"])
     attempt.say("Resume Bob. His replies still say “nothing”.")
     attempt.resume("bob")
-    attempt.run(2.5 * LATENCIES["bob"])
+    attempt.run(2.5 * LATENCY)
 
 
 CHALLENGES = (
@@ -205,11 +209,15 @@ CHALLENGES = (
             ),
         ),
         focus=Focus(
-            watch=label_sign,
+            watch=label_value,
             draw=_draw,
             messages=_tag,
-            groups={"Proposers": tuple(PROPOSALS), "Acceptors": ACCEPTORS},
-            says={"value": _caption_proposal, "Accept": _caption_refusal, "chosen": caption_sign},
+            says={
+                "value": _caption_proposal,
+                "Prepare": _caption_refusal,
+                "Accept": _caption_refusal,
+                "chosen": caption_sign,
+            },
         ),
         speed=1.0,
         delay=10.0,
