@@ -98,7 +98,7 @@ def box_office(replication: str) -> Cluster:
     """Two fans who keep buying seats, and fail over after a timeout."""
     nodes = {"office": OFFICES[replication], "backup": Backup, "ann": Fan, "bob": Fan}
     cluster = Cluster(nodes=nodes, seed=1, latency=LATENCY)
-    cluster.run(LATENCY / 2)
+    cluster.run(LATENCY / 5)  # Ann's first request does not cover the middle of her link yet
     return cluster
 
 
@@ -184,7 +184,7 @@ CHALLENGES = (
                 settings={"replication": "synchronous"},
             ),
         ),
-        controls=("crash", "link"),
+        controls=("crash", "link", "drop"),
         parameters=(
             Parameter("replication", "Replication", values=tuple(OFFICES), default="asynchronous"),
         ),

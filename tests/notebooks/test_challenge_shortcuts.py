@@ -1,0 +1,64 @@
+"""A move that resembles a solution, but does not show the unit's idea, does not reach the goal."""
+
+from labkit.authoring import Attempt
+from labkit.course.challenges import find_challenge
+
+
+def first_goal(name: str) -> Attempt:
+    return Attempt(find_challenge(name), 0)
+
+
+def test_a_villager_misses_the_rumour_for_good_only_once_the_partition_is_healed():
+    attempt = first_goal("stop the rumour")
+    attempt.partition("n3")
+    attempt.run(10.0)
+    assert attempt.achievement is None
+    attempt.heal()
+    assert "n3" in attempt.achievement
+
+
+def test_a_rumour_that_will_be_repeated_is_not_missed_for_good():
+    attempt = first_goal("stop the rumour")
+    attempt.set("tells", "three times")
+    attempt.goal.solution(attempt)
+    attempt.run(30.0)
+    assert attempt.achievement is None
+
+
+def test_a_dropped_coffee_is_not_a_double_charge_without_loss():
+    attempt = first_goal("pay twice")
+    attempt.run(3.0)
+    attempt.drop(*attempt.in_flight())
+    attempt.run(8.0)
+    assert attempt.cluster.nodes["shop"].charges == [1, 1]
+    assert attempt.achievement is None
+
+
+def test_crashing_both_offices_is_not_a_lost_sale():
+    attempt = first_goal("one seat, two tickets")
+    attempt.crash("backup")
+    attempt.run(5.0)
+    assert attempt.cluster.nodes["ann"].seats
+    attempt.crash("office")
+    assert attempt.achievement is None
+
+
+def test_a_deposed_leader_without_a_saved_name_is_not_a_new_leader():
+    attempt = first_goal("lose a saved name")
+    attempt.partition("n1")
+    attempt.run(0.4)
+    attempt.press("Type a name at n2")
+    attempt.run(0.1)
+    assert attempt.cluster.history[0].outcome == "ok"
+    attempt.crash("n2")
+    attempt.crash("n3")
+    assert attempt.achievement is None
+
+
+def test_starting_both_proposers_at_once_gives_one_sign():
+    attempt = first_goal("two signs")
+    attempt.press("Ann starts")
+    attempt.press("Bob starts")
+    attempt.run(30.0)
+    assert attempt.cluster.nodes["bob"].chosen == "right"
+    assert attempt.achievement is None
