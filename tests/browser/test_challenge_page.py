@@ -66,3 +66,12 @@ def test_with_reduced_motion_the_cluster_runs_on_between_captions(page: Page):
     view.on_message("Ping: n1 → n2", "Drop")
     view.play()
     view.expect_stop("Goal reached")
+
+
+@pytest.mark.parametrize("speed", [None, 2])
+def test_with_reduced_motion_the_moments_between_captions_are_shown(page: Page, speed):
+    page.emulate_media(reduced_motion="reduce")
+    silent = replace(COUNTING, focus=Focus(says={"drop": ""}), speed=speed, horizon=1000)
+    view = show_without_jupyter(page, Game(silent))
+    view.play()
+    expect(view.box.locator(".lk-status")).not_to_have_text("0 in all, in steps of 1")

@@ -213,7 +213,7 @@ def complete_the_unit(lite: Workbench) -> None:
 
 
 def meet_two_challenges(lite: Workbench) -> None:
-    lite.page.emulate_media(reduced_motion="no-preference")  # It would rule out a higher speed.
+    lite.page.emulate_media(reduced_motion="no-preference")  # as most learners have it
     lite.run("challenge")
     rumour = ChallengePage(lite.page)
     rumour.on_node("n3", "Crash")

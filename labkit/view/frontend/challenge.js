@@ -53,6 +53,14 @@ class ChallengePlayer extends Player {
     return [...MESSAGE_FAULTS].some((control) => this.offers(control));
   }
 
+  /**
+   * A move is made at the moment on screen, and the right moment may have no caption.
+   * @override
+   */
+  get showsStills() {
+    return true;
+  }
+
   /** @override */
   get openingWords() {
     return ["The challenge begins.", "You can act while the cluster runs, or while it is paused."];

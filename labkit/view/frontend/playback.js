@@ -18,6 +18,10 @@ const LEAD_OVERSHOOT = 1.5;
 /** Playback is this much faster until the cursor reaches a fault that the reader has requested. */
 const PENDING_FAULT_SPEEDUP = 5;
 
+// With reduced motion, a picture between two captions is replaced after this many real seconds.
+// That reads as a series of stills, and is often enough to catch a message in flight.
+const STILL_SECONDS = 0.5;
+
 // The cluster counts as lagging once playback stalls for this fraction of the time. It recovers at
 // a lower fraction, so that the notice does not flicker.
 const LAG_BEGIN_THRESHOLD = 0.4;
@@ -32,7 +36,7 @@ export class Playback extends Steps {
   pausedWhileDriving = false;
   /** Whether the cluster is too slow for the playback speed. */
   isLagging = false;
-  /** Whether the cursor jumps from caption to caption instead of moving continuously. */
+  /** Whether the cursor jumps instead of moving continuously. See `showsStills`. */
   reducedMotion = false;
   /** Multiplies the film's own pace. */
   paceFactor = 1;
@@ -55,6 +59,8 @@ export class Playback extends Steps {
   _position = null;
   /** The version of the film for which `_position` holds. */
   _positionVersion = -1;
+  /** The real seconds for which the current still has been shown. See STILL_SECONDS. */
+  _stillAge = 0;
 
   /** The fraction of recent real time in which playback had to wait for the cluster. */
   _stalledFraction = 0;
@@ -107,9 +113,14 @@ export class Playback extends Steps {
     return this.isHolding ? this._readingSecondsLeft / this._captionBeingRead.hold : 0;
   }
 
+  /** Whether reduced motion also shows moments between captions, instead of skipping them. */
+  get showsStills() {
+    return !this._followsFilm;
+  }
+
   /** Whether playback has the film's own pace, and not a constant speed. */
   get _followsFilm() {
-    return this.speed === null || this.reducedMotion;
+    return this.speed === null;
   }
 
   /**
@@ -139,6 +150,7 @@ export class Playback extends Steps {
     this.pausedWhileDriving = false;
     this._smoothTime = null;
     this._position = null;
+    this._stillAge = 0;
     this._takeCaptionAtCursor();
     const caption = this._captionBeingRead;
     if (caption && eventTime(caption) === this.time) this._beginReading(caption);
@@ -249,7 +261,7 @@ export class Playback extends Steps {
       return;
     }
 
-    if (!this.reducedMotion) this._glideTo(smoothTime, stop);
+    if (this._movesInThisFrame(elapsedSeconds)) this._glideTo(smoothTime, stop);
     // At a constant speed the picture does not wait, so the caption that is next is the latest one.
     if (!isHurrying && !this._readingSecondsLeft) {
       const latestCaption = film.shownCaptionAt(this.time, this.count);
@@ -326,6 +338,19 @@ export class Playback extends Steps {
     this.seek(time, count);
     this._beginReading(caption);
     if (this.advancesByClick) this.pause();
+  }
+
+  /**
+   * Return whether the cursor follows the continuous time now, although no caption begins.
+   * @param {number} elapsedSeconds Real seconds since the previous frame.
+   */
+  _movesInThisFrame(elapsedSeconds) {
+    if (!this.reducedMotion) return true;
+    if (!this.showsStills) return false;
+    this._stillAge += elapsedSeconds;
+    if (this._stillAge < STILL_SECONDS) return false;
+    this._stillAge = 0;
+    return true;
   }
 
   /**
