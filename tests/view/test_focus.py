@@ -80,6 +80,16 @@ def test_nodes_have_the_same_colour_exactly_if_their_watched_texts_are_equal():
     assert colours["n1"] == colours["n3"] == colours["n4"] == colours["n5"] != colours["n2"]
 
 
+def test_a_node_does_not_keep_an_authors_colour_for_a_text_without_one():
+    def watch(node, state):
+        if node != "n3":
+            return None
+        return "knows" if state["heard"] else ("waits", "amber")
+
+    told = story(village().trace, Focus(watch=watch))
+    assert [colour for _, _, colour in told["watched"]["n3"]] == ["amber", "tint1"]
+
+
 def test_an_error_in_a_focus_is_reported_once_and_the_animation_goes_on():
     with pytest.warns(CaptionWarning, match="no colour 'teal'"):
         told = story(village().trace, Focus(watch=lambda node, state: ("text", "teal")))

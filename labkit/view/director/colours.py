@@ -144,7 +144,7 @@ class WatchLabels:
     def _choose_colour(self, node: str, text: str) -> str | None:
         """Choose a colour so that nodes have the same one exactly if they have the same text.
 
-        A node keeps its colour if it can. The result is None if all colours are taken.
+        A node keeps its tint if it can. The result is None if all tints are taken.
         """
         others = [other for other, rows in self.changes.items() if rows and other != node]
         colour_by_text = dict(self._current_label(other) for other in others)
@@ -152,6 +152,6 @@ class WatchLabels:
             return colour_by_text[text]
         _, current_colour = self._current_label(node)
         for colour in (current_colour, *TINTS):
-            if colour and colour not in colour_by_text.values():
+            if colour in TINTS and colour not in colour_by_text.values():
                 return colour
         return None
