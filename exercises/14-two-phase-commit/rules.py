@@ -18,6 +18,7 @@ from itertools import combinations
 
 from labkit import Trace
 from labkit.authoring import Call, Envelope, Evidence, Fields, Past, Rule, Step, Violation, cite
+from labkit.view.director import join_names
 
 from .diagnose import (
     COORDINATOR,
@@ -434,7 +435,7 @@ def _check_balances(past: Past, step: Step) -> Violation | None:
 def _describe_overdraft(past: Past, step: Step, account: str, debits: dict[str, int]) -> Violation:
     bank = step.node
     balance = step.after["accounts"][account]
-    promised_text = " and ".join(
+    promised_text = join_names(
         f"{amount} for transaction {name}" for name, amount in debits.items()
     )
     text = f"{account} has {balance} at {bank}, which has promised to withdraw {promised_text}"

@@ -25,6 +25,7 @@ from labkit.authoring import (
     describe_step,
     request,
 )
+from labkit.view.director import join_names
 
 SETTLE_TIME = 1.0  # seconds: longer than any message takes
 # A larger timestamp must be a clock reading: there are only four changes, and Ann's clock starts
@@ -251,7 +252,7 @@ def _display_name(id: str) -> str:
 
 
 def _quote_texts(texts: set[Any]) -> str:
-    return " and ".join(f"“{text}”" for text in sorted(texts)) or "nothing"
+    return join_names(f"“{text}”" for text in sorted(texts)) or "nothing"
 
 
 def report_agreement(trace: Trace) -> str:

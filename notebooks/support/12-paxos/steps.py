@@ -21,6 +21,7 @@ from labkit.authoring import (
     cite_stall,
     describe_step,
 )
+from labkit.view.director import join_names
 
 ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSERS = ("ann", "bob", "cho")
@@ -161,7 +162,7 @@ def _explain_proposal(past: Past, proposer: str) -> str:
             "accept later?"
         )
     if len(reported_values) > 1:
-        proposals_text = " and ".join(
+        proposals_text = join_names(
             f"{value} (proposal {n})" for n, value in sorted(reported_values.items())
         )
         return (
