@@ -1,6 +1,7 @@
 """The tasks and the challenges on load balancing and retry storms."""
 
 import math
+from fractions import Fraction
 
 import pytest
 
@@ -14,6 +15,11 @@ from labkit.units.spreading_the_load import challenges as shop
 
 def first_to_fit_the_formula(rate, work, target):
     return next(n for n in range(1, 999) if work / (1 - rate * work / n) <= target)
+
+
+def without_rounding_errors(*numbers):
+    rate, work, target = (Fraction(str(number)) for number in numbers)
+    return math.ceil(rate * work / (1 - work / target))
 
 
 def unexpired(waiting, now):
@@ -38,6 +44,7 @@ def judge(step, answer):
             "enough servers",
             lambda rate, work, target: math.ceil(rate * work / (1 - work / target)),
         ),
+        ("enough servers", without_rounding_errors),
         (
             "two looks",
             lambda servers, length, random: min(random.choices(servers, k=2), key=length),
