@@ -62,3 +62,15 @@ def test_starting_both_proposers_at_once_gives_one_sign():
     attempt.run(30.0)
     assert attempt.cluster.nodes["bob"].chosen == "right"
     assert attempt.achievement is None
+
+
+def test_a_sale_is_not_lost_while_a_later_one_is_on_its_way_to_the_backup():
+    attempt = first_goal("one seat, two tickets")
+    attempt.run(1.7)
+    (first_sale,) = (message for message in attempt.in_flight() if message.name == "Sold")
+    attempt.drop(first_sale)
+    attempt.run(2.0)
+    attempt.crash("office")
+    attempt.run(2.0)
+    assert attempt.cluster.nodes["backup"].sold == 2
+    assert attempt.achievement is None

@@ -107,13 +107,20 @@ def _tickets(cluster: Cluster) -> list[tuple[int, str]]:
     return [(seat, fan) for fan in FANS if cluster.up(fan) for seat in cluster.nodes[fan].seats]
 
 
+def _is_sale_in_flight(cluster: Cluster) -> bool:
+    """Return whether the backup may yet hear of a sale, which makes up for all earlier ones."""
+    trace = cluster.trace
+    sales = {event.id for event in trace.select("send") if isinstance(event.data, Sold)}
+    finished = {event.id for event in trace.select("deliver", "drop")}
+    return not sales <= finished
+
+
 def sale_lost(cluster: Cluster) -> str | None:
     tickets = _tickets(cluster)
     if cluster.up("office") or not cluster.up("backup") or not tickets:
         return None
-    # A sale and its ticket take equally long, so the backup has heard by now or never will.
     seat, fan = max(tickets)
-    if seat <= cluster.nodes["backup"].sold:
+    if seat <= cluster.nodes["backup"].sold or _is_sale_in_flight(cluster):
         return None
     return (
         f"{fan.title()} holds seat {seat}, but the only running office thinks that it is free. "
