@@ -196,7 +196,7 @@ CHALLENGES = (
             Goal(
                 "This shop remembers order numbers, in memory. Make Ann pay twice anyway.",
                 reached=charged_twice_after_crash,
-                hint="You need two faults: one that makes Ann retry, and one that makes it forget.",
+                hint="Make Ann retry, and make the shop forget before the retry arrives.",
                 solution=restart_before_the_retry,
                 settings={"remembers": "in memory"},
             ),

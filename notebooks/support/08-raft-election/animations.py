@@ -131,9 +131,11 @@ def _caption_role(step: NarratedStep) -> str | None:
         return f"{step.node} has enough votes, and leads term {step.message['term']}."
     if role == "candidate":
         return f"{step.node} times out, and stands for term {step.changed['term']}."
-    if step.before["role"] == "leader":
-        return f"{step.node} learns of term {step.changed['term']}, and steps down."
-    return None
+    if step.before["role"] != "leader":
+        return None
+    if "term" not in step.changed:  # only with quorums that need not overlap
+        return f"{step.node} hears from a rival in its term, and steps down."
+    return f"{step.node} learns of term {step.changed['term']}, and steps down."
 
 
 RAFT = Focus(

@@ -119,7 +119,7 @@ def tag_write(flight: SendRecord) -> Tag | None:
     """Show what Ann types and what she is told. The servers' own messages stay small."""
     if flight.name == "Write":
         return Tag(flight.message["command"])
-    return Tag("saved", colour="green") if flight.name == "Done" else None
+    return Tag("saved", colour="green") if flight.name in ("Done", "Saved") else None
 
 
 def _guest(name: str) -> Item:

@@ -111,6 +111,13 @@ def _caption_election(step: NarratedStep) -> str | None:
     return f"{step.node} is elected leader of term {step.message['term']}."
 
 
+def _caption_write(step: NarratedStep) -> str:
+    name = step.message["command"]
+    if "log" not in step.changed:
+        return f"{step.node} no longer leads, and ignores {name}."
+    return f"{step.node} appends {name} to its log."
+
+
 def _caption_overwrite(step: NarratedStep) -> str | None:
     log = plain(step.changed["log"])
     erased = [entry["command"] for entry in plain(step.before["log"]) if entry not in log]
@@ -180,7 +187,7 @@ CHALLENGES = (
             messages=tag_write,
             says={
                 "role": _caption_election,
-                "Write": "{node} appends {command} to its log.",
+                "Write": _caption_write,
                 "log": _caption_overwrite,
                 "ok": _caption_saved,
             },
