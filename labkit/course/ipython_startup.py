@@ -1,8 +1,9 @@
-"""Installed as a startup file of IPython, so that a kernel can explain a restart.
-
-After a restart no cell has imported labkit, and even `step` is undefined. This file does nothing
-outside the folder of a course, and imports labkit only when a cell fails.
-"""
+# Installed as a startup file of IPython, so that a kernel can explain a restart.
+#
+# After a restart no cell has imported labkit, and even `step` is undefined. This file does nothing
+# outside the folder of a course, and imports labkit only when a cell fails. It has no docstring,
+# because that would become the `__doc__` of every notebook.
+# ruff: noqa: D100
 
 
 def _start_labkit() -> None:
@@ -21,8 +22,11 @@ def _start_labkit() -> None:
             skipped_cells.print_advice(shell, result)
 
     shell = get_ipython()  # type: ignore[no-untyped-call]
-    folder = Path.cwd()
-    is_in_course = any((parent / "course.toml").is_file() for parent in (folder, *folder.parents))
+    try:
+        folders = (Path.cwd(), *Path.cwd().parents)
+        is_in_course = any((folder / "course.toml").is_file() for folder in folders)
+    except OSError:
+        return  # The working directory has been deleted, or may not be searched.
     if is_in_course and not shell.custom_exceptions:
         shell.set_custom_exc((Exception, KeyboardInterrupt), show_error)
         shell.events.register("post_run_cell", print_advice)

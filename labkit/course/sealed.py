@@ -60,6 +60,8 @@ def predictions() -> Mapping[str, str]:
 
 def with_sealed_code(source: str) -> str:
     """Return the text of a learner's cell, followed by the code that it runs as a prediction."""
+    if "run_prediction(" not in source:
+        return source  # Parsing a cell would repeat its warnings, as for an invalid escape.
     try:
         question = cells.first_argument(source, "run_prediction")
     except (SyntaxError, ValueError, cells.CellError):

@@ -11,6 +11,7 @@ import builtins
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
+from traceback import walk_tb
 from types import TracebackType
 from typing import Any
 
@@ -65,7 +66,9 @@ def show_error(
         return
     sealed_entry = _end_of_sealed_code(traceback)
     if sealed_entry is None:
-        shell.showtraceback((kind, error, traceback), running_compiled_code=True)
+        # A cell that does not compile has only IPython's own frames, which this option would show.
+        has_run = any(frame.f_globals is shell.user_global_ns for frame, _ in walk_tb(traceback))
+        shell.showtraceback((kind, error, traceback), running_compiled_code=has_run)
         return
 
     error.__traceback__ = sealed_entry  # A `LabkitError` shows the frames after the first.

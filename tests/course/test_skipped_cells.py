@@ -111,6 +111,28 @@ def test_a_mistake_keeps_its_traceback(unit, source):
     assert "Traceback" in unit.error_of("imports", source)
 
 
+def test_a_cell_that_does_not_compile_shows_no_frames_of_ipython(unit):
+    error = unit.error_of("def f(:\n    pass")
+    assert "SyntaxError" in error and "interactiveshell" not in error
+
+
+def test_the_startup_file_changes_nothing_outside_a_course(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with notebook() as session:
+        shell = session.shell
+        monkeypatch.setattr("IPython.get_ipython", lambda: shell)
+        variables = dict(shell.user_ns)
+        shell.safe_execfile(ipython_startup.__file__, shell.user_ns, raise_exceptions=True)
+        shell.user_ns.pop("__file__", None)  # IPython removes it after a startup file
+        assert shell.user_ns == variables
+        assert not shell.custom_exceptions
+
+
+def test_reading_a_saved_cell_does_not_repeat_its_warnings(recwarn):
+    sealed.with_sealed_code(r'pattern = "\d"')
+    assert not recwarn.list
+
+
 def test_a_failing_prediction_shows_its_error_but_not_its_code(unit):
     error = unit.error_of("imports", "LIMIT = 0", "limit?")
     assert "ZeroDivisionError" in error and "uses the cells above" in error
