@@ -32,7 +32,7 @@ class ChunkServerNarrator(Narrator):
         if not isinstance(chunks, list | dict):
             return []
         # Only the chunks' handles are drawn, so that there is room for many.
-        return [Records([str(handle) for handle in chunks])]
+        return [Records([short(handle) for handle in chunks])]
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"] in ("Push", "Write", "Apply", "Clone", "Data", "Garbage")

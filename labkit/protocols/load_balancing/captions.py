@@ -24,6 +24,8 @@ from labkit.view.director import (
 _FOLLOWED_REQUEST_COUNT = 2
 # A message with more fields than this, counting its class name, belongs to another protocol.
 _MAX_FIELDS = 5
+# A program may state any number as its queue's length, and drawing takes memory for each item.
+_MAX_DRAWN_QUEUE_LENGTH = 100_000
 _ANSWER_KINDS = ("done", "response", "reply", "served")
 _REFUSAL_KINDS = ("busy", "refused", "rejected")
 
@@ -79,9 +81,10 @@ class LoadBalancingNarrator(Narrator):
         if self.name(node, "queue", state) is None:
             return self.cells(node, "open", state)
         queue = self.get(node, "queue", state)
-        if isinstance(queue, list | dict):
-            return [Queue([Item()] * len(queue))]
-        return [Queue([Item()] * queue)] if isinstance(queue, int) else []
+        length = len(queue) if isinstance(queue, list | dict) else queue
+        if not isinstance(length, int) or length > _MAX_DRAWN_QUEUE_LENGTH:
+            return []
+        return [Queue([Item()] * length)]
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "crash":

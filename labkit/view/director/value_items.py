@@ -12,7 +12,7 @@ from labkit.view.director.templates import short
 MAX_LOG_ENTRIES = 12
 MAX_ENTRY_LENGTH = 12
 MAX_VALUE_LENGTH = 12
-# A node's store may be large. Only its last keys are formatted, so that a step takes constant time.
+# A node's store may be large. Only its last keys are formatted.
 MAX_CELLS = 12
 
 # These fields identify an entry or a request, but do not say what it asks for.
@@ -34,7 +34,10 @@ def cell_records(attributes: Mapping[str, Any]) -> Records:
             cells += value.items()
         else:
             cells.append((name, value))
-    items = [Item(f"{key} = {short(value, MAX_VALUE_LENGTH)}") for key, value in cells[-MAX_CELLS:]]
+    items = [
+        Item(f"{short(key)} = {short(value, MAX_VALUE_LENGTH)}")
+        for key, value in cells[-MAX_CELLS:]
+    ]
     return Records(items, earlier=len(cells) - len(items))
 
 
