@@ -55,7 +55,7 @@ def positions(
         places = _place_groups(nodes, [list(members) for members in groups.values()])
     elif edges:
         places = _place_by_links(nodes, edges)
-    elif named_groups := groups_by_name(nodes):
+    elif named_groups := _groups_by_prefix(nodes):
         places = _place_in_rows(nodes, list(named_groups.values()))
     elif events:
         places = _place_by_traffic(nodes, events)
@@ -66,8 +66,21 @@ def _rounded_place(x: float, y: float) -> Place:
     return round(x, DECIMALS), round(y, DECIMALS)
 
 
-def groups_by_name(nodes: Sequence[str]) -> dict[str, list[str]]:
-    """Return the groups that names such as a1, a2, a3, b1, b2, b3 show, by their titles.
+def frames_by_name(nodes: Sequence[str]) -> dict[str, list[str]]:
+    """Return the groups that get a frame although the author has named none, by their titles.
+
+    There are none unless several are named by a letter. A word, as in phone1, and the usual n only
+    say what kind of node it is.
+    """
+    groups = _groups_by_prefix(nodes)
+    letters = [prefix for prefix in groups if len(prefix) == 1 and prefix != "n"]
+    if len(letters) < 2:
+        return {}
+    return {f"group {prefix}": members for prefix, members in groups.items()}
+
+
+def _groups_by_prefix(nodes: Sequence[str]) -> dict[str, list[str]]:
+    """Return the groups that names such as a1, a2, a3, b1, b2, b3 show.
 
     Next to three groups or more there may be a few other nodes, such as their controller.
     The result is empty if the names do not fit this pattern.
@@ -76,7 +89,7 @@ def groups_by_name(nodes: Sequence[str]) -> dict[str, list[str]]:
     for node in nodes:
         nodes_by_prefix[node.rstrip("0123456789")].append(node)
     groups = {
-        f"group {prefix}": members
+        prefix: members
         for prefix, members in nodes_by_prefix.items()
         if len(members) >= MIN_GROUP_SIZE
     }

@@ -60,3 +60,16 @@ def test_crowns_records_and_frames_have_room_in_a_crowded_picture(page: Page):
     expect(page.locator(".lk-group text")).to_have_text(["group a", "group b", "group c"])
     expect(page.locator(".lk-block text")).to_have_count(27)
     expect(page.locator(".lk-countdown .lk-card-note")).to_have_text("0.50 s")
+
+
+def test_a_film_opens_with_its_nodes_running_and_an_empty_label_stays_empty(page: Page, tmp_path):
+    cluster = Cluster(Leader, size=2)
+    cluster.run(0.5)
+    replay = Replay(cluster, watch=lambda node, state: ("", None) if node == "n1" else None)
+    page.goto(replay.save(tmp_path / "opening.html").as_uri())
+    page.locator("[data-node=n1]").focus()
+    page.keyboard.press("End")
+    page.keyboard.press("Home")
+    page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
+    expect(page.locator(".lk-node.lk-leader")).to_have_count(2)
+    expect(page.locator(".lk-node .lk-sub")).to_have_text(["", "leader"])

@@ -17,6 +17,7 @@ from labkit.view.director import (
     Records,
     Tag,
     Tally,
+    cell_records,
     log_records,
     story,
 )
@@ -215,6 +216,37 @@ def test_groups_that_the_names_show_get_frames():
         "group a": ["a1", "a2", "a3"],
         "group b": ["b1", "b2", "b3"],
     }
+
+
+def test_kinds_of_nodes_that_the_names_show_get_no_frames():
+    cluster = Cluster(nodes=dict.fromkeys(["n1", "n2", "n3", "phone1", "phone2", "phone3"], Node))
+    cluster.run(0.01)
+    assert story(cluster.trace)["groups"] == {}
+
+
+def test_an_absurd_queue_length_is_not_drawn():
+    class Swamped(Node):
+        def start(self):
+            self.queue = 3 if self.id == "n1" else 10**15
+            self.active = 0
+
+    cluster = Cluster(Swamped, size=2)
+    cluster.run(0.01)
+    told = story(cluster.trace)
+    assert list(elements_after(told["drawings"], len(cluster.trace))) == ["n1"]
+    assert not told["problems"]
+
+
+def test_a_long_key_is_shortened():
+    [item] = cell_records({"store": {"k" * 1000: 1}}).items
+    assert len(item.text) < 40
+
+
+def test_an_empty_watched_text_differs_from_none():
+    focus = Focus(watch=lambda node, state: ("", None) if node == "server" else None)
+    watched = story(overloaded(0.01).trace, focus)["watched"]
+    assert [text for _, text, _ in watched["server"]] == [""]
+    assert watched["producer"] == []
 
 
 def test_the_still_picture_states_the_elements_in_words():

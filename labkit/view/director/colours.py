@@ -112,7 +112,7 @@ class WatchLabels:
 
     Attributes:
         changes: For each node and client, a row for each new result: the step's `seq`, the text and
-            the colour.
+            the colour. The text is None if the node keeps its usual one.
     """
 
     def __init__(self, watch: Watch):
@@ -126,15 +126,15 @@ class WatchLabels:
         if label != self._current_label(step.node):
             rows.append([step.seq, *label])
 
-    def _current_label(self, node: str) -> tuple[str, str | None]:
+    def _current_label(self, node: str) -> tuple[str | None, str | None]:
         if not self.changes.get(node):
-            return "", None
+            return None, None
         _, text, colour = self.changes[node][-1]
         return text, colour
 
-    def _text_and_colour(self, node: str, result: Any) -> tuple[str, str | None]:
+    def _text_and_colour(self, node: str, result: Any) -> tuple[str | None, str | None]:
         if result is None:
-            return "", None
+            return None, None
         if not isinstance(result, tuple):
             return str(result), self._choose_colour(node, str(result))
         text, colour = result

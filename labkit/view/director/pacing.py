@@ -351,7 +351,8 @@ class Pacing:
         )
         if end - open_end <= negligible_gap:
             open_end = end
-        caption = self._open_caption | {"to": open_end} | self._timing(self._open_caption, open_end)
+        timing = self._timing(self._open_caption, open_end)
+        caption: CaptionData = {**self._open_caption, "to": open_end, **timing}
         text = f"{say(caption['words'])} {say(caption.get('why', ()))}"
         caption["hold"] = round(reading_seconds(text), 2)
         if open_end == end:

@@ -29,7 +29,7 @@ from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
 from labkit.view.director.pacing import Occasion, Pacing
 from labkit.view.director.templates import say
-from labkit.view.layout import groups_by_name
+from labkit.view.layout import frames_by_name
 
 # A step of `Focus.says` labels the messages that it sends, unless they would clutter the picture.
 MAX_LABELLED_SENDS = 4
@@ -138,7 +138,7 @@ class Director:
     def _groups(self) -> dict[str, list[str]]:
         if self._focus.groups is not None:
             return {title: list(nodes) for title, nodes in self._focus.groups.items()}
-        return {} if self._trace.edges else groups_by_name(self._trace.nodes)
+        return {} if self._trace.edges else frames_by_name(self._trace.nodes)
 
     def _read_step(self, step: NarratedStep) -> None:
         self._caption_marks(before=step.time)

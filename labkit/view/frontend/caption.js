@@ -11,6 +11,8 @@ import { describeStep, formatPhrase, formatSeconds } from "./words.js";
 /** A headline with more characters than this is set in smaller type. */
 const LONG_HEADLINE_LENGTH = 70;
 const MAX_CONSEQUENCES = 4;
+/** The node that holds the objects of a shared-memory program: MEMORY in labkit.shared_memory. */
+const SHARED_MEMORY_NODE = "memory";
 
 export class CaptionPanel {
   /** @type {Caption | undefined} */
@@ -204,6 +206,8 @@ export class CaptionPanel {
    */
   _keyMessage() {
     const { trace, film, time, count } = this.player;
+    // Such a run's messages stand for reads and writes, which cannot be lost.
+    if (trace.nodes.includes(SHARED_MEMORY_NODE)) return -1;
     const sends = [...trace.world(count).flying].filter((seq) => film.labels.has(trace.id[seq]));
     if (!sends.length) return -1;
 

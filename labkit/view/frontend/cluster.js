@@ -27,7 +27,7 @@ const MAX_LINKS = 130;
 const MESSAGES_TO_JUDGE_LINKS = 40;
 /** A link with one of these settings is drawn as faulty. */
 const LINK_FAULTS = ["loss", "duplicate", "reorder", "corrupt", "clog"];
-/** These are faults only if a link differs in them from the network as a whole. */
+/** These are faults only if the network has one speed, and a link differs from it. */
 const LINK_SPEEDS = ["latency", "bandwidth"];
 /** Messages have labels only if the nodes' centres are more than this many radii apart. */
 const MIN_SPACING_FOR_LABELS = 2.4;
@@ -375,9 +375,16 @@ export class Picture {
    * @param {string} b
    */
   _isUnused(a, b) {
-    const { sends, usedLinks } = this.trace;
-    if (sends.length <= MESSAGES_TO_JUDGE_LINKS) return false;
-    return !usedLinks.has(`${a}>${b}`) && !usedLinks.has(`${b}>${a}`);
+    return this.trace.sends.length > MESSAGES_TO_JUDGE_LINKS && !this._hasCarriedMessages(a, b);
+  }
+
+  /**
+   * @param {string} a
+   * @param {string} b
+   */
+  _hasCarriedMessages(a, b) {
+    const { usedLinks } = this.trace;
+    return usedLinks.has(`${a}>${b}`) || usedLinks.has(`${b}>${a}`);
   }
 
   _createLinks() {
@@ -543,6 +550,8 @@ export class Picture {
       [...labels.keys()].map((seq) => `${trace.node[seq]}>${trace.peer[seq]}`),
     );
     const selectedLink = selected?.type === "link" ? selected.id : null;
+    const usedPairs = this._links.filter(({ a, b }) => this._hasCarriedMessages(a, b));
+    const hasOneSpeed = !hasRegionalLatencies(scene.links, usedPairs);
 
     for (const { a, b, line } of this._links) {
       const nodeA = nodes.get(a);
@@ -555,7 +564,8 @@ export class Picture {
       const isBusy = busyLinks.has(forwardLink) || busyLinks.has(backwardLink);
       const isUnused = this._isUnused(a, b);
       const isFaulty = [forwardSettings, backwardSettings].some((settings) =>
-        isFaultyLink(settings, scene.links.get("*>*"))
+        LINK_FAULTS.some((name) => settings[name]) ||
+        (hasOneSpeed && hasOwnSpeed(settings, scene.links.get("*>*")))
       );
       const isSelected = [forwardLink, backwardLink, "*>*"].includes(selectedLink);
       const isSevered = nodeA?.group !== nodeB?.group || forwardSettings.cut ||
@@ -741,9 +751,26 @@ export class Picture {
  * @param {Values} settings Those of one direction of a link.
  * @param {Values} [common] Those of all links.
  */
-function isFaultyLink(settings, common = {}) {
-  return LINK_FAULTS.some((name) => settings[name]) ||
-    LINK_SPEEDS.some((name) => settings[name] && String(settings[name]) !== String(common[name]));
+function hasOwnSpeed(settings, common = {}) {
+  return LINK_SPEEDS.some((name) =>
+    settings[name] && String(settings[name]) !== String(common[name])
+  );
+}
+
+/**
+ * Return whether every link has been given a latency, and not all the same one. The latencies then
+ * describe distances, and none of them is a fault.
+ * @param {Scene["links"]} links
+ * @param {{a: string, b: string}[]} pairs The ends of the links that are in use.
+ */
+export function hasRegionalLatencies(links, pairs) {
+  const latencies = new Set();
+  for (const { a, b } of pairs) {
+    const settings = linkSettings(links, a, b);
+    if (!hasOwnSpeed(settings, links.get("*>*"))) return false;
+    latencies.add(String(settings.latency));
+  }
+  return latencies.size > 1;
 }
 
 /** @param {string} id */

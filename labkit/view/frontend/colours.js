@@ -12,7 +12,7 @@ const TINTS = ["tint1", "tint2", "tint3", "tint4"];
 
 /**
  * @typedef {object} Appearance
- * @property {string} [text] Replaces the node's usual status text.
+ * @property {string} [text] Replaces the node's usual status text, even if it is empty.
  * @property {string | null} [colour] Replaces its usual colour.
  */
 
@@ -31,7 +31,7 @@ export function appearanceOf({ watched, carries }, id, count, node) {
     const latestIndex = upperBound(changes, count - 1, ([seq]) => seq) - 1;
     if (latestIndex < 0) return {};
     const [, text, colour] = changes[latestIndex];
-    return { text, colour };
+    return { text: text ?? undefined, colour };
   }
 
   const carry = carries[id];

@@ -14,6 +14,7 @@ const WIDE_LETTERS = /[mwMW%]/g;
 
 // The extent of a live run is not known yet. Its elements get room to spare, so that the nodes
 // rarely have to move: at least this many items, and then twice as many each time.
+/** @type {Record<string, number>} */
 const MIN_LIVE_COUNTS = { records: 4, queue: 128 };
 const MIN_LIVE_TEXT = "x=00";
 

@@ -118,7 +118,7 @@ export class Film {
       this.watched[id] ??= [];
       for (const row of rows.filter(isNew)) {
         this.watched[id].push(row);
-        this.drawings.addLabel(id, row[1]);
+        this.drawings.addLabel(id, row[1] ?? "");
       }
     }
     if (JSON.stringify(groups) !== JSON.stringify(this.groups)) this.groups = groups;

@@ -213,13 +213,14 @@ export class NodeShape {
     const watchedText = appearance.text ?? "";
 
     // The text from `watch` replaces the node's own label, but not its term.
-    const isLabelReplaced = watchedText && !node.label.startsWith("term");
+    const isWatched = appearance.text !== undefined;
+    const isLabelReplaced = isWatched && !node.label.startsWith("term");
     const details = [];
     if (status) details.push(status);
     if (node.up && node.label && node.label !== status && !isLabelReplaced) {
       details.push(node.label);
     }
-    this._drawTextInside(details, watchedText ? "" : node.short, needsName);
+    this._drawTextInside(details, isWatched ? "" : node.short, needsName);
 
     const textBelow = this._textsInside.includes(watchedText) ? "" : watchedText;
     const size = textBelow ? fontSizeBelow(textBelow) : 0;
@@ -409,7 +410,7 @@ function statusOf(node, { pendingText, carry, appearance }) {
   if (node.look === "down") return node.error ? "error" : "crashed";
   if (node.look === "new") return "";
   if (node.paused) return "paused";
-  if (appearance.text) return appearance.text;
+  if (appearance.text !== undefined) return appearance.text;
   return carriedText(node, carry) ?? node.role ?? "";
 }
 

@@ -229,6 +229,15 @@ export class Trace {
     return upperBound(this.time, time);
   }
 
+  /** Return how many events have happened once the nodes that start at time 0 have booted. */
+  countAfterBoot() {
+    for (let seq = this.countAt(0) - 1; seq >= 0; seq -= 1) {
+      const isFirstBoot = this.kind[seq] === "start" && this.id[seq] === 1;
+      if (isFirstBoot) return this.stepEnd(seq);
+    }
+    return 0;
+  }
+
   /**
    * Return the latest step after `count` events: its first seq, and `count`.
    * @param {number} count

@@ -211,7 +211,7 @@ export interface Story {
   /** The conclusion that the last frame shows. */
   outcome?: Outcome | null;
   /** For each node or client, every change in the result of the `watch` function. */
-  watched?: Record<string, [seq: number, text: string, colour: string | null][]>;
+  watched?: Record<string, [seq: number, text: string | null, colour: string | null][]>;
   /** Every change in the nodes' elements, and the messages' tags. */
   drawings?: DrawingRow[];
   /** The nodes and clients that the `draw` function has drawn. */

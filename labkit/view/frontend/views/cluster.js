@@ -2,6 +2,7 @@
 import { Picture } from "../cluster.js";
 import { Crowd } from "../crowd.js";
 import { html } from "../dom.js";
+import { scene as sceneAt } from "../scene.js";
 import { plural } from "../words.js";
 
 /** @import { Trace } from "../trace.js" */
@@ -43,7 +44,8 @@ function detailedPanel(trace, { clickNode, select, fault, whyNoFaults, offers, p
   return {
     element: html("div", { class: "lk-stage" }, holder),
     resize: () => picture.resize(holder.clientWidth, holder.clientHeight),
-    draw: (scene, emphasis) => picture.draw(scene, emphasis),
+    draw: (scene, emphasis) =>
+      picture.draw(emphasis.isAtStep ? scene : afterBoot(trace, scene), emphasis),
     text: describeScene,
     focus(id) {
       const shape = picture.shapes.get(id);
@@ -76,6 +78,18 @@ function crowdPanel(trace, { clickNode, select, palette, refresh }) {
       return true;
     },
   };
+}
+
+/**
+ * Return the scene that a film shows: it opens with its nodes running, instead of booting them one
+ * after another.
+ * @param {Trace} trace
+ * @param {Scene} scene
+ */
+function afterBoot(trace, scene) {
+  if (scene.time > 0) return scene;
+  const count = trace.countAfterBoot();
+  return scene.count < count ? sceneAt(trace, 0, { count }) : scene;
 }
 
 /** @param {Scene} scene */
