@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 from labkit.check.steps import kind_of
 from labkit.cluster import Cluster
 from labkit.cluster.forking import replay
-from labkit.course.defence.questions import join_names
+from labkit.course.defence.questions import distinct_names
 from labkit.course.defence.runs import Case, DefenceQuestion
 from labkit.course.defence.visible_state import CELL_STYLE, is_learners, node_and_parts, readable
 from labkit.display import markup
@@ -436,15 +436,17 @@ def _remarks(lines: list[Line], question: DefenceQuestion) -> str:
 
     remarks = []
     if names := unchanged - changed_by_lines:
-        remarks.append(f"No line that runs in this step changes {join_names(names)}.")
+        remarks.append(f"No line that runs in this step changes {distinct_names(names)}.")
     if names := unchanged & changed_by_lines:
-        remarks.append(f"At the end of the step, {join_names(names)} has its previous value again.")
+        remarks.append(
+            f"At the end of the step, {distinct_names(names)} has its previous value again."
+        )
     if names := set(question.sent) - sent_by_lines:
         remarks.append(
-            f"A library function or task that runs in this step sends {join_names(names)}."
+            f"A library function or task that runs in this step sends {distinct_names(names)}."
         )
     if names := changed - changed_by_lines:
-        remarks.append(f"Code outside your program sets {join_names(names)}.")
+        remarks.append(f"Code outside your program sets {distinct_names(names)}.")
 
     if not lines and not remarks:
         return "None of your code runs in this step."
@@ -527,10 +529,10 @@ def _table_row(line: Line, question: DefenceQuestion) -> dict[str, str]:
     """Return the texts of one row of `_EXPLANATION_HTML`."""
     remarks = [line.outcome] if line.outcome else []
     if sent := set(line.sent) & set(question.sent):
-        remarks.append(f"Sends {join_names(sent)}.")
+        remarks.append(f"Sends {distinct_names(sent)}.")
     if changed := set(line.changed) & set(question.changed):
         verb = "Sets" if question.kind == "restart" else "Changes"
-        remarks.append(f"{verb} {join_names(changed)}.")
+        remarks.append(f"{verb} {distinct_names(changed)}.")
 
     values = ", ".join(f"{name} = {value}" for name, value in line.values.items())
     return {

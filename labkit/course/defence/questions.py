@@ -184,7 +184,7 @@ def _ask_effects(
 def _describe_effects(step: Step) -> tuple[str, str]:
     """Describe a step's outcome, as in ("sends Vote(granted=True)", "changes term")."""
     sent = [_kind_with_flags(envelope) for envelope in step.sent]
-    return f"sends {join_names(sent)}", f"changes {join_names(step.changed)}"
+    return f"sends {distinct_names(sent)}", f"changes {distinct_names(step.changed)}"
 
 
 def _kind_with_flags(envelope: Envelope) -> str:
@@ -195,7 +195,7 @@ def _kind_with_flags(envelope: Envelope) -> str:
     return f"{envelope.kind}({flags})" if flags else envelope.kind
 
 
-def join_names(names: Iterable[str]) -> str:
+def distinct_names(names: Iterable[str]) -> str:
     """Join the distinct names in sorted order, as "a, b and c". Return "nothing" for none."""
     *others, last = sorted(set(names)) or ["nothing"]
     return f"{', '.join(others)} and {last}" if others else last
