@@ -217,6 +217,8 @@ class Counterexample(Displayable):
             nodes = tuple(fields["violation"].pop("nodes"))
             evidence = [Evidence(**item) for item in fields["violation"].pop("evidence")]
             fields["violation"] = Violation(nodes=nodes, evidence=evidence, **fields["violation"])
+            # The text may come from a submission, and the player draws a story without checking it.
+            fields["picture"].pop("story", None)
             fields["account"] = Account(
                 steps=tuple(ListedStep(**step) for step in fields.pop("steps")),
                 length=fields.pop("length"),

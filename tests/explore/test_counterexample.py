@@ -1,5 +1,6 @@
 """A counterexample is small, replays, is stored by the grader, and escapes a program's text."""
 
+import json
 from dataclasses import replace
 
 import pytest
@@ -45,6 +46,13 @@ def test_a_stored_counterexample_looks_the_same_but_cannot_be_run(missed_decisio
         stored.replay()
     with pytest.raises(LabkitError, match="not a counterexample"):
         Counterexample.from_json("[]")
+
+
+def test_a_story_in_a_stored_counterexample_is_ignored(missed_decision):
+    fields = json.loads(missed_decision.to_json())
+    fields["picture"]["story"] = {"captions": [], "drawings": []}
+    stored = Counterexample.from_json(json.dumps(fields))
+    assert stored.view().fragment() == missed_decision.view().fragment()
 
 
 def test_text_from_a_program_is_escaped_and_stored_only_in_part():
