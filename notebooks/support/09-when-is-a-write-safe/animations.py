@@ -33,15 +33,19 @@ def evening(cluster: Cluster) -> Replay:
 
     def draw_end_of_log(node: str, state: Mapping[str, Any]) -> list[Element]:
         """Draw every list from the same position on, so that a shorter one looks shorter."""
-        is_server = "log" in state
-        count = len(state["log"] if is_server else state["replies"])
         first = len(requests) - GUESTS_SHOWN + 1
-        guests = [
-            Item(str(number), colour="tint1" if number > surviving else None)
-            for number in range(first, count + 1)
-        ]
-        title = "end of the guest list" if is_server else "told “saved”"
-        return [Records(guests, title=title, durable=True)]
+        if "log" not in state:
+            saved = range(first, len(state["replies"]) + 1)
+            return [Records([str(number) for number in saved], title="told “saved”")]
+
+        numbers = range(first, len(state["log"]) + 1)
+        unconfirmed = _unconfirmed_positions(node, state)
+        guests = [str(number) for number in numbers if number not in unconfirmed]
+        elements: list[Element] = [Records(guests, title="last guests", durable=True)]
+        at_risk = [Item(str(number), colour="red") for number in numbers if number in unconfirmed]
+        if at_risk:
+            elements.append(Records(at_risk, title="no known copy", durable=True))
+        return elements
 
     def caption_election(step: NarratedStep) -> str | None:
         if step.changed["role"] != "leader":
@@ -120,6 +124,19 @@ def tag_write(flight: SendRecord) -> Tag | None:
     if flight.name == "Write":
         return Tag(flight.message["command"])
     return Tag("saved", colour="green") if flight.name in ("Done", "Saved") else None
+
+
+def _unconfirmed_positions(node: str, state: Mapping[str, Any]) -> list[int]:
+    """Return the positions, from 1, of a leader's own entries that no follower has confirmed."""
+    if state["role"] != "leader":
+        return []
+    copies = [log for server, log in state["copies"].items() if server != node]
+    confirmed_count = max(map(len, copies), default=0)
+    return [
+        position
+        for position, entry in enumerate(plain(state["log"]), start=1)
+        if position > confirmed_count and entry["term"] == state["term"]
+    ]
 
 
 def _guest(name: str) -> Item:

@@ -55,9 +55,9 @@ def label_value(node: str, state: Mapping[str, Any]) -> Label:
         value = state["accepted_value"]
         if value is None:
             return "nothing", None
-        return f"{state['accepted_n']}: {value}", VALUE_COLOURS[value]
+        return f"{value} (#{state['accepted_n']})", VALUE_COLOURS[value]
     if state["chosen"] is None:
-        return "no sign", None
+        return "undecided", None
     return f"sign: {state['chosen']}", VALUE_COLOURS[state["chosen"]]
 
 
@@ -74,7 +74,7 @@ def tag_proposal(flight: SendRecord) -> Tag:
     if flight.name == "Accepted":
         return Tag("yes")
     value = flight.message["value"]
-    return Tag(f"{flight.message['n']}: {value}", colour=VALUE_COLOURS[value])
+    return Tag(f"{value} (#{flight.message['n']})", colour=VALUE_COLOURS[value])
 
 
 def caption_sign(step: NarratedStep) -> str:

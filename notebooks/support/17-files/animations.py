@@ -5,6 +5,7 @@ Each is named after the cell that shows it.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -28,9 +29,13 @@ def deal(cluster: Cluster) -> Replay:
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         if "pages" not in state:
             return []
-        books = sorted({book for book, _ in state["pages"]})
-        # They stay in the picture after a crash, to show which books have lost pages.
-        return [Records([str(book) for book in books], title="pages of the books", durable=True)]
+        book_counts = Counter(page for _, page in state["pages"])
+        pages = [
+            f"page {page} of {'every book' if count >= BOOKS else 'some books'}"
+            for page, count in sorted(book_counts.items())
+        ]
+        # They stay in the picture after a crash, to show which pages are lost.
+        return [Records(pages, stacked=True, durable=True)]
 
     def crash(step: NarratedStep) -> str | None:
         pages = step.before["pages"]

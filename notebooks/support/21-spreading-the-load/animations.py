@@ -69,6 +69,16 @@ def busy(cluster: Cluster) -> Replay:
 
     The run ends at such a moment.
     """
+
+    def label_with_policy(node: str, state: Mapping[str, Any]) -> Label:
+        return ("takes turns", None) if node == "balancer" else label(node, state)
+
+    def draw_with_share(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "queue" not in state:
+            return draw(node, state)
+        received = state["done"] + state["active"] + state["queue"]
+        return [Queue([Item()] * state["queue"], title=f"got {received}, still waiting:")]
+
     orders = queues(cluster)
     busiest_server = max(orders, key=lambda id: orders[id])
     idle_servers = [id for id, count in orders.items() if count == 0]
@@ -79,8 +89,8 @@ def busy(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Do equal turns give equal queues?",
-        watch=label,
-        draw=draw,
+        watch=label_with_policy,
+        draw=draw_with_share,
         messages=tag,
         says={"queue": _queue_caption},
         start=max(0.0, cluster.now - 4),

@@ -74,7 +74,7 @@ def _draw_customers(state: Mapping[str, Any]) -> list[Element]:
     in_time = Item("✓", colour="green")
     too_late = Item("✕", colour="red")
     replies = [in_time if was_in_time else too_late for was_in_time in state["were_in_time"]]
-    elements: list[Element] = [sending, Records(replies, title="latest replies in time")]
+    elements: list[Element] = [sending, Records(replies, title="were replies in time?")]
 
     if state["budget"] is not None:
         budget = Gauge(state["budget"], maximum=Customers.BURST, title="retry budget", threshold=1)

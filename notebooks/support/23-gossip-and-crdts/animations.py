@@ -55,14 +55,12 @@ def doors(museum: Cluster) -> Replay:
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         visitors = state["visitors"]
-        if visitors == visitor_total:
-            return f"says {visitors}", "green"
-        has_lost_its_own = visitors < VISITORS[node]
-        return f"says {visitors}", "red" if has_lost_its_own else None
+        return f"says {visitors}", "green" if visitors == visitor_total else "red"
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+        unit = f"of {visitor_total} who came"
         return [
-            Gauge(state["visitors"], maximum=visitor_total, title="visitors"),
+            Gauge(state["visitors"], maximum=visitor_total, title="counts", unit=unit),
             Records(_entries(state["state"])),
         ]
 

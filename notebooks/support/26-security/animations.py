@@ -69,7 +69,7 @@ def _draw_ledger(node: str, state: Mapping[str, Any]) -> list[Element]:
             entries.append(Item(entry, colour="red" if _serves_mallory(entry) else "green"))
     elements: list[Element] = [Records(entries, title="ledger", stacked=True, durable=True)]
     if state["rejected"]:
-        elements.append(Records([Item(f"{state['rejected']} rejected", colour="red")]))
+        elements.append(Records([Item(f"packets rejected: {state['rejected']}", colour="red")]))
     return elements
 
 

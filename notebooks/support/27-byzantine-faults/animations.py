@@ -22,11 +22,16 @@ from labkit.view.director import (
 TINTS = {"attack": "tint1", "retreat": "tint2"}  # neither order is the right one
 PAYEE_COLOURS = {"Ann": "tint1", "Mallory": "violet"}
 TRAITOR = ("traitor", "violet")
+HEAD_START = 0.002  # seconds in which a message gets clear of its sender
 
 
 def _payees(entries: list[dict[str, Any]]) -> list[str]:
     """Return whom the commands in some log entries pay."""
     return [entry["command"]["value"] for entry in entries if entry["command"]]
+
+
+def _carries_payment(message: Any) -> bool:
+    return any(entry.command for entry in getattr(message, "entries", ()))
 
 
 def raft(cluster: Cluster, start: float) -> Replay:
@@ -45,6 +50,10 @@ def raft(cluster: Cluster, start: float) -> Replay:
     def caption_apply(step: NarratedStep) -> str | None:
         return None if step.node == "n1" else "n1 reports a majority, so the followers pay."
 
+    # The first picture shows both stories on their way.
+    sends = cluster.trace.select("send", node="n1")
+    told_at = next((event.time for event in sends if _carries_payment(event.data)), start)
+
     payers: dict[str, list[str]] = {}  # the followers, by whom they pay
     for id, node in cluster.nodes.items():
         if id != "n1":
@@ -57,7 +66,7 @@ def raft(cluster: Cluster, start: float) -> Replay:
         draw=_draw_log,
         messages=tag,
         says={"log": caption_log, "store": caption_apply},
-        start=start,
+        start=max(start, told_at + HEAD_START),
         outcome=outcome,
     )
 
