@@ -28,7 +28,7 @@ SLIDER_TRACK_PIXELS = 150
 
 _GOAL_HTML = """
 <div class="labkit-goal" style="font:16px/1.35 system-ui,sans-serif;margin:2px 0">
-  {% if was_reached %}<span role="img" aria-label="Reached">✓</span>{% endif %}
+  {% if was_reached %}<span role="img" aria-label="Reached">✓</span> {% endif %}
   Goal{% if count > 1 %} {{ number }} of {{ count }}{% endif %}: <b>{{ text }}</b>
 </div>
 """

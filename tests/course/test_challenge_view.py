@@ -94,6 +94,7 @@ def test_a_goal_is_recorded_only_when_the_picture_reaches_it():
     assert reached_goals() == []
     browser.send("arrived")
     assert reached_goals() == ["Let n3 count more than n2."]
+    assert "✓</span> Goal" in browser.view.box.children[0].value
 
 
 def test_show_me_does_not_count_even_if_the_learner_joins_in():
