@@ -41,6 +41,7 @@ def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
     view.box.get_by_label("Click to advance").uncheck()
     view.play()
     view.expect_stop("Shown to you")
+    expect(view.box.locator(".lk-remark")).to_have_count(0)
     assert not game.was_reached
 
 

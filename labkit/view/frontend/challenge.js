@@ -95,7 +95,11 @@ class ChallengePlayer extends Player {
 
   /** What "Show me" says at the cursor, if anything. */
   get remark() {
-    return this._remarks[this._remarkCount - 1]?.text;
+    const remark = this._remarks[this._remarkCount - 1];
+    const stop = this.film.outcomeAt(this.time);
+    // At the end, an earlier remark such as "Now restart it." would seem to ask for a move.
+    const isOutdated = remark && stop && remark.time < stop.from;
+    return isOutdated ? undefined : remark?.text;
   }
 
   /**
