@@ -7,8 +7,7 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Parameter
-from labkit.protocols.gfs import ChunkServer, Master
-from labkit.protocols.gfs.nodes.client import split_into_chunks
+from labkit.protocols.gfs import ChunkServer, Master, split_into_chunks
 from labkit.view.director import (
     Element,
     Focus,

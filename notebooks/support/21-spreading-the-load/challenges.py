@@ -12,8 +12,16 @@ from typing import Any
 
 from labkit import Cluster, on
 from labkit.authoring import Attempt, Challenge, Goal, Parameter
-from labkit.protocols.load_balancing import Crowd, Request, Server, by, shop
-from labkit.protocols.load_balancing.nodes.policies import LeastConnections, Random, RoundRobin
+from labkit.protocols.load_balancing import (
+    Crowd,
+    LeastConnections,
+    Random,
+    Request,
+    RoundRobin,
+    Server,
+    by,
+    shop,
+)
 from labkit.view.director import Focus, Label
 
 from . import animations

@@ -7,8 +7,7 @@ counts only for the attempt that asked for it, and all that the pictures show is
 from collections import deque
 
 from labkit import Message, on
-from labkit.protocols.load_balancing.nodes.balancing import Busy, Request, Response, Server
-from labkit.protocols.load_balancing.nodes.retrying import Impatient
+from labkit.protocols.load_balancing import Busy, Impatient, Request, Response, Server
 
 CAPACITY = 10  # requests a second
 TIMEOUT = 1.0  # seconds
