@@ -16,7 +16,7 @@ def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(
     expect(view.locator(".lk-words")).to_have_text("Will everyone hear the rumour?")
     expect(page.locator(".labkit-replay iframe")).to_be_in_viewport(ratio=0.98)
     view.locator(".lk-play").click()
-    expect(view.locator(".lk-node[data-node=n3]")).to_have_attribute("data-colour", "tint1")
+    expect(view.locator(".lk-node[data-node=n3]")).to_have_attribute("data-colour", "green")
     assert not any(cell["error"] or cell["stderr"] for cell in lab.cells(page))
 
 

@@ -91,7 +91,7 @@ def test_missing_reply_is_diagnosed_with_a_short_run(name):
     mistake = RPC.wrong(name)
     result = judge_part(mistake, "retries", shrinking=50_000)
     assert RPC.mutants[name].is_expected("retries", result.cause)
-    assert any("is lost" in step.text for step in result.counterexample.steps)
+    assert any(step.text.startswith("loses ") for step in result.counterexample.steps)
     assert result.counterexample.length <= 15
     exec(result.counterexample.test, RPC.namespace(RPC.solution))
 
