@@ -152,6 +152,15 @@ def cut_and_crash(attempt: Attempt) -> None:
     attempt.run(LATENCY)
 
 
+def cut_and_wait(attempt: Attempt) -> None:
+    attempt.say("Cut the link between the offices.")
+    attempt.link("office", "backup", cut=True)
+    attempt.run(3 * LATENCY)
+    attempt.say("The office waits for the backup, so no ticket leaves it. Now crash it.")
+    attempt.crash("office")
+    attempt.run(until=_tickets, limit=2 * FAN_TIMEOUT)
+
+
 def cut_off_ann(attempt: Attempt) -> None:
     attempt.say("Cut only the link between Ann and the office.")
     attempt.link("ann", "office", cut=True)
@@ -173,7 +182,7 @@ CHALLENGES = (
                 "Do the same to an office that replicates synchronously.",
                 reached=sale_lost,
                 hint="Cut the same link, and watch which tickets the fans get.",
-                solution=cut_and_crash,
+                solution=cut_and_wait,
                 impossible=(
                     "A ticket leaves the office only after the backup has noted the sale. You can "
                     "stop the office from selling, but a confirmed sale is durable."
