@@ -177,7 +177,7 @@ export class Timeline {
       fillBlock(this._block(blockCount - 1), {
         kind: "open",
         weight: 1,
-        heading: "not yet decided",
+        heading: "what comes next",
         subheading: "keep playing, or inject a fault",
       });
     }
