@@ -95,13 +95,14 @@ def test_a_unit_hides_each_answer_until_a_prediction_and_its_replays_share_a_pla
     expect(
         question.get_by_text("You predicted “a minute”. The answer is “no time is enough”.")
     ).to_be_visible()
-    for cell in ("opening", "break"):  # a replay, and a live view that nobody has played
-        page.locator(f"#cell-{cell}").scroll_into_view_if_needed()
-        replay = page.frame_locator(f"#cell-{cell} iframe")
-        replay.locator(".lk-play").click()
-        expect(replay.locator(".lk-words")).to_contain_text("hears the rumour")
+    expect(page.locator("#cell-challenge")).to_contain_text("Challenge:")
+    replay = page.frame_locator("#cell-opening iframe")
+    replay.locator(".lk-play").click()
+    expect(replay.locator(".lk-words")).to_contain_text("hears the rumour")
     assert len([path for path, _ in host.sent if "player" in path]) == 1
     assert "reference code" not in page.content()
+    assert len(list(host.folder.glob("_media/*.html"))) > 2
+    assert len(list(host.folder.glob("_media/player-*.js"))) == 1
 
 
 def test_pages_fit_a_phone(host: Host, page: Page) -> None:

@@ -183,3 +183,11 @@ def test_outside_a_notebook_the_cluster_is_described_in_words(capsys):
     cluster.run(0.5)
     cluster.view()
     assert "3 nodes at 0.500 s" in capsys.readouterr().out
+
+
+@in_a_loop
+async def test_a_preview_plays_on_without_running_the_cluster():
+    cluster = Cluster(Raft, size=3, seed=1)
+    preview = view_of(cluster).preview()
+    assert "deliver" in preview.document["events"]["kind"]
+    assert cluster.now == 0
