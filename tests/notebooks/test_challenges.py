@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from labkit.authoring import Attempt, Challenge
+from labkit.authoring import Attempt
 from labkit.catalog import Unit, current_course
-from labkit.course.challenges import challenges_of
+from labkit.course.challenges import challenges_of, find_challenge
 from tests.harness.challenges import finder
 from tests.harness.random_moves import attack
 
@@ -21,8 +21,14 @@ CHALLENGES = [
 
 
 def goals(*, impossible: bool) -> list[Any]:
+    """The goals, by their challenge's name.
+
+    A test that uses another course unloads the units' modules, so each test imports them anew.
+    """
     return [
-        pytest.param(unit, challenge, index, id=f"{unit.number:02} {challenge.name} {index + 1}")
+        pytest.param(
+            unit, challenge.name, index, id=f"{unit.number:02} {challenge.name} {index + 1}"
+        )
         for unit, challenge in CHALLENGES
         for index, goal in enumerate(challenge.goals)
         if bool(goal.impossible) == impossible
@@ -34,8 +40,9 @@ def test_challenges_have_different_names():
     assert len(names) == len(set(names))
 
 
-@pytest.mark.parametrize(("unit", "challenge", "index"), goals(impossible=False))
-def test_the_solution_reaches_the_goal_and_replays(unit: Unit, challenge: Challenge, index: int):
+@pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=False))
+def test_the_solution_reaches_the_goal_and_replays(unit: Unit, name: str, index: int):
+    challenge = find_challenge(name)
     attempt = Attempt(challenge, index, find=finder(unit))
     attempt.solve()
     assert attempt.achievement
@@ -45,15 +52,17 @@ def test_the_solution_reaches_the_goal_and_replays(unit: Unit, challenge: Challe
     assert (replay.achievement, replay.achieved_at) == (attempt.achievement, attempt.achieved_at)
 
 
-@pytest.mark.parametrize(("unit", "challenge", "index"), goals(impossible=False))
-def test_doing_nothing_does_not_reach_the_goal(unit: Unit, challenge: Challenge, index: int):
+@pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=False))
+def test_doing_nothing_does_not_reach_the_goal(unit: Unit, name: str, index: int):
+    challenge = find_challenge(name)
     attempt = Attempt(challenge, index, find=finder(unit))
     attempt.run(challenge.horizon)
     assert attempt.achievement is None
 
 
-@pytest.mark.parametrize(("unit", "challenge", "index"), goals(impossible=True))
-def test_an_impossible_goal_withstands_attacks(unit: Unit, challenge: Challenge, index: int):
+@pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=True))
+def test_an_impossible_goal_withstands_attacks(unit: Unit, name: str, index: int):
+    challenge = find_challenge(name)
     closest = Attempt(challenge, index, find=finder(unit))
     closest.solve()
     assert closest.achievement is None
