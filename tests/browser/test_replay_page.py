@@ -78,16 +78,23 @@ def test_message_labels_cover_no_node_and_no_other_label(page: Page, tmp_path):
     page.locator(".labkit-view").focus()
     look = """async () => {
       await new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)));
-      const seen = selector => [...document.querySelectorAll(selector)]
-        .filter(it => it.style.display !== 'none')
-        .map(it => [it.textContent, it.getBoundingClientRect()]);
-      const names = seen('.lk-label');
-      const covered = [...names, ...seen('.lk-ring')].filter((one) => names.some((name) => {
-        const [a, b] = [one[1], name[1]];
-        return name !== one && a.left < b.right && b.left < a.right
-          && a.top < b.bottom && b.top < a.bottom;
-      }));
-      return [names.length, covered.map(([text]) => text)];
+      const boxes = selector => [...document.querySelectorAll(selector)]
+        .map(element => element.getBoundingClientRect());
+      const overlap = (a, b) =>
+        a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+      // A node is the ellipse in its box. This finds the label's point nearest to its centre.
+      const covers = (label, node) => {
+        const x = node.left + node.width / 2;
+        const y = node.top + node.height / 2;
+        const dx = Math.max(label.left - x, 0, x - label.right);
+        const dy = Math.max(label.top - y, 0, y - label.bottom);
+        return Math.hypot(2 * dx / node.width, 2 * dy / node.height) < 1;
+      };
+      const labels = boxes('.lk-label rect');  // without the line that leads to the message
+      const covering = labels.filter(label =>
+        labels.some(other => other !== label && overlap(label, other))
+        || boxes('.lk-ring').some(node => covers(label, node)));
+      return [labels.length, covering.length];
     }"""
     shown = 0
     for _ in range(60):
