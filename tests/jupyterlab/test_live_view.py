@@ -7,6 +7,8 @@ import json
 import pytest
 from playwright.sync_api import expect
 
+from labkit.view.shared_player import holds_player
+
 pytestmark = pytest.mark.slow
 
 CELLS = [
@@ -36,9 +38,9 @@ def test_a_crashed_leader_is_followed_by_another_and_the_saved_notebook_holds_th
     page.wait_for_timeout(1000)
     lab.save(page)
     outputs = json.loads((lab.root / path).read_text())["cells"][1]["outputs"]
-    assert "text/html" in outputs[-1]["data"] and "crashed" in "".join(
-        outputs[-1]["data"]["text/plain"]
-    )
+    recording = [output for output in outputs if not holds_player(output)][-1]["data"]
+    assert "text/html" in recording
+    assert "crashed" in "".join(recording["text/plain"])
     page.close()
     lab.server.end_kernels()
 
