@@ -44,7 +44,8 @@ REPLAY = re.compile(
     re.DOTALL,
 )
 FIGURE = re.compile(r'<img class="figure"[^>]*>')  # a figure inside a prediction's card
-ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
+# An object's address and the id of a live view differ in every execution.
+IDENTITY = re.compile(r'\b0x[0-9a-f]{6,}\b|(?<=data-live=")[0-9a-f]+')
 
 
 def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> NotebookNode:
@@ -166,7 +167,7 @@ def _comparable(notebook: NotebookNode) -> list[str]:
         lines.append(f"cell {cell.id}")
         if "varies" not in cell.metadata.get("tags", []):
             for output in cell.outputs:
-                lines.extend(ADDRESS.sub("0x…", line) for line in _text(output).splitlines())
+                lines.extend(IDENTITY.sub("…", line) for line in _text(output).splitlines())
     return lines
 
 
