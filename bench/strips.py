@@ -20,7 +20,7 @@ from labkit.catalog import Lab, Unit, read_course
 from labkit.cli.doctor import find_chromium
 from tests.harness.browser import CHROMIUM_FLAGS
 from tests.harness.projector import Animation, Projector, read_animations
-from tests.notebooks.executor import REPOSITORY, SOLUTIONS, execute
+from tests.notebooks.executor import REPOSITORY, execute
 
 CACHE = REPOSITORY / "build" / "animations"
 COLUMNS = 2
@@ -29,7 +29,7 @@ GAP = 6  # pixels between two frames
 
 def animations_of(unit: Unit | Lab, *, even_if_stale: bool) -> list[Animation]:
     """Return the animations of a solved notebook, from the cache if they are there."""
-    folder = CACHE / unit.solved.relative_to(SOLUTIONS).with_suffix("")
+    folder = CACHE / unit.package
     stamp = folder / "sources.digest"
     digest = _digest_of_sources(unit)
     is_usable = stamp.exists() and (even_if_stale or stamp.read_text(encoding="ascii") == digest)

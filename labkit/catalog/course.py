@@ -5,7 +5,8 @@ from __future__ import annotations
 import difflib
 import re
 import tomllib
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Annotated, Any, TypeVar
 
@@ -16,6 +17,8 @@ from labkit.errors import LabkitError
 FILE = "course.toml"
 # The folder in which a self-study copy keeps the answers that later labs build on.
 HIDDEN_SOLUTIONS = ".solutions"
+# The folder, beside those of the labs, in which `check` keeps the learner's code that has passed.
+PASSED = "passed"
 VALID_NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")  # for units and labs, as in "my-lab-2"
 
 
@@ -35,10 +38,12 @@ class Unit:
 
     Attributes:
         root: The course's folder.
-        name: The unit's name, such as "my-unit".
-        number: Its position in the course, which prefixes its file names.
+        name: The name that identifies the unit, such as "my-unit".
+        number: Its position in the course, from 1. It changes when units are dropped or moved.
         week: The week in which it is handed out.
         question: The question that it answers, shown on the map of the course.
+        hours: How long it takes a learner, if the course says so.
+        needs: The names of the earlier units that it presupposes.
     """
 
     root: Path
@@ -46,26 +51,33 @@ class Unit:
     number: int
     week: int
     question: str = ""
+    hours: float | None = None
+    needs: tuple[str, ...] = ()
+
+    @property
+    def weeks(self) -> range:
+        """The weeks in which learners work on it, which is only one."""
+        return range(self.week, self.week + 1)
 
     @property
     def notebook(self) -> Path:
-        """The learner's notebook, which `labkit release` generates."""
+        """The learner's generated notebook, numbered so that a file browser shows the order."""
         return self.root / "notebooks" / f"{self.number:02}-{self.name}.ipynb"
 
     @property
     def solved(self) -> Path:
         """The solved notebook."""
-        return self.root / "solutions" / self.notebook.name
+        return self.root / "solutions" / f"{self.name}.ipynb"
 
     @property
     def folder(self) -> Path:
         """The folder of the unit's step checks and other code. It need not exist."""
-        return self.root / "notebooks" / "support" / self.notebook.stem
+        return self.root / "notebooks" / "support" / self.name.replace("-", "_")
 
     @property
     def package(self) -> str:
         """The name under which `folder` is imported."""
-        return f"labkit.units.{self.name.replace('-', '_')}"
+        return f"labkit.units.{self.folder.name}"
 
 
 @dataclass(frozen=True)
@@ -75,25 +87,34 @@ class Lab:
     Attributes:
         root: The course's folder.
         name: The name that identifies the lab, such as "my-lab".
-        unit: The number of its unit.
+        unit: The name of its unit, if it has one.
         week: The week in which it is handed out.
         points: Its total, or None for the sum of its parts.
         builds_on: The names of the earlier labs whose code it uses.
         released: Whether its answer is handed out.
+        hours: How long it takes a learner, if the course says so.
+        duration: The number of weeks over which those hours are spread.
     """
 
     root: Path
     name: str
-    unit: int
+    unit: str | None
     week: int
     points: float | None
     builds_on: tuple[str, ...]
     released: bool
+    hours: float | None = None
+    duration: int = 1
+
+    @property
+    def weeks(self) -> range:
+        """The weeks in which learners work on it."""
+        return range(self.week, self.week + self.duration)
 
     @property
     def folder(self) -> Path:
         """The folder that learners get: the notebook and the checks."""
-        return self.root / "exercises" / f"{self.unit:02}-{self.name}"
+        return self.root / "exercises" / self.name.replace("-", "_")
 
     @property
     def notebook(self) -> Path:
@@ -114,7 +135,29 @@ class Lab:
     @property
     def package(self) -> str:
         """The name under which `folder` is imported."""
-        return f"labkit.labs.{self.name.replace('-', '_')}"
+        return f"labkit.labs.{self.folder.name}"
+
+
+@dataclass(frozen=True)
+class Plan:
+    """A schedule for a selection of a course's units and labs.
+
+    Attributes:
+        name: The name that identifies the plan, such as "short".
+        title: What learners see it called.
+        summary: A sentence that helps them to choose.
+        units: Its units, with the plan's weeks and the whole course's numbers.
+        labs: Its labs, with the plan's weeks.
+    """
+
+    name: str
+    title: str
+    summary: str
+    units: tuple[Unit, ...]
+    labs: tuple[Lab, ...]
+
+
+Named = TypeVar("Named", Unit, Lab, Plan)
 
 
 @dataclass(frozen=True)
@@ -127,7 +170,7 @@ class Course:
         units: Its units, in course order.
         labs: Its labs, in course order.
         include: Further files and folders that belong in a handout.
-        paths: Named selections of units, each given by the units' numbers.
+        plans: Other schedules, each for a part of the course.
     """
 
     root: Path
@@ -135,7 +178,7 @@ class Course:
     units: tuple[Unit, ...]
     labs: tuple[Lab, ...]
     include: tuple[str, ...]
-    paths: dict[str, tuple[int, ...]] = field(default_factory=dict, hash=False)
+    plans: tuple[Plan, ...] = ()
 
     @property
     def file(self) -> Path:
@@ -147,18 +190,43 @@ class Course:
         """The units, and then the labs."""
         return (*self.units, *self.labs)
 
+    @property
+    def reading_order(self) -> tuple[Unit | Lab, ...]:
+        """The units, each followed by its labs. A lab without a unit ends its week."""
+        entries: list[Unit | Lab] = []
+        waiting_labs = [lab for lab in self.labs if lab.unit is None]
+        waiting_labs.sort(key=lambda lab: lab.week)
+        for unit in self.units:
+            while waiting_labs and waiting_labs[0].week < unit.week:
+                entries.append(waiting_labs.pop(0))
+            entries.append(unit)
+            entries += [lab for lab in self.labs if lab.unit == unit.name]
+        return (*entries, *waiting_labs)
+
+    def unit(self, name: str) -> Unit:
+        """Return the unit with this name, or raise `CourseError` if there is none."""
+        return self._find("unit", name, self.units, "Add one as a [[units]] table.")
+
     def lab(self, name: str) -> Lab:
         """Return the lab with this name, or raise `CourseError` if there is none."""
-        labs = {lab.name: lab for lab in self.labs}
-        if isinstance(name, str) and name in labs:
-            return labs[name]
+        return self._find("lab", name, self.labs, "Add one with `labkit lab new NAME`.")
 
-        suggestion = _suggestion(str(name), list(labs))
-        if labs:
-            advice = f"Its labs are: {', '.join(labs)}."
-        else:
-            advice = "Add one with `labkit lab new NAME`."
-        raise CourseError(f"{self.file} has no lab {name!r}.{suggestion} {advice}")
+    def plan(self, name: str) -> Plan:
+        """Return the plan with this name, or raise `CourseError` if there is none."""
+        return self._find("plan", name, self.plans, "Add one as a [[plans]] table.")
+
+    def _find(self, kind: str, name: str, candidates: Sequence[Named], how_to_add: str) -> Named:
+        names = [candidate.name for candidate in candidates]
+        if name in names:
+            return candidates[names.index(name)]
+
+        suggestion = _suggestion(str(name), names)
+        advice = f"Its {kind}s are: {', '.join(names)}." if names else how_to_add
+        raise CourseError(f"{self.file} has no {kind} {name!r}.{suggestion} {advice}")
+
+    def following(self, plan: Plan) -> Course:
+        """Return the course with only the units and labs of a plan, in the plan's weeks."""
+        return replace(self, units=plan.units, labs=plan.labs, plans=())
 
     def prerequisites(self, lab: Lab) -> tuple[Lab, ...]:
         """Return the labs that `lab` builds on, directly or indirectly, in course order."""
@@ -202,24 +270,39 @@ def _is_ignored(name: str) -> bool:
 
 # --- Reading course.toml
 
-Week = Annotated[int, msgspec.Meta(ge=1)]
-Number = Annotated[int, msgspec.Meta(ge=0, le=99)]
+Week = Annotated[int, msgspec.Meta(ge=1, le=1000)]
+Hours = Annotated[float, msgspec.Meta(gt=0, le=1000)]
 
 
 class _UnitTable(msgspec.Struct):
-    number: Number
     name: str
     week: Week = 1
+    hours: Hours | None = None
     question: str = ""
+    needs: tuple[str, ...] = ()
 
 
 class _LabTable(msgspec.Struct):
     name: str
-    unit: Number
+    unit: str | None = None
     week: Week | None = None
+    hours: Hours | None = None
+    duration: Week = 1
     points: Annotated[float, msgspec.Meta(gt=0, le=1e6)] | None = None
     builds_on: tuple[str, ...] = ()
     released: bool = False
+
+
+class _PlanTable(msgspec.Struct):
+    name: str
+    weeks: Annotated[list[dict[str, Any]], msgspec.Meta(min_length=1)]
+    title: str = ""
+    summary: str = ""
+
+
+class _WeekTable(msgspec.Struct):
+    units: tuple[str, ...] = ()
+    labs: tuple[str, ...] = ()
 
 
 class _CourseTable(msgspec.Struct):
@@ -227,7 +310,7 @@ class _CourseTable(msgspec.Struct):
     include: tuple[str, ...] = ()
     units: list[dict[str, Any]] = []
     labs: list[dict[str, Any]] = []
-    paths: dict[str, tuple[Number, ...]] = {}
+    plans: list[dict[str, Any]] = []
 
 
 Table = TypeVar("Table", bound=msgspec.Struct)
@@ -263,63 +346,151 @@ def read_course(root: Path, text: str | None = None) -> Course:
 def _build_course(root: Path, table: _CourseTable) -> Course:
     units = _read_units(root, table.units)
     labs = _read_labs(root, table.labs, units)
-
-    unit_numbers = {unit.number for unit in units} | {lab.unit for lab in labs}
-    for path, path_units in table.paths.items():
-        if missing_units := set(path_units) - unit_numbers:
-            raise ValueError(
-                f"the path {path!r} includes unit {min(missing_units)}, which does not exist. "
-                "Remove it."
-            )
-
     return Course(
         root=root,
         title=table.title or root.name,
-        units=units,
-        labs=labs,
+        units=tuple(units.values()),
+        labs=tuple(labs.values()),
         include=table.include,
-        paths=table.paths,
+        plans=_read_plans(table.plans, units, labs),
     )
 
 
-def _read_units(root: Path, entries: list[dict[str, Any]]) -> tuple[Unit, ...]:
+def _read_units(root: Path, entries: list[dict[str, Any]]) -> dict[str, Unit]:
     units: dict[str, Unit] = {}
     for position, entry in enumerate(entries, start=1):
         unit = _validate_table(entry, _UnitTable, f"unit {entry.get('name', position)!r}")
         _check_name("unit", unit.name, taken=units)
-        if any(other.number == unit.number for other in units.values()):
-            raise ValueError(f"two units have the number {unit.number}. Renumber {unit.name!r}.")
+        for prerequisite in unit.needs:
+            if prerequisite not in units:
+                suggestion = _suggestion(prerequisite, list(units))
+                raise ValueError(
+                    f"unit {unit.name!r} needs {prerequisite!r}, which is not listed before it."
+                    f"{suggestion} List that unit first, or remove it from `needs`."
+                )
         units[unit.name] = Unit(
-            root=root, name=unit.name, number=unit.number, week=unit.week, question=unit.question
+            root=root,
+            name=unit.name,
+            number=position,
+            week=unit.week,
+            question=unit.question,
+            hours=unit.hours,
+            needs=unit.needs,
         )
-    return tuple(units.values())
+    return units
 
 
 def _read_labs(
-    root: Path, entries: list[dict[str, Any]], units: tuple[Unit, ...]
-) -> tuple[Lab, ...]:
-    week_of_unit = {unit.number: unit.week for unit in units}
+    root: Path, entries: list[dict[str, Any]], units: Mapping[str, Unit]
+) -> dict[str, Lab]:
     labs: dict[str, Lab] = {}
     for position, entry in enumerate(entries, start=1):
         lab = _validate_table(entry, _LabTable, f"lab {entry.get('name', position)!r}")
-        _check_name("lab", lab.name, taken=labs)
-        for prerequisite in lab.builds_on:
-            if prerequisite not in labs:
-                suggestion = _suggestion(prerequisite, list(labs))
-                raise ValueError(
-                    f"lab {lab.name!r} builds on {prerequisite!r}, which is not listed before it."
-                    f"{suggestion} List that lab first, or remove it from `builds_on`."
-                )
+        _check_lab(lab, units, earlier_labs=labs)
+        default_week = units[lab.unit].week if lab.unit else 1
         labs[lab.name] = Lab(
             root=root,
             name=lab.name,
             unit=lab.unit,
-            week=lab.week or week_of_unit.get(lab.unit, 1),
+            week=lab.week or default_week,
             points=lab.points,
             builds_on=lab.builds_on,
             released=lab.released,
+            hours=lab.hours,
+            duration=lab.duration,
         )
-    return tuple(labs.values())
+    return labs
+
+
+def _check_lab(lab: _LabTable, units: Mapping[str, Unit], earlier_labs: dict[str, Lab]) -> None:
+    _check_name("lab", lab.name, taken=earlier_labs)
+    if lab.name == PASSED:
+        raise ValueError(
+            f"a lab cannot be called {PASSED!r}, because exercises/{PASSED} holds the learner's "
+            "code. Choose another name."
+        )
+    if lab.unit is not None and lab.unit not in units:
+        suggestion = _suggestion(lab.unit, list(units))
+        raise ValueError(
+            f"lab {lab.name!r} belongs to the unit {lab.unit!r}, which is not listed."
+            f"{suggestion} List that unit, change the lab's `unit`, or remove the lab too."
+        )
+    for prerequisite in lab.builds_on:
+        if prerequisite not in earlier_labs:
+            suggestion = _suggestion(prerequisite, list(earlier_labs))
+            raise ValueError(
+                f"lab {lab.name!r} builds on {prerequisite!r}, which is not listed before it."
+                f"{suggestion} List that lab first, or remove it from `builds_on`."
+            )
+
+
+def _read_plans(
+    entries: list[dict[str, Any]], units: Mapping[str, Unit], labs: Mapping[str, Lab]
+) -> tuple[Plan, ...]:
+    plans: dict[str, Plan] = {}
+    for position, entry in enumerate(entries, start=1):
+        table = _validate_table(entry, _PlanTable, f"plan {entry.get('name', position)!r}")
+        _check_name("plan", table.name, taken=plans)
+        plans[table.name] = _read_plan(table, units, labs)
+    return tuple(plans.values())
+
+
+def _read_plan(table: _PlanTable, units: Mapping[str, Unit], labs: Mapping[str, Lab]) -> Plan:
+    planned_units: dict[str, Unit] = {}
+    planned_labs: dict[str, Lab] = {}
+    for week, entry in enumerate(table.weeks, start=1):
+        where = f"week {week} of the plan {table.name!r}"
+        contents = _validate_table(entry, _WeekTable, where)
+
+        for name in contents.units:
+            subject = f"{where} has the unit {name!r}"
+            _check_new_in_plan(subject, name, units, planned_units)
+            _check_planned(subject, "unit", units[name].needs, planned_units)
+            planned_units[name] = replace(units[name], week=week)
+
+        for name in contents.labs:
+            started_lab = planned_labs.get(name)
+            if started_lab and started_lab.weeks[-1] == week - 1:
+                planned_labs[name] = replace(started_lab, duration=started_lab.duration + 1)
+                continue
+            subject = f"{where} has the lab {name!r}"
+            _check_new_in_plan(subject, name, labs, planned_labs)
+            lab = labs[name]
+            if lab.unit is not None:
+                _check_planned(subject, "unit", [lab.unit], planned_units)
+            _check_planned(subject, "lab", lab.builds_on, planned_labs)
+            planned_labs[name] = replace(lab, week=week, duration=1)
+
+    return Plan(
+        name=table.name,
+        title=table.title or table.name,
+        summary=table.summary,
+        units=tuple(planned_units.values()),
+        labs=tuple(planned_labs.values()),
+    )
+
+
+def _check_new_in_plan(
+    subject: str, name: str, listed: Mapping[str, Unit | Lab], planned: Mapping[str, Unit | Lab]
+) -> None:
+    if name not in listed:
+        suggestion = _suggestion(name, list(listed))
+        raise ValueError(
+            f"{subject}, which the course does not list.{suggestion} Remove it from the plan, or "
+            "remove the plan."
+        )
+    if name in planned:
+        raise ValueError(f"{subject}, which is already in week {planned[name].week}. Remove one.")
+
+
+def _check_planned(
+    subject: str, kind: str, prerequisites: Sequence[str], planned: Mapping[str, Unit | Lab]
+) -> None:
+    for name in prerequisites:
+        if name not in planned:
+            raise ValueError(
+                f"{subject}, which needs the {kind} {name!r}. Put that before it in the plan."
+            )
 
 
 def _validate_table(data: dict[str, Any], schema: type[Table], where: str) -> Table:

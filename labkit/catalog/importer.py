@@ -1,6 +1,6 @@
 """The current course, and how its Python files are imported.
 
-A folder such as `exercises/03-my-lab` is not a valid package name, so it is imported as
+A folder such as `exercises/my_lab` is not a valid package name, so it is imported as
 `labkit.labs.my_lab`, and a unit's support folder as `labkit.units.my_unit`. The module
 `labkit.labs.my_lab.reference` has no file: it is made of the given cells and the solution cells of
 the solved notebook.

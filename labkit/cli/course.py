@@ -53,13 +53,9 @@ def lab() -> None:
 @lab.command("new")
 @click.argument("name")
 @course_option
-@click.option(
-    "--unit",
-    type=click.IntRange(0, 99),
-    help="The number of its unit.  [default: the next free number]",
-)
+@click.option("--unit", metavar="NAME", help="The unit that it belongs to, if any.")
 @reporting_errors()
-def new_lab(name: str, unit: int | None) -> None:
+def new_lab(name: str, unit: str | None) -> None:
     """Add a small working lab called NAME, to be rewritten into your own.
 
     No existing file is overwritten.

@@ -156,7 +156,8 @@ def overview(path: str | None = None) -> Card:
     """
     course = current_course()
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal)
-    notebooks = {entry: content for entry in course.entries if (content := _read(entry))}
+    entries = _entries_on_path(course, path)
+    notebooks = {entry: content for entry in entries if (content := _read(entry))}
     return course_map(course, notebooks, Path.cwd(), records, path)
 
 
@@ -255,43 +256,21 @@ def _load_records(*kinds: type[Record]) -> list[Record]:
 
 def _entries_on_path(course: Course, path: str | None) -> list[Unit | Lab]:
     """List the units and labs on a path, or all of them for None, with each lab after its unit."""
-    if path is None:
-        unit_numbers = _all_unit_numbers(course)
-    elif path in course.paths:
-        unit_numbers = list(dict.fromkeys(course.paths[path]))
-    elif course.paths:
-        paths = ", ".join(course.paths)
-        raise CourseError(f"This course has no path {path!r}. Its paths are: {paths}.")
-    else:
-        raise CourseError(f"This course has no path {path!r}. Call overview() without one.")
-
-    entries: list[Unit | Lab] = []
-    for number in unit_numbers:
-        entries += [unit for unit in course.units if unit.number == number]
-        entries += [lab for lab in course.labs if lab.unit == number]
-    return entries
+    if path is not None:
+        course = course.following(course.plan(path))
+    return list(course.reading_order)
 
 
 def _shorter_paths(course: Course, statuses: Sequence[Status]) -> dict[str, list[Status]]:
-    status_of = {status.entry: status for status in statuses}
-    return {
-        name: [status_of[entry] for entry in _entries_on_path(course, name) if entry in status_of]
-        for name in course.paths
-    }
+    paths = {}
+    for plan in course.plans:
+        notebooks = {entry.notebook for entry in course.following(plan).entries}
+        paths[plan.title] = [status for status in statuses if status.entry.notebook in notebooks]
+    return paths
 
 
 def _url(entry: Unit | Lab, folder: Path) -> str:
     return quote(os.path.relpath(entry.notebook, folder).replace(os.sep, "/"))
-
-
-def _all_unit_numbers(course: Course) -> list[int]:
-    """List the units' numbers in course order, including the numbers that only labs have."""
-    unit_numbers = [unit.number for unit in course.units]
-    for lab in course.labs:
-        if lab.unit not in unit_numbers:
-            smaller_numbers = [number for number in unit_numbers if number < lab.unit]
-            unit_numbers.insert(len(smaller_numbers), lab.unit)
-    return unit_numbers
 
 
 def _next_to_work_on(statuses: Sequence[Status]) -> Status | None:

@@ -17,6 +17,7 @@ from types import ModuleType
 from typing import Any
 
 from labkit.catalog import CourseError, Lab, cells, current_course, import_file
+from labkit.catalog.course import PASSED
 from labkit.course import sealed
 from labkit.course.definitions import Definitions, Statement, statements
 from labkit.course.given import given_messages, given_names, given_source
@@ -207,7 +208,7 @@ def is_available(lab: Lab) -> bool:
 
 def _own_file(lab: Lab) -> Path:
     """Return the file in which the learner's passing answer to a lab is kept."""
-    return lab.folder.parent / "passed" / f"{lab.name}.py"
+    return lab.folder.parent / PASSED / f"{lab.name}.py"
 
 
 def _is_learners_code(caller: Mapping[str, Any]) -> bool:

@@ -57,26 +57,29 @@ def _files_to_copy(course: Course) -> generated.Files:
     return files
 
 
-def new_lab(course: Course, name: str, unit: int | None = None) -> Lab:
+def new_lab(course: Course, name: str, unit: str | None = None) -> Lab:
     """Add a copy of the template lab to the current course.
 
     Args:
         course: The current course.
         name: The new lab's name.
-        unit: The number of its unit. By default it is one more than the highest so far.
+        unit: The name of its unit, if it has one.
 
     Raises:
-        CourseError: The name is invalid or taken. Nothing has been written then.
+        CourseError: The name is invalid or taken, or there is no such unit. Nothing has been
+            written then.
     """
     if (course.root / handout.MANIFEST).exists():
         raise CourseError(f"{course.root} is a handout. Add the lab in the course's own folder.")
     if any(lab.name == name for lab in course.labs):
         raise CourseError(f"{course.file} already has a lab {name!r}. Choose another name.")
-    if unit is None:
-        unit = _next_unit_number(course)
+
+    entry = f"\n[[labs]]\nname = {json.dumps(name)}\n"
+    if unit is not None:
+        entry += f'unit = "{course.unit(unit).name}"\n'
+    entry += "released = false\n"
 
     # Parse the extended course.toml before changing it, so that an invalid entry leaves no trace.
-    entry = f"\n[[labs]]\nname = {json.dumps(name)}\nunit = {unit}\nreleased = false\n"
     extended_course = read_course(course.root, course.file.read_text(encoding="utf-8-sig") + entry)
     lab = extended_course.lab(name)
     _refuse_existing([lab.folder, lab.solved.parent])
@@ -87,11 +90,6 @@ def new_lab(course: Course, name: str, unit: int | None = None) -> Lab:
     released = release.generated_files(extended_course, lab)
     generated.update(course.root, released, release.MANIFEST, prune=False)
     return lab
-
-
-def _next_unit_number(course: Course) -> int:
-    taken_numbers = [unit.number for unit in course.units] + [lab.unit for lab in course.labs]
-    return max(taken_numbers, default=0) + 1
 
 
 def _files_from_template(lab: Lab) -> dict[Path, bytes]:

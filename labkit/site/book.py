@@ -73,7 +73,7 @@ def write_sources(
     media = sources / "_extra" / MEDIA
     media.mkdir(parents=True)
     pages = []
-    for entry in sorted(entries, key=_reading_order):
+    for entry in sorted(entries, key=handout.reading_order.index):
         notebook = executed_notebooks.get(entry.notebook) or nbformat.read(
             entry.notebook, as_version=4
         )
@@ -92,13 +92,6 @@ def write_sources(
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text, "utf-8")
     return {page.entry.notebook: page.figures for page in pages if page.figures}
-
-
-def _reading_order(entry: Unit | Lab) -> tuple[int, int]:
-    """Return a sort key that puts each unit before its labs."""
-    if isinstance(entry, Unit):
-        return entry.number, 0
-    return entry.unit, 1
 
 
 def sections(index: str, pages: Sequence[str]) -> dict[str, list[str]]:

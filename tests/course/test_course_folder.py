@@ -12,7 +12,7 @@ from labkit.course import load, step
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
 
-LAB = '[[labs]]\nname = "a"\nunit = 1\n'
+LAB = '[[labs]]\nname = "a"\n'
 
 
 @pytest.mark.parametrize(
@@ -23,14 +23,16 @@ LAB = '[[labs]]\nname = "a"\nunit = 1\n'
         (LAB + 'points = "ten"', "lab 'a': expected `float`, got `str` for `points`"),
         (LAB + "points = -1", "lab 'a': expected `float` > 0.0 for `points`"),
         (LAB + 'released = "no"', "expected `bool`, got `str` for `released`"),
-        ('[[labs]]\nname = "a"', "lab 'a': missing required field `unit`. Add it"),
+        ("[[labs]]", "lab 1: missing required field `name`. Add it"),
+        (LAB + 'unit = "b"', "belongs to the unit 'b', which is not listed"),
+        (LAB.replace('"a"', '"passed"'), "a lab cannot be called 'passed'"),
         ('[labs]\nname = "a"', "expected `array`, got `object` for `labs`"),
         (LAB + LAB, "the lab 'a' is listed twice"),
         (LAB + 'builds_on = ["a"]', "builds on 'a', which is not listed before it"),
         (LAB.replace('"a"', '"../a"'), "not a valid lab name"),
         (
-            'units = [{number = 1, name = "a"}, {number = 1, name = "b"}]',
-            "two units have the number 1",
+            'units = [{name = "a", needs = ["b"]}, {name = "b"}]',
+            "unit 'a' needs 'b', which is not listed before it",
         ),
     ],
 )
@@ -75,11 +77,11 @@ def test_the_error_for_an_unknown_lab_suggests_a_similar_name(course: Course) ->
 def test_a_lab_that_fails_to_import_is_reported_and_does_not_break_others(
     text, problem, course: Course
 ) -> None:
-    broken = course.lab("first").folder.with_name("02-broken")
+    broken = course.lab("first").folder.with_name("broken")
     broken.mkdir()
     (broken / "checks.py").write_text(text)
     (broken / "rules.py").write_text("1 / 0")
-    course.file.write_text(course.file.read_text() + '[[labs]]\nname = "broken"\nunit = 2\n')
+    course.file.write_text(course.file.read_text() + '[[labs]]\nname = "broken"\n')
     result = labkit("audit", "broken")
     assert (
         result.exit_code == 3
@@ -139,13 +141,14 @@ def test_a_copy_of_a_course_has_its_solutions_but_no_learners_work(
 
 
 def test_new_courses_and_labs_never_overwrite_a_file(course: Course) -> None:
-    (course.root / "exercises" / "02-second").mkdir()
+    (course.root / "exercises" / "second").mkdir()
     before = snapshot(course.root)
     for arguments in (
         ["course", "new", course.root],
         ["course", "new", course.root, "--from", course.root],
         ["lab", "new", "first"],
         ["lab", "new", "second"],
+        ["lab", "new", "third", "--unit", "missing"],
         ["lab", "new", "Not a name"],
         ["lab", "new", "../outside"],
     ):

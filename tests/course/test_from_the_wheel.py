@@ -165,12 +165,12 @@ def test_an_instructor_writes_releases_and_grades_a_lab(
     course = tmp_path / "my-course"
     shell(start, tmp_path)
     rule, part = re.findall(r"^```python\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)[:2]
-    checks = course / "exercises" / "01-largest" / "checks.py"
+    checks = course / "exercises" / "largest" / "checks.py"
     text = checks.read_text().replace("exercise = ", f"{rule}\n\nexercise = ")
     checks.write_text(text.replace("        Adversary(", f"{part}        Adversary("))
     shell(audit + release, course)
 
-    handed_out = tmp_path / "handout" / "exercises" / "01-largest" / "largest.ipynb"
+    handed_out = tmp_path / "handout" / "exercises" / "largest" / "largest.ipynb"
     work = nbformat.read(handed_out, as_version=4)
     next(cell for cell in work.cells if cells.role(cell) == "solution").source = ANSWER
     work.cells.append(nbformat.v4.new_code_cell("import labkit; print(labkit.__file__)"))

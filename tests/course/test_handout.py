@@ -115,7 +115,7 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
         in labkit("release", "--handout", out).output
     )
     (lab.folder / "link.py").unlink()
-    replace_in(course.file, "include = []", 'include = ["./solutions/01-first"]')
+    replace_in(course.file, "include = []", 'include = ["./solutions/first"]')
     assert "`include` cannot name" in labkit("release", "--handout", out).output
 
 

@@ -13,7 +13,7 @@ import pytest
 
 from labkit import on
 from labkit.authoring.exercise import builder
-from labkit.catalog import Course, CourseError, read_course, use_course
+from labkit.catalog import Course, CourseError, use_course
 from labkit.course import load, overview, progress, reset_progress
 from labkit.course.defence.session import Defence
 from labkit.course.progress import Answer, PartScore, PassedStep
@@ -103,7 +103,7 @@ def test_overview_suggests_the_first_incomplete_entry_from_the_latest_work_on() 
     for part in load("rpc").parts:
         progress.save(PartScore(1, name="rpc", key=part.name))
     assert overview().text.startswith("Next → Unit 3:")
-    assert overview("Build a store").text.startswith("Next → Unit 4:")
+    assert overview("build-a-store").text.startswith("Next → Unit 4:")
     reset_progress(2)
     assert not progress.load_all(PassedStep) and progress.load_all(PartScore)
 
@@ -122,13 +122,18 @@ def test_overview_of_a_handout_shows_only_what_it_contains(course: Course, tmp_p
     assert "0 of 1 labs" in overview().text and "from week 2" in overview().text
 
 
-def test_an_unknown_path_or_unit_is_an_error(tmp_path: Path) -> None:
-    with pytest.raises(CourseError, match="Its paths are: Survey"):
-        overview("Tour")
-    with pytest.raises(CourseError, match="There is no unit 77"):
+def test_progress_follows_a_unit_whose_number_changes(tmp_path: Path) -> None:
+    progress.save(PassedStep(name="retry"))
+    (tmp_path / "course.toml").write_text('units = [{name = "ask"}]')
+    unit = use_course(tmp_path).unit("ask")
+    unit.notebook.parent.mkdir()
+    unit.notebook.write_bytes(COURSE.unit("ask").notebook.read_bytes())
+    assert overview().text.startswith("Continue → Unit 1: Ask")
+
+
+def test_resetting_an_unknown_unit_is_an_error() -> None:
+    with pytest.raises(CourseError, match="no unit 77"):
         reset_progress(77)
-    with pytest.raises(CourseError, match="includes unit 3, which does not exist"):
-        read_course(tmp_path, "paths = {Short = [3]}")
 
 
 class Lucky(Oracle):

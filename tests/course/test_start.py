@@ -18,8 +18,8 @@ from labkit.course import handout, release, scaffold
 from labkit.course.prerequisites import is_available
 from tests.harness.lab import free_port
 
-NOTEBOOK = "exercises/01-first/first.ipynb"
-CHECKS = "exercises/01-first/checks.py"
+NOTEBOOK = "exercises/first/first.ipynb"
+CHECKS = "exercises/first/checks.py"
 
 
 def start(*arguments: object) -> Result:
@@ -70,7 +70,7 @@ def test_a_second_start_updates_all_but_the_learners_work(
         "my notes",
     ]
     assert "# corrected" in (copy / CHECKS).read_text()
-    assert "greatest number" in (copy / "exercises/02-second/second.ipynb").read_text()
+    assert "greatest number" in (copy / "exercises/second/second.ipynb").read_text()
 
 
 def test_an_instructors_handout_is_opened_unchanged(

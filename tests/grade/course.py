@@ -62,7 +62,7 @@ def course(folder: Path) -> Path:
     Returns the lab's folder.
     """
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / "course.toml").write_text(f'[[labs]]\nname = "{EXERCISE}"\nunit = 1\n')
+    (folder / "course.toml").write_text(f'[[labs]]\nname = "{EXERCISE}"\n')
     made = use_course(folder)
     lab = made.lab(EXERCISE)
     shutil.copytree(

@@ -96,7 +96,7 @@ def wrong(condition: str, answer: int = -9) -> str:
 
 def course(folder: Path) -> None:
     """Write the course into `folder`, and make it the current one."""
-    (folder / "course.toml").write_text('[[labs]]\nname = "echo"\nunit = 1\n')
+    (folder / "course.toml").write_text('[[labs]]\nname = "echo"\n')
     lab = use_course(folder).lab("echo")
     for path in (lab.folder, lab.solved.parent):
         path.mkdir(parents=True)

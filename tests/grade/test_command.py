@@ -48,7 +48,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.delenv("LABKIT_ADVERSARY_RUNS")
     monkeypatch.chdir(tmp_path)
     echo.course(tmp_path)
-    replace_in(tmp_path / "exercises/01-echo/checks.py", f"runs={echo.RUNS}", "runs=12")
+    replace_in(tmp_path / "exercises/echo/checks.py", f"runs={echo.RUNS}", "runs=12")
     return tmp_path
 
 
@@ -142,7 +142,7 @@ def test_grading_regrading_and_adjusting_through_a_term(here: Path) -> None:
     assert "Two days late" in Path("grades", table("feedback")["2"]).read_text()
 
     # The lab is corrected.
-    replace_in(here / "exercises/01-echo/checks.py", "return 1 / 0", "return None")
+    replace_in(here / "exercises/echo/checks.py", "return 1 / 0", "return None")
     assert "S3 (3): lab error -> 4 (regraded)" in grade()
     assert "0 graded, 4 unchanged" in grade("in.zip", "--seeds", "1")
     grade("in.zip", "--out", "again", "--replay", "grades/grades.json")
@@ -227,7 +227,7 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> 
 
 
 def test_broken_given_code_is_the_labs_error(here: Path) -> None:
-    with (here / "exercises/01-echo/given.py").open("a") as file:
+    with (here / "exercises/echo/given.py").open("a") as file:
         file.write("1 / 0\n")
     made, _ = echo.graded(echo.SOLUTION)
     assert (made.status, made.score) == ("lab error", None)

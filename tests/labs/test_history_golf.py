@@ -16,7 +16,7 @@ from labkit.labs.history_golf.display import SQUARES, show_map
 from labkit.labs.history_golf.reference import histories
 from labkit.view.history_editor import START
 
-UNIT = Path(__file__).parents[2] / "solutions" / "07-what-may-a-reader-see.ipynb"
+UNIT = Path(__file__).parents[2] / "solutions" / "what-may-a-reader-see.ipynb"
 
 
 def shapes(count, done=()):

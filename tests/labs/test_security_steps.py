@@ -63,7 +63,7 @@ def fresh(
 def test_an_answer_gets_the_expected_feedback(answer: tuple[str, str], expected: str) -> None:
     step, code = answer
     names = {"__name__": "__main__", "_ih": [code]}
-    for cell in nbformat.read(SOLUTIONS / "26-security.ipynb", as_version=4).cells:
+    for cell in nbformat.read(SOLUTIONS / "security.ipynb", as_version=4).cells:
         if cell.id in ("bank", "hmac", "mac", "authenticating"):
             exec(cell.source, names)
     exec(code, names)

@@ -10,8 +10,8 @@ pytestmark = pytest.mark.slow
 
 IMPORTS = "from labkit import Node, on\nfrom labkit.protocols.lease_lock import LockServer, Worker"
 TASKS = {  # the notebook, the cells that the task needs, and its code with gaps
-    "rush hour": ("19-who-is-in-charge", (), "def rush_hour(cluster): {}"),
-    "fence off": ("19-who-is-in-charge", ("storage", "fence"), """
+    "rush hour": ("who-is-in-charge", (), "def rush_hour(cluster): {}"),
+    "fence off": ("who-is-in-charge", ("storage", "fence"), """
 class Fenced(Fenced):
     @on(Fetch)
     def fetch(self, msg, sender):
@@ -24,14 +24,14 @@ class Fenced(Fenced):
             self.highest = msg.token
             return Trusting.store(self, msg, sender)
 """),
-    "read a cut": ("20-everything-at-once", (), """
+    "read a cut": ("everything-at-once", (), """
 def in_flight(cut, transfers):
     if any({} for t in transfers):
         return None
     return {}(t.amount for t in transfers if t.sent <= cut[t.sender]
               and t.received > cut[t.receiver])
 """),
-    "closing time": ("20-everything-at-once", ("bank", "clearing", "closing"), """
+    "closing time": ("everything-at-once", ("bank", "clearing", "closing"), """
 class Closing(Closing):
     async def totals(self):
         counts = await self.ask_all()
@@ -43,8 +43,8 @@ class Closing(Closing):
             if {}:
                 return await self.sleep({})
 """),
-    "worst luck": ("24-shared-memory", ("till",), "def worst_luck(): return {}"),
-    "after you": ("24-shared-memory", ("till", "polite"), """
+    "worst luck": ("shared-memory", ("till",), "def worst_luck(): return {}"),
+    "after you": ("shared-memory", ("till", "polite"), """
 class Yielding(Polite):
     async def acquire(self):
         mine, other = self.flag[self.me], self.flag[1 - self.me]
@@ -56,13 +56,13 @@ class Yielding(Polite):
                     pass
                 {}
 """),
-    "who was first": ("25-consensus-numbers", ("locked", "adding"), """
+    "who was first": ("consensus-numbers", ("locked", "adding"), """
 class Adding(Adding):
     async def propose(self, value):
         old = await self.counter.fetch_and_add({})
         return {}
 """),
-    "a log without locks": ("25-consensus-numbers", ("locked", "slots"), """
+    "a log without locks": ("consensus-numbers", ("locked", "slots"), """
 class Log(Slots):
     async def append(self, train):
         log = [await self.agree(index, train) for index in {}]

@@ -16,12 +16,12 @@ from tests.notebooks.executor import SOLUTIONS
 
 # Each of these tuples names a unit's notebook, and then the cells that a task needs. The strings
 # between them are wrong answers, or templates for them.
-AT_SEA = ("04-is-anybody-there", "coast", "beacon")
-LISTS = ("06-clocks-and-causes", "phone", "sharer")
-ISLAND = ("12-paxos", "island", "newest-class", "newest", "ask", "ask-propose")
-GATE = "18-ask-a-majority", "airport", "enough"
+AT_SEA = ("is-anybody-there", "coast", "beacon")
+LISTS = ("clocks-and-causes", "phone", "sharer")
+ISLAND = ("paxos", "island", "newest-class", "newest", "ask", "ask-propose")
+GATE = "ask-a-majority", "airport", "enough"
 ROVER = (
-    "10-your-store-on-raft",
+    "your-store-on-raft",
     "rover",
     "places",
     "log",
@@ -32,13 +32,13 @@ ROVER = (
     "honest",
     "twice",
 )
-BASKET = ("13-shards", "remainder", "place", "naive", "shopper", "ann", "mover")
-TRIP = ("14-all-or-nothing", "agency", "careful", "impatient")
-LIBRARY = ("17-files", "library")
-WORDS = ("17-files", "library", "gfs-write", "work-code")
-THEATRE = ("16-twelve-servers", "order")
-BANK = ("15-isolation", "piggy-bank", "locking")
-HOSPITAL = ("15-isolation", "piggy-bank", "hospital", "go-home", "doctors")
+BASKET = ("shards", "remainder", "place", "naive", "shopper", "ann", "mover")
+TRIP = ("all-or-nothing", "agency", "careful", "impatient")
+LIBRARY = ("files", "library")
+WORDS = ("files", "library", "gfs-write", "work-code")
+THEATRE = ("twelve-servers", "order")
+BANK = ("isolation", "piggy-bank", "locking")
+HOSPITAL = ("isolation", "piggy-bank", "hospital", "go-home", "doctors")
 
 LISTENER = """
 class Listener(Node):
@@ -52,7 +52,7 @@ class Listener(Node):
     @on(AllWell)
     def hear(self, msg, sender):
         """
-NOTES = ("07-what-may-a-reader-see", "city")
+NOTES = ("what-may-a-reader-see", "city")
 ONE_TIMESTAMP = """
 class Patient(City):
     @on(Read)
@@ -61,7 +61,7 @@ class Patient(City):
             await self.sleep(0.1)
         return City.read(self, msg, sender)
 """
-ELECTION = ("08-raft-election", "hasty", "mornings", "voter", "kill", "night")
+ELECTION = ("raft-election", "hasty", "mornings", "voter", "kill", "night")
 VOTER = """
 class Voter(Voter):
     @on(Ask)
@@ -119,7 +119,7 @@ class Careful(Agency):
         airline = await self.call("airline", CanYou(trip=trip), timeout=None)
         hotel = await self.call("hotel", CanYou(trip=trip), timeout=None)
         """
-PHASES = ("14-all-or-nothing", "cooperative")
+PHASES = ("all-or-nothing", "cooperative")
 DECIDE = "class Cooperative(Cooperative):\n    def decide(self, theirs):\n        return "
 GO = "self.broadcast(Decided(trip=trip, go=True))"
 LOCK = """
@@ -166,7 +166,7 @@ class Counting(Worker):
     def reduce(self, word, values):
         return {}
 """
-CAFE = ("11-raft-for-the-long-run", "prices")
+CAFE = ("raft-for-the-long-run", "prices")
 TILL = (*CAFE, "till", "tidy")
 LUCK = (*CAFE, "at-once", "five", "luck")
 TIDY = """
@@ -195,7 +195,7 @@ REMOVE = """
     cluster.run(1.0)
 """
 MAY = "class Fixed(Published):\n    def may_change(self):\n        return "
-LOG = ("09-when-is-a-write-safe", "quick", "sure")
+LOG = ("when-is-a-write-safe", "quick", "sure")
 SAVES = """
 class Sure(Server):
     @on(Write)

@@ -88,4 +88,4 @@ def test_the_start_page_links_to_every_notebook_and_path_before_it_is_run() -> N
         (REPOSITORY / "notebooks" / link).resolve() for link in re.findall(r'href="(.*?)"', html)
     }
     assert links == {entry.notebook for entry in course.entries}
-    assert html.count("<details>") == len(course.paths)
+    assert html.count("<details>") == len(course.plans)

@@ -20,9 +20,9 @@ from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
 from tests.notebooks.executor import REPOSITORY, SOLVED, complaints, differences, execute, tidy
 
-QUICK = ("01-welcome", "rpc")  # these run in `make test`
+QUICK = ("welcome", "01-welcome", "rpc")  # these run in `make test`
 # These units are about real sockets and real databases, and show no animation.
-WITHOUT_CLUSTER = ("03-sockets", "28-real-systems")
+WITHOUT_CLUSTER = ("sockets", "real-systems")
 UNITS = read_course(REPOSITORY).units
 SOLVED_UNITS = [unit.solved for unit in UNITS]
 LEARNERS = [unit.notebook for unit in UNITS]
@@ -68,11 +68,12 @@ def executed(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Path], Execu
 def as_parameters(paths: list[Path]) -> list[object]:
     parameters: list[object] = []
     for path in paths:
+        name = f"{path.parent.name}-{path.stem}"
         # The tests of one notebook go to one process, where they share its execution.
-        marks = [pytest.mark.xdist_group(f"{path.parent.name}-{path.stem}")]
+        marks = [pytest.mark.xdist_group(name)]
         if path.stem not in QUICK:
             marks.append(pytest.mark.slow)
-        parameters.append(pytest.param(path, id=path.stem, marks=marks))
+        parameters.append(pytest.param(path, id=name, marks=marks))
     return parameters
 
 

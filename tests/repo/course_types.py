@@ -1,7 +1,7 @@
 """`python -m tests.repo.course_types`: type-checks the library together with the course's Python
 files.
 
-mypy cannot import a folder such as `exercises/02-rpc`, so it gets links with the names that labkit
+mypy cannot import a folder such as `exercises/rpc`, so it gets links with the names that labkit
 imports them by.
 """
 

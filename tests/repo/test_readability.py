@@ -42,5 +42,5 @@ def test_plain_code_is_accepted(source: str) -> None:
 
 def test_the_library_and_the_course_are_checked_but_not_generated_files() -> None:
     names = {file.relative_to(REPOSITORY).as_posix() for file in checked_files()}
-    assert {"labkit/node.py", "exercises/02-rpc/checks.py", "solutions/02-rpc/rpc.ipynb"} <= names
-    assert "exercises/02-rpc/given.py" not in names
+    assert {"labkit/node.py", "exercises/rpc/checks.py", "solutions/rpc/rpc.ipynb"} <= names
+    assert "exercises/rpc/given.py" not in names

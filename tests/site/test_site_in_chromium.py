@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 COURSE = read_course(REPOSITORY)
 WELCOME = "notebooks/01-welcome.ipynb"
-RPC = "exercises/02-rpc/rpc.ipynb"
+RPC = "exercises/rpc/rpc.ipynb"
 # JupyterLite asks the host about folders that exist only in the browser
 MISSING_LISTING = r"404.*/lite/api/"
 

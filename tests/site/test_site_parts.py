@@ -242,7 +242,7 @@ def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(
     book.write_sources(public, public.entries, {}, tmp_path / "book")
     assert "docs/rules.md" in (tmp_path / "book/index.md").read_text("utf-8")
     assert not (tmp_path / "book/docs/exam.md").exists()
-    page = (tmp_path / "book/exercises/01-largest/largest.md").read_text("utf-8")
+    page = (tmp_path / "book/exercises/largest/largest.md").read_text("utf-8")
     assert "YOUR CODE HERE" in page and "BEGIN SOLUTION" not in page
 
 
@@ -252,11 +252,11 @@ def test_a_unit_is_executed_again_only_when_its_code_has_changed(tmp_path: Path)
         cells=[nbformat.v4.new_code_cell("import labkit.units.one.helper")]
     )
     files = {
-        "course.toml": 'units = [{number = 1, name = "one"}]',
+        "course.toml": 'units = [{name = "one"}]',
         "notebooks/01-one.ipynb": nbformat.writes(notebook),
     }
     course = read_course(
-        write(tmp_path / "course", files | {"notebooks/support/01-one/helper.py": "print('hello')"})
+        write(tmp_path / "course", files | {"notebooks/support/one/helper.py": "print('hello')"})
     )
     reports: list[str] = []
     for _ in range(2):
@@ -264,7 +264,7 @@ def test_a_unit_is_executed_again_only_when_its_code_has_changed(tmp_path: Path)
             course, course.entries, tmp_path / "cache", reports.append
         ).values()
     assert executed.cells[0].outputs[0].text == "hello\n" and len(reports) == 1
-    write(course.root, {"notebooks/support/01-one/helper.py": "1 / 0"})
+    write(course.root, {"notebooks/support/one/helper.py": "1 / 0"})
     with pytest.raises(
         CourseError, match=r"(?s)01-one\.ipynb does not run to its end.*ZeroDivisionError"
     ):

@@ -33,11 +33,11 @@ def run_cluster(program: type[Node] = Holder) -> Cluster:
 
 def use_captions(root: Path, monkeypatch: pytest.MonkeyPatch, source: str) -> None:
     """Make a course with one unit and this `captions.py` the current course."""
-    folder = root / "notebooks" / "support" / "01-tokens"
+    folder = root / "notebooks" / "support" / "tokens"
     folder.mkdir(parents=True)
     (folder / "captions.py").write_text(source, encoding="utf-8")
     (root / "course.toml").write_text(
-        'title = "Tokens"\n[[units]]\nname = "tokens"\nnumber = 1\n', encoding="utf-8"
+        'title = "Tokens"\n[[units]]\nname = "tokens"\n', encoding="utf-8"
     )
     monkeypatch.setenv("LABKIT_COURSE", str(root))
 
@@ -61,7 +61,7 @@ def test_the_narrator_that_needs_more_attributes_takes_precedence():
     [
         (
             "1 / 0",
-            r"01-tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s "
+            r"tokens/captions.py, line \d+: the narrator TokenNarrator failed at 0.100 s "
             r"with ZeroDivision",
         ),
         ('Caption("It has the token.")', "a phrase is a tuple"),
