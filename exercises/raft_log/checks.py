@@ -485,7 +485,7 @@ exercise = Exercise(
         ),
         Part(
             "elections",
-            "Elections work as in the previous lab",
+            "Elections work as in the lab raft-election",
             points=1,
             scenario=elections,
             rules=RULES,

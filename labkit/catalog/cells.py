@@ -96,6 +96,27 @@ def read_sources(path: Path) -> tuple[str, str]:
         return sources(read(path))  # `read` raises an error that explains the problem
 
 
+def texts(path: Path, cell_type: str) -> list[str]:
+    """Return the text of each "code" or each "markdown" cell of a notebook file.
+
+    Raises:
+        CourseError: The file is missing or is not a notebook.
+    """
+    try:
+        all_cells = json.loads(path.read_bytes())["cells"]
+        return [source_of(cell) for cell in all_cells if cell["cell_type"] == cell_type]
+    except (OSError, ValueError, LookupError, TypeError):
+        read(path)  # raises an error that explains the problem
+        raise
+
+
+def title(markdown_cells: list[str], default: str) -> str:
+    """Return a notebook's first heading, without "Lab:" and with a capital letter."""
+    heading = re.search(r"^# +(?:Lab: *)?(.+)", "\n".join(markdown_cells), re.MULTILINE)
+    text = heading[1].strip().replace("`", "") if heading else default
+    return text[:1].upper() + text[1:]
+
+
 def _standard_markers(source: str) -> str:
     return MARKER.sub(lambda match: f"{match['indent']}# {match['word'].upper()} SOLUTION", source)
 

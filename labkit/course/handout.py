@@ -10,7 +10,8 @@ from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
 from labkit.catalog.stock import PACKAGED
 from labkit.course import progress
 from labkit.course.generated import Changes, Files, update
-from labkit.course.release import START, generated_files, start_notebook
+from labkit.course.release import START, generated_files, released_answer, start_notebook
+from labkit.course.text import CourseText, is_due
 
 MANIFEST = ".labkit-handout.json"
 KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
@@ -47,9 +48,10 @@ def write(
     _check_target(course, target.resolve())
 
     files = _read_public_files(course, [course.file, *included_files(course)])
+    files |= _with_references(course, files, week)
     for owner in course.entries:
-        if _is_due(owner, week):
-            files |= _files_of(course, owner)
+        if is_due(owner, week):
+            files |= _files_of(course, owner, week)
     files |= start_notebook(course, files)
     files |= extra or {}
 
@@ -57,7 +59,9 @@ def write(
     answer_folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
     for lab in answers:
         _refuse_revealing_answer(course, lab, answers)
-        files[f"{answer_folder}/{lab.folder.name}/{lab.notebook.name}"] = lab.solved.read_bytes()
+        exercise = files[lab.notebook.relative_to(course.root).as_posix()]
+        answer_name = f"{answer_folder}/{lab.folder.name}/{lab.notebook.name}"
+        files[answer_name] = released_answer(lab, exercise)
     refuse_key(course, files)
 
     changes = update(target, files, MANIFEST, dry_run=dry_run)
@@ -78,7 +82,7 @@ def warnings(course: Course, *, week: int | None = None, self_study: bool = Fals
             for earlier_lab in course.prerequisites(lab)
             if earlier_lab not in answers
         ]
-        if unreleased_labs and _is_due(lab, week):
+        if unreleased_labs and is_due(lab, week):
             yield (
                 f"{lab.name} builds on unreleased solutions ({', '.join(unreleased_labs)}). "
                 "Students must pass those labs first, and grading uses your version of them, "
@@ -129,25 +133,34 @@ def refuse_key(course: Course, files: Files) -> None:
             )
 
 
-def _is_due(owner: Unit | Lab, week: int | None) -> bool:
-    return week is None or owner.week <= week
+def _with_references(course: Course, files: Files, week: int | None) -> Files:
+    """Return the Markdown files among `files`, with their links to units and labs filled in."""
+    text = CourseText(course, week)
+    pages = {}
+    for name, content in files.items():
+        if name.endswith(".md"):
+            folder = (course.root / name).parent
+            markdown = text.with_links(content.decode(errors="surrogateescape"), folder, folder)
+            pages[name] = markdown.encode(errors="surrogateescape")
+    return pages
 
 
 def _labs_with_answers(course: Course, week: int | None, self_study: bool) -> list[Lab]:
     """List the labs whose solved notebooks belong in the handout."""
-    due_labs = [lab for lab in course.labs if _is_due(lab, week)]
+    due_labs = [lab for lab in course.labs if is_due(lab, week)]
     prerequisite_names = {name for lab in due_labs for name in lab.builds_on}
     return [
         lab for lab in due_labs if lab.released or (self_study and lab.name in prerequisite_names)
     ]
 
 
-def _files_of(course: Course, owner: Unit | Lab) -> Files:
+def _files_of(course: Course, owner: Unit | Lab, week: int | None) -> Files:
     """Return the files that students get for one unit or lab."""
     files = _read_public_files(course, public_files(owner))
-    if course.root == PACKAGED:  # the course in a wheel has been released already
+    files |= _with_references(course, files, week)
+    if course.root == PACKAGED and week is None:  # the whole course in a wheel is released already
         return files | _read_public_files(course, [owner.notebook])
-    return files | generated_files(course, owner)
+    return files | generated_files(course, owner, week)
 
 
 def _read_public_files(course: Course, paths: Iterable[Path]) -> Files:

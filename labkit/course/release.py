@@ -18,10 +18,10 @@ from labkit.course.imports import GRADED_MODULES, imported_modules
 from labkit.course.overview import course_map
 from labkit.course.prerequisites import labs_used_by
 from labkit.course.steps import find_step
+from labkit.course.text import START, CourseText, moved
 from labkit.course.walkthrough import for_learners
 
 MANIFEST = ".labkit-release.json"
-START = "notebooks/00-start.ipynb"
 
 
 def release(course: Course, dry_run: bool = False) -> Changes:
@@ -59,24 +59,45 @@ def start_notebook(course: Course, files: Files) -> Files:
     return {START: f"{json.dumps(start, ensure_ascii=False, indent=1)}\n".encode()}
 
 
-def generated_files(course: Course, owner: Unit | Lab) -> Files:
-    """Generate the files of a unit or a lab of the current course."""
+def generated_files(course: Course, owner: Unit | Lab, week: int | None = None) -> Files:
+    """Generate the files of a unit or a lab of the current course, as handed out in a week."""
     solved = cells.read(owner.solved)
+    if isinstance(owner, Lab):
+        _validate_cells(owner, solved)
+        _validate_code(course, owner, solved)
+        load(owner.name)  # raises if the checks are unusable
     if (owner.folder / "captions.py").is_file():
         import_file(owner, "captions")  # raises if the captions are unusable
 
+    _fill_in_text(CourseText(course, week), owner, solved)
     if isinstance(owner, Lab):
-        texts = _lab_files(course, owner, solved)
+        texts = _lab_files(owner, solved)
     else:
         texts = _unit_files(owner, solved)
     return {path.relative_to(course.root).as_posix(): text.encode() for path, text in texts.items()}
 
 
-def _lab_files(course: Course, lab: Lab, solved: Any) -> dict[Path, str]:
-    _validate_cells(lab, solved)
-    _validate_code(course, lab, solved)
-    load(lab.name)  # raises if the checks are unusable
+def released_answer(lab: Lab, exercise: bytes) -> bytes:
+    """Return a lab's solved notebook, with the text of the students' notebook `exercise`."""
+    texts = {cell["id"]: cells.source_of(cell) for cell in json.loads(exercise)["cells"]}
+    answer = json.loads(lab.solved.read_bytes())
+    for cell in answer["cells"]:
+        if cell["cell_type"] == "markdown":
+            text = moved(texts.get(cell.get("id"), ""), lab.folder, lab.solved.parent)
+            cell["source"] = text.splitlines(keepends=True)
+    return f"{json.dumps(answer, ensure_ascii=False, indent=1)}\n".encode()
 
+
+def _fill_in_text(text: CourseText, owner: Unit | Lab, solved: Any) -> None:
+    for cell in solved.cells:
+        if cell.cell_type == "markdown":
+            try:
+                cell.source = text.of_cell(cell.source, owner)
+            except cells.CellError as error:
+                raise CourseError(f"{owner.solved}, cell {cell.id!r}: {error}") from None
+
+
+def _lab_files(lab: Lab, solved: Any) -> dict[Path, str]:
     notebook = cells.for_students(solved, lab.solved)
     given, _ = cells.sources(solved)
     header = f'"""The given cells of {lab.notebook.name}. `labkit release` generates this file."""'
