@@ -1,10 +1,8 @@
 """`labkit grade`: adds submissions, grades what is new or has changed, and writes the reports."""
 
 import sys
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -18,13 +16,13 @@ from labkit.cli.options import course_option, out_option, reporting_errors
 from labkit.course.handout import KEY
 from labkit.errors import LabkitError
 from labkit.grade import sandbox
-from labkit.grade.adjustments import read_adjustments
 from labkit.grade.batch import Task, grade_all, stale
 from labkit.grade.collect import collect
 from labkit.grade.gradebook import FILE, Attempt, Gradebook
 from labkit.grade.grader import earlier_answers, lowered_runs
-from labkit.grade.grades import INFRASTRUCTURE, STATUSES, Submission, Verdict
-from labkit.grade.marks import ADJUSTMENTS, Mark
+from labkit.grade.grades import INFRASTRUCTURE, Submission, Verdict
+from labkit.grade.marks import Mark, count_statuses, policies_of
+from labkit.grade.policies import Policies, parse_deadline
 from labkit.grade.reports import write_reports
 from labkit.grade.roster import Roster
 from labkit.grade.sheets import CONTROL_CHARACTERS
@@ -117,7 +115,7 @@ def grade(**arguments: Any) -> None:
     SUBMISSIONS is the zip from Canvas or Moodle, nbgrader's submitted/, a folder with a notebook or
     a folder for each student, or one notebook. They are added to the gradebook, and whatever is new
     or out of date in their lab is graded. Without SUBMISSIONS, the gradebook is brought up to date:
-    do that after you correct a lab or edit adjustments.csv.
+    do that after you correct a lab or edit adjustments.csv, extensions.csv or groups.csv.
 
     After an interruption, the same command resumes. Exits with 1 if an infrastructure error has
     left work undone.
@@ -134,18 +132,18 @@ def grade(**arguments: Any) -> None:
 
     with Gradebook(out) as book:
         earlier_attempts = book.current()
-        labs = {lab.name for lab in course.labs}
-        labs |= {attempt.submission.lab for attempt in earlier_attempts}
-        # This is read now so that a mistake in it is reported before grading, not an hour later.
-        read_adjustments(out / ADJUSTMENTS, sorted(labs))
+        # These are read now so that a mistake is reported before grading, not an hour later.
+        policies = policies_of(book, course)
         seeds = _choose_seeds(course, options, earlier_attempts)
-        attempts = _import_submissions(book, course, options)
+        attempts = _import_submissions(book, course, options, policies)
         tasks = stale(attempts, seeds, options.seeds)
         finished = _grade_tasks(book, course, options, tasks)
         marks, warnings = write_reports(book, course)
+        graded_labs = {attempt.submission.lab for attempt in attempts}
+        marks = [mark for mark in marks if mark.lab in graded_labs]
+        for lab in sorted(graded_labs):
+            warnings += _excuse_warnings(book, lab, marks)
 
-    graded_labs = {attempt.submission.lab for attempt in attempts}
-    marks = [mark for mark in marks if mark.lab in graded_labs]
     _summarize(marks, earlier_attempts, out, tasks)
     for warning in (*warnings, lowered_runs(options.seeds)):
         if warning:
@@ -155,6 +153,19 @@ def grade(**arguments: Any) -> None:
         sys.exit(INTERRUPTED)
     work_undone = any(mark.verdict.status == INFRASTRUCTURE for mark in marks)
     sys.exit(1 if work_undone else 0)
+
+
+def _excuse_warnings(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[str]:
+    """Warn if students are excused from a lab whose sheet of marks cannot say so."""
+    roster = book.class_list(lab)
+    students = [_student_label(mark) for mark in marks if mark.lab == lab and mark.excused]
+    if not students or roster is None or roster.excused_mark:
+        return []
+    warning = (
+        f"the sheet for {roster.kind.title()} has an empty mark for an excused student. Exempt "
+        f"{'; '.join(students)} from {lab} in the LMS itself"
+    )
+    return [warning]
 
 
 def _choose_seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> Seeds:
@@ -175,7 +186,9 @@ def _choose_seeds(course: Course, options: Options, attempts: Sequence[Attempt])
     return Seeds(read_key(file))
 
 
-def _import_submissions(book: Gradebook, course: Course, options: Options) -> list[Attempt]:
+def _import_submissions(
+    book: Gradebook, course: Course, options: Options, policies: Policies
+) -> list[Attempt]:
     """Add the submissions, the roster and the deadline, and return the attempts to grade."""
     roster = None
     if options.roster is not None:
@@ -194,9 +207,10 @@ def _import_submissions(book: Gradebook, course: Course, options: Options) -> li
     for lab in labs:
         earlier_answers(course.lab(lab))  # raises if an answer that the lab needs is missing
         if options.due is not None:
-            book.set_due(lab, _parse_deadline(options.due))
+            book.set_due(lab, parse_deadline(options.due, "--due").timestamp())
         lab_submissions = [submission for submission in submissions if submission.lab == lab]
         _apply_roster(book, lab, lab_submissions, roster, options.column)
+        policies.groups(lab, book.class_list(lab))  # raises if a student is in two groups
 
     book.identify(submissions)
     book.add(collected)
@@ -252,17 +266,6 @@ def _attempts_to_grade(
         for attempt in attempts
         if (attempt.submission.student, attempt.submission.lab) in imported_keys
     ]
-
-
-def _parse_deadline(text: str) -> float:
-    """Return the timestamp of a deadline. A date without a time means the end of that day."""
-    full_text = text if ":" in text else f"{text} 23:59:59"
-    try:
-        return datetime.fromisoformat(full_text).timestamp()
-    except ValueError:
-        raise LabkitError(
-            f"--due {text!r} is not a time. Write '2027-03-01 23:59', or add a zone, as in '+01:00'"
-        ) from None
 
 
 def _grade_tasks(book: Gradebook, course: Course, options: Options, tasks: Sequence[Task]) -> bool:
@@ -323,10 +326,8 @@ def _summarize(
 ) -> None:
     for lab in sorted({mark.lab for mark in marks}):
         lab_marks = [mark for mark in marks if mark.lab == lab]
-        status_counts = Counter(mark.verdict.status for mark in lab_marks)
-        statuses = ", ".join(
-            f"{status_counts[status]} {status}" for status in STATUSES if status_counts[status]
-        )
+        status_counts = count_statuses(lab_marks)
+        statuses = ", ".join(f"{count} {status}" for status, count in status_counts.items())
         _print(f"{lab}: {statuses}", bold=True)
         _print_changes(lab_marks, earlier_attempts)
         _print_special_cases(lab_marks)
@@ -347,8 +348,8 @@ def _print_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -
         if attempt.verdict or attempt.submission.error
     }
     for mark in marks:
-        old_attempt = earlier_attempt_of.get((mark.student, mark.lab))
-        if old_attempt is None or mark.attempt is None:
+        old_attempt = earlier_attempt_of.get((mark.submission.student, mark.lab))
+        if old_attempt is None or mark.attempt is None or mark.excused:
             continue
         old_outcome = _format_outcome(old_attempt.verdict or Verdict(status="unreadable"))
         new_outcome = _format_outcome(mark.verdict)
@@ -364,12 +365,17 @@ def _print_special_cases(marks: Sequence[Mark]) -> None:
     adjustment_lines = [
         f"{_student_label(mark)}: {_format_outcome(mark.verdict)} -> {_format_score(mark.score)}"
         for mark in marks
-        if mark.adjustments
+        if mark.adjustments and not mark.excused
     ]
     _print_list("to review", review_lines)
     _print_list("adjusted", adjustment_lines)
     _print_list("late", [_student_label(mark) for mark in marks if mark.late])
-    _print_list("missing", [_student_label(mark) for mark in marks if mark.attempt is None])
+    _print_list("missing", [_student_label(mark) for mark in marks if mark.status == "missing"])
+    _print_list("excused", [_student_label(mark) for mark in marks if mark.excused])
+    extension_lines = [
+        f"{_student_label(mark)}: until {mark.extended_until}" for mark in marks if mark.extension
+    ]
+    _print_list("extensions", extension_lines)
 
 
 def _count_graded(marks: Sequence[Mark], tasks: Sequence[Task]) -> tuple[int, int]:
@@ -377,10 +383,12 @@ def _count_graded(marks: Sequence[Mark], tasks: Sequence[Task]) -> tuple[int, in
     task_ids = {task.attempt.id for task in tasks}
     graded_count = 0
     unchanged_count = 0
-    for mark in marks:
-        if mark.attempt is None or mark.submission.error:
+    # The members of a group share an attempt, which is counted once.
+    mark_of_attempt = {mark.attempt.id: mark for mark in marks if mark.attempt}
+    for attempt_id, mark in mark_of_attempt.items():
+        if mark.submission.error:
             continue
-        if mark.attempt.id not in task_ids:
+        if attempt_id not in task_ids:
             unchanged_count += 1
         elif mark.verdict.status != "pending" and not mark.stale:
             graded_count += 1

@@ -7,9 +7,10 @@ from pathlib import Path
 import msgspec
 
 from labkit.errors import LabkitError
-from labkit.grade.sheets import read_sheet
+from labkit.grade.sheets import read_records
 
 COLUMNS = ("student", "lab", "points", "reason", "who")
+EXCUSED = "excused"
 POINTS_PATTERN = re.compile(r"(?P<sign>[+-]|add)? *(?P<amount>\d+(?:[.,]\d+)?) *(?P<percent>%?)")
 
 
@@ -18,7 +19,7 @@ class Adjustment(msgspec.Struct):
 
     Attributes:
         points: "7.5" replaces the score. "-2", "-10%" and "+1" change it, and so does "add 1",
-            which Excel does not turn into a number.
+            which Excel does not turn into a number. "excused" excuses the student from the lab.
         line: The row's line number in the file.
     """
 
@@ -40,40 +41,31 @@ def read_adjustments(file: Path, labs: Sequence[str]) -> list[Adjustment]:
 
     Raises `LabkitError`, naming the line, for one that is not valid.
     """
-    rows = read_sheet(file.read_bytes(), str(file))[0] if file.exists() else []
-    header = [title.strip().lower() for title in rows[0]] if rows else list(COLUMNS)
-    if not set(COLUMNS) <= set(header):
-        raise LabkitError(f"{file} must start with the line: {','.join(COLUMNS)}")
-
     adjustments = []
-    for line, row in enumerate(rows[1:], 2):
-        if not any(cell.strip() for cell in row):
-            continue
-        # In a spreadsheet, a leading apostrophe marks a cell as text.
-        fields = {name: row[header.index(name)].strip().removeprefix("'") for name in COLUMNS}
+    for line, fields in read_records(file, COLUMNS):
+        place = f"{file}, line {line}"
         fields["points"] = fields["points"].lower().replace("−", "-").replace("–", "-")
-        adjustment = Adjustment(**fields, line=line)
-        if problem := _find_problem(adjustment, labs, extra_cells=row[len(header) :]):
-            raise LabkitError(f"{file}, line {line}: {problem}.")
-        adjustments.append(adjustment)
+        check_lab(fields["lab"], labs, place)
+        _check_points(fields["points"], place)
+        adjustments.append(Adjustment(**fields, line=line))
     return adjustments
 
 
-def _find_problem(
-    adjustment: Adjustment, labs: Sequence[str], extra_cells: list[str]
-) -> str | None:
-    """Say why a row is not valid, or return None if it is."""
-    if any(extra_cells):
-        return "it has too many fields. Put quotation marks around a text that contains a comma"
-    if adjustment.lab not in labs:
-        return f"the course has no lab {adjustment.lab!r}. Use one of: {', '.join(labs)}"
-    match = POINTS_PATTERN.fullmatch(adjustment.points)
+def check_lab(lab: str, labs: Sequence[str], place: str) -> None:
+    """Raise `LabkitError` if the row at `place` names an unknown lab."""
+    if lab not in labs:
+        raise LabkitError(f"{place}: the course has no lab {lab!r}. Use one of: {', '.join(labs)}.")
+
+
+def _check_points(points: str, place: str) -> None:
+    if points == EXCUSED:
+        return
+    match = POINTS_PATTERN.fullmatch(points)
     if not match or (match["percent"] and not match["sign"]):
-        return (
-            f"{adjustment.points!r} is not valid as points. Write 7.5 to set the score, or -2, "
-            "-10% or add 1 to change it"
+        raise LabkitError(
+            f"{place}: {points!r} is not valid as points. Write 7.5 to set the score; -2, -10% or "
+            f"add 1 to change it; or {EXCUSED}."
         )
-    return None
 
 
 def adjusted(score: float | None, adjustments: Sequence[Adjustment]) -> float | None:

@@ -75,6 +75,7 @@ class Attempt:
     """A submission in the gradebook, with its latest result if it has one.
 
     Attributes:
+        imported: When it was added to the gradebook, as a Unix time.
         number: How many attempts the student has made at this lab.
         best_earlier: The highest score of the student's other attempts.
         result: The id of the latest result.
@@ -83,6 +84,7 @@ class Attempt:
 
     id: int
     submission: Submission
+    imported: float
     number: int
     best_earlier: float | None
     result: int | None
@@ -224,6 +226,10 @@ class Gradebook:
         data, column = rows[0]
         return Roster(data), column
 
+    def class_list(self, lab: str | None) -> Roster | None:
+        """Return the lab's own roster, or else the latest one of any lab."""
+        return self._roster_of(lab) or self._roster_of(None)
+
     def identify(self, submissions: Sequence[Submission]) -> None:
         """Set each submission's student to the id and the name in the roster, if it lists them."""
         latest_roster = self._roster_of(None)
@@ -329,7 +335,7 @@ class Gradebook:
     def current(self) -> list[Attempt]:
         """The attempt that counts for each student and lab."""
         rows = self._execute("""
-            SELECT a.id, a.student, a.submission,
+            SELECT a.id, a.student, a.submission, a.imported,
                 (SELECT count(*) FROM attempts b WHERE (b.student, b.lab) = (a.student, a.lab)),
                 (SELECT max(json_extract(s.verdict, '$.score'))
                     FROM attempts b JOIN results s ON s.attempt = b.id
@@ -340,13 +346,15 @@ class Gradebook:
             WHERE a.current ORDER BY a.lab, a.student
         """)
         attempts = []
-        for id, student, submission_json, number, best_earlier, result, key, verdict_json in rows:
+        for id, student, submission_json, imported, number, best_earlier, *latest in rows:
+            result, key, verdict_json = latest
             submission = msgspec.json.decode(submission_json, type=Submission)
             submission.student = student  # A roster may have changed the id since.
             verdict = msgspec.json.decode(verdict_json, type=Verdict) if verdict_json else None
             attempt = Attempt(
                 id=id,
                 submission=submission,
+                imported=imported,
                 number=number,
                 best_earlier=best_earlier,
                 result=result,

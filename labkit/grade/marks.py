@@ -1,19 +1,18 @@
-"""The marks of a class: each student's current result, with lateness, adjustments and defences."""
+"""The marks of a class: each student's current result, with the staff's policies applied."""
 
-from collections import defaultdict
-from collections.abc import Iterator
+from collections import Counter, defaultdict
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from datetime import datetime
 
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError
-from labkit.grade.adjustments import Adjustment, adjusted, read_adjustments
+from labkit.grade.adjustments import EXCUSED, Adjustment, adjusted
 from labkit.grade.gradebook import Attempt, Defence, Gradebook
 from labkit.grade.grader import lab_version
-from labkit.grade.grades import UNSCORED, Submission, Verdict
-from labkit.grade.roster import Roster
-
-ADJUSTMENTS = "adjustments.csv"
+from labkit.grade.grades import STATUSES, UNSCORED, Submission, Verdict
+from labkit.grade.policies import ADJUSTMENTS, EXTENSIONS, GROUPS, Policies, read_policies
 
 
 @dataclass
@@ -22,9 +21,13 @@ class Mark:
 
     Attributes:
         attempt: The attempt that counts, or None if nothing was handed in.
+        group: The name of the student's group in this lab, if any.
+        group_attempts: The current attempt of each member of that group who has one.
+        extension: The deadline that replaces the lab's for this student, if any.
         on_roster: Whether the roster lists the student, or None if there is no roster.
         stale: Whether the lab or labkit has changed since the attempt was graded.
         similar: A remark for the teaching staff if the code resembles a reference answer.
+        findings: Reasons for review that the verdict does not show. Only staff see them.
         page: The feedback page's path within the gradebook's folder.
     """
 
@@ -33,12 +36,16 @@ class Mark:
     lab: str
     verdict: Verdict
     attempt: Attempt | None = None
+    group: str = ""
+    group_attempts: list[Attempt] = field(default_factory=list)
+    extension: datetime | None = None
     late: bool = False
     on_roster: bool | None = None
     stale: bool = False
     adjustments: list[Adjustment] = field(default_factory=list)
     defences: list[Defence] = field(default_factory=list)
     similar: str = ""
+    findings: list[str] = field(default_factory=list)
     page: str = ""
 
     @property
@@ -49,8 +56,30 @@ class Mark:
         return self.attempt.submission
 
     @property
+    def result(self) -> int | None:
+        """The id of the attempt's latest result in the gradebook, if there is one."""
+        return self.attempt.result if self.attempt else None
+
+    @property
+    def excused(self) -> bool:
+        """Whether the student is excused from the lab."""
+        return any(adjustment.points == EXCUSED for adjustment in self.adjustments)
+
+    @property
+    def status(self) -> str:
+        """The verdict's status, or "excused"."""
+        return EXCUSED if self.excused else self.verdict.status
+
+    @property
+    def extended_until(self) -> str:
+        """The extension as tables and pages show it, or ""."""
+        return self.extension.isoformat(" ", "minutes") if self.extension else ""
+
+    @property
     def score(self) -> float | None:
-        """The score after the adjustments."""
+        """The score after the adjustments. An excused student has none."""
+        if self.excused:
+            return None
         return adjusted(self.verdict.score, self.adjustments)
 
     @property
@@ -67,7 +96,9 @@ class Mark:
 
         If the score was overridden by hand, doubts about the autograder's score are left out.
         """
-        reasons = []
+        reasons = list(self.findings)
+        if self.excused:
+            return reasons
         if self.on_roster is False:
             reasons.append("the student is not on the roster")
         if self.stale:
@@ -97,111 +128,202 @@ class Mark:
         best_earlier = self.attempt.best_earlier or 0
         if best_earlier > (verdict.score or 0):
             reasons.append(f"an earlier attempt earned {best_earlier:g}")
+        for attempt in self.group_attempts:
+            other_score = _verdict(attempt).score or 0
+            if other_score > (verdict.score or 0):
+                reasons.append(f"the group's {attempt.submission.file} earned {other_score:g}")
         return reasons
+
+
+def count_statuses(marks: Sequence[Mark]) -> dict[str, int]:
+    """Return how many marks have each status that occurs, in the order of the reports."""
+    counts = Counter(mark.status for mark in marks)
+    return {status: counts[status] for status in (*STATUSES, EXCUSED) if counts[status]}
+
+
+def policies_of(book: Gradebook, course: Course) -> Policies:
+    """Read a gradebook's policies. They may name a graded lab that has since left the course."""
+    labs = {lab.name for lab in course.labs}
+    labs |= {attempt.submission.lab for attempt in book.current()}
+    labs |= {defence.lab for defence in book.defences()}
+    return read_policies(book.folder, sorted(labs))
 
 
 def read_marks(book: Gradebook, course: Course) -> tuple[list[Mark], list[str]]:
     """Compute the marks for all labs that have a submission or a defence.
 
     Returns:
-        The marks, and a warning for each adjustment that matches none of them.
+        The marks, and a warning for each row of the policies that names nobody.
 
     Raises:
-        LabkitError: `adjustments.csv` is not valid.
+        LabkitError: A file of the policies is not valid.
     """
-    defences = book.defences()
-    names = book.names()
+    policies = policies_of(book, course)
     attempts: dict[str, list[Attempt]] = defaultdict(list)
     for attempt in book.current():
         attempts[attempt.submission.lab].append(attempt)
-    labs = sorted({*attempts, *(defence.lab for defence in defences)})
-    rosters = {lab: _roster_for(book, lab) for lab in labs}
+    labs = {*attempts, *(defence.lab for defence in book.defences())}
 
-    marks: dict[tuple[str, str], Mark] = {}
-    for lab in labs:
-        defenders = [defence.student for defence in defences if defence.lab == lab]
-        for mark in _lab_marks(book, lab, attempts[lab], roster=rosters[lab], defenders=defenders):
-            mark.name = names.get(mark.student, "")
-            marks[mark.student, lab] = mark
-    for defence in defences:
-        marks[defence.student, defence.lab].defences.append(defence)
-
+    marks = []
     warnings = []
-    known_labs = [lab.name for lab in course.labs]
-    known_labs += [lab for lab in labs if lab not in known_labs]
-    for adjustment in read_adjustments(book.folder / ADJUSTMENTS, known_labs):
-        if target := _find_mark(adjustment, marks, rosters.get(adjustment.lab)):
-            target.adjustments.append(adjustment)
+    for lab in sorted(labs):
+        marking = _LabMarking(book, lab, policies)
+        marks += marking.compute(attempts[lab])
+        warnings += [warning for warning in marking.warnings if warning not in warnings]
+    # An extension or an excuse is often granted in advance. Points in advance suggest a wrong lab.
+    for row in policies.adjustments:
+        if row.lab not in labs and row.points != EXCUSED:
+            warnings.append(
+                f"{ADJUSTMENTS}, line {row.line}, is not used: {row.lab} has no submissions yet"
+            )
+    return sorted(marks, key=lambda mark: (mark.student, mark.lab)), warnings
+
+
+class _LabMarking:
+    """Computes the marks of one lab, and collects warnings about rows that name nobody."""
+
+    def __init__(self, book: Gradebook, lab: str, policies: Policies):
+        self._book = book
+        self._lab = lab
+        self._policies = policies
+        self._names = book.names()
+        self._roster = book.class_list(lab)
+        self._groups = policies.groups(lab, self._roster)
+        self._marks: dict[str, Mark] = {}
+        self.warnings: list[str] = []
+
+    def compute(self, attempts: list[Attempt]) -> list[Mark]:
+        """Return a mark for each student who has handed something in, or is expected to."""
+        if self._roster is not None:
+            for student in self._roster.students:
+                self._mark_of(student.id).on_roster = True
+        for attempt in attempts:
+            self._mark_of(attempt.submission.student).attempt = attempt
+        for defence in self._book.defences():
+            if defence.lab == self._lab:
+                self._mark_of(defence.student).defences.append(defence)
+
+        self._warn_of_unknown_members()
+        self._share_attempts_in_groups()
+        self._apply_adjustments()
+        self._apply_extensions()
+        self._set_verdicts()
+        self._set_lateness()
+        return list(self._marks.values())
+
+    def _mark_of(self, student: str) -> Mark:
+        """Return a student's mark, creating it if need be."""
+        if student not in self._marks:
+            name = self._names.get(student, "")
+            mark = Mark(student=student, name=name, lab=self._lab, verdict=_verdict(None))
+            if self._roster is not None:
+                mark.on_roster = False
+            self._marks[student] = mark
+        return self._marks[student]
+
+    def _warn_of_unknown_members(self) -> None:
+        if self._roster is None:
+            return
+        for row in self._policies.memberships:
+            if row.lab in ("", self._lab) and self._roster.find(row.student) is None:
+                self._warn_of_unused_row(row.student, f"{GROUPS}, line {row.line}")
+
+    def _share_attempts_in_groups(self) -> None:
+        for group, members in self._groups.items():
+            marks = [self._mark_of(member) for member in members]
+            authors = list(marks)
+            if group in self._marks and group not in members:
+                authors.append(self._marks.pop(group))  # It was handed in under the group's name.
+            attempts = [author.attempt for author in authors if author.attempt]
+            for mark in marks:
+                mark.group = group
+                mark.group_attempts = attempts
+                mark.attempt = _newest_attempt(attempts)
+
+    def _apply_adjustments(self) -> None:
+        for row in self._policies.adjustments:
+            if row.lab == self._lab:
+                for mark in self._find_marks(row.student, f"{ADJUSTMENTS}, line {row.line}"):
+                    mark.adjustments.append(row)
+
+    def _apply_extensions(self) -> None:
+        rows = [row for row in self._policies.extensions if row.lab == self._lab]
+        for row in sorted(rows, key=lambda row: row.due):  # so that the latest deadline wins
+            for mark in self._find_marks(row.student, f"{EXTENSIONS}, line {row.line}"):
+                # A group has one submission, and therefore one deadline.
+                for member in self._groups.get(mark.group, [mark.student]):
+                    self._marks[member].extension = row.due
+
+    def _find_marks(self, who: str, place: str) -> list[Mark]:
+        """Return the marks of the student or group that the row at `place` names, or else warn."""
+        if who in self._marks:
+            return [self._marks[who]]
+        if who in self._groups:
+            return [self._marks[member] for member in self._groups[who]]
+        if self._roster is None:
+            if who in self._names:  # The student has handed in another lab.
+                return [self._mark_of(who)]
+        elif student := self._roster.find(who):
+            return [self._marks[student.id]]
+        self._warn_of_unused_row(who, place)
+        return []
+
+    def _warn_of_unused_row(self, who: str, place: str) -> None:
+        ids = [id for id, mark in self._marks.items() if mark.name.lower() == who.lower()]
+        if ids:
+            problem = f"write the student's id, {' or '.join(ids)}"
         else:
-            warnings.append(_unused_adjustment_warning(adjustment, marks, names))
-    return sorted(marks.values(), key=lambda mark: (mark.student, mark.lab)), warnings
+            problem = f"{self._lab} has no student {who!r}"
+        self.warnings.append(f"{place}, is not used: {problem}")
 
+    def _set_verdicts(self) -> None:
+        max_points = 0.0
+        version = ""
+        with suppress(CourseError):  # The lab may be broken, or may have left the course.
+            version = lab_version(self._lab)
+            max_points = load(self._lab).max
 
-def _roster_for(book: Gradebook, lab: str) -> Roster | None:
-    """Return the lab's own roster, or else the latest one of any lab."""
-    roster_and_column = book.roster(lab) or book.roster()
-    return roster_and_column[0] if roster_and_column else None
-
-
-def _find_mark(
-    adjustment: Adjustment, marks: dict[tuple[str, str], Mark], roster: Roster | None
-) -> Mark | None:
-    """Find the mark that an adjustment is for, by the student's id or an alias in the roster."""
-    if mark := marks.get((adjustment.student, adjustment.lab)):
-        return mark
-    student = roster.find(adjustment.student) if roster else None
-    return marks.get((student.id if student else "", adjustment.lab))
-
-
-def _unused_adjustment_warning(
-    adjustment: Adjustment, marks: dict[tuple[str, str], Mark], names: dict[str, str]
-) -> str:
-    ids_with_that_name = [
-        id
-        for id, name in names.items()
-        if name.lower() == adjustment.student.lower() and (id, adjustment.lab) in marks
-    ]
-    if ids_with_that_name:
-        problem = f"write the student's id, {' or '.join(ids_with_that_name)}"
-    else:
-        problem = f"{adjustment.lab} has no student {adjustment.student!r}"
-    return f"{ADJUSTMENTS}, line {adjustment.line}, is not used: {problem}"
-
-
-def _lab_marks(
-    book: Gradebook,
-    lab: str,
-    attempts: list[Attempt],
-    *,
-    roster: Roster | None,
-    defenders: list[str],
-) -> Iterator[Mark]:
-    """Yield a mark for each student who has an attempt or a defence, or is on the roster."""
-    max_points = 0.0
-    version = ""
-    with suppress(CourseError):  # The lab may be broken, or may have left the course.
-        version = lab_version(lab)
-        max_points = load(lab).max
-
-    due = book.due(lab)
-    roster_students = {student.id: student for student in roster.students} if roster else {}
-    late_on_roster: set[str] = set()
-    if book.roster(lab) is not None:  # Another lab's roster says nothing about this deadline.
-        late_on_roster = {id for id, student in roster_students.items() if student.late}
-
-    attempt_of = {attempt.submission.student: attempt for attempt in attempts}
-    for student in {*attempt_of, *roster_students, *defenders}:
-        attempt = attempt_of.get(student)
-        verdict = _verdict(attempt)
-        verdict.max = verdict.max or max_points
-        mark = Mark(student=student, name="", lab=lab, verdict=verdict, attempt=attempt)
-        mark.on_roster = student in roster_students if roster else None
-        if attempt is not None:
-            submitted_at = attempt.submission.time
-            is_past_due = due is not None and submitted_at is not None and submitted_at > due
-            mark.late = attempt.submission.late or student in late_on_roster or is_past_due
+        for mark in self._marks.values():
+            verdict = _verdict(mark.attempt)
+            verdict.max = verdict.max or max_points
+            mark.verdict = verdict
             mark.stale = verdict.status not in UNSCORED and version not in ("", verdict.version)
-        yield mark
+
+    def _set_lateness(self) -> None:
+        due = self._book.due(self._lab)
+        late_on_roster: set[str] = set()
+        # Another lab's roster says nothing about this deadline.
+        if self._roster is not None and self._book.roster(self._lab) is not None:
+            late_on_roster = {student.id for student in self._roster.students if student.late}
+
+        for mark in self._marks.values():
+            if mark.attempt is None or mark.excused:
+                continue
+            submission = mark.submission
+            is_past_due = due is not None and submission.time is not None and submission.time > due
+            is_late = submission.late or submission.student in late_on_roster or is_past_due
+            if mark.extension is None:
+                mark.late = is_late
+            elif submission.time is not None:
+                # An extension never brings the lab's own deadline forward.
+                mark.late = submission.time > max(mark.extension.timestamp(), due or 0)
+            elif is_late and mark.attempt.imported > mark.extension.timestamp():
+                mark.findings.append(
+                    "the download has no times: check in the LMS that it arrived within the "
+                    f"extension, by {mark.extended_until}"
+                )
+
+
+def _newest_attempt(attempts: list[Attempt]) -> Attempt | None:
+    """Return the attempt that counts for a group: the newest one that can be read."""
+    candidates = [attempt for attempt in attempts if not attempt.submission.error] or attempts
+    if not candidates:
+        return None
+    # `order` compares only within a layout. Between layouts, the last import decides.
+    last_imported = max(candidates, key=lambda attempt: attempt.id)
+    layout = last_imported.submission.layout
+    comparable = [attempt for attempt in candidates if attempt.submission.layout == layout]
+    return max(comparable, key=lambda attempt: (attempt.submission.order, attempt.id))
 
 
 def _verdict(attempt: Attempt | None) -> Verdict:

@@ -7,7 +7,7 @@ access, and replays run in sandboxed frames.
 import functools
 import hashlib
 import statistics
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -27,8 +27,8 @@ from labkit.explore.counterexample_view import (
 from labkit.explore.guide import folded_guide_html
 from labkit.grade.gradebook import Gradebook
 from labkit.grade.grader import labkit_version
-from labkit.grade.grades import STATUSES, Evidence, PartGrade
-from labkit.grade.marks import Mark
+from labkit.grade.grades import Evidence, PartGrade
+from labkit.grade.marks import Mark, count_statuses
 from labkit.grade.similarity import Similarity
 
 TEMPLATES = Path(__file__).with_name("templates")
@@ -71,6 +71,7 @@ EXPLANATIONS = {
     ),
     "lab error": ("No score yet", f"The lab's own code failed. {STAFF_REVIEW}"),
     "infrastructure error": ("No score yet", "Grading was interrupted, and will be repeated."),
+    "excused": ("You are excused from this lab", "It gets no score."),
     "pending": ("No score yet", "Your notebook has been received."),
 }
 
@@ -113,8 +114,8 @@ def _render_replay(example: Counterexample) -> Markup:
 def feedback_page(mark: Mark, evidence: Evidence) -> str:
     """The page that a student gets back."""
     verdict = mark.verdict
-    headline, explanation = EXPLANATIONS[verdict.status]
-    if verdict.status == "wrong" and not verdict.ran:
+    headline, explanation = EXPLANATIONS[mark.status]
+    if mark.status == "wrong" and not verdict.ran:
         headline = "Your code does not run"
         explanation = "No part could be checked."
     counterexamples = {
@@ -152,7 +153,6 @@ def _lab_summary(
     """Compute what the template of the overview shows for one lab."""
     scores = [mark.score for mark in marks if mark.score is not None]
     max_points = max(mark.verdict.max for mark in marks)
-    status_counts = Counter(mark.verdict.status for mark in marks)
 
     mark_of = {mark.student: mark for mark in marks}
     pairs = [
@@ -161,8 +161,8 @@ def _lab_summary(
     ]
     code = {}
     for _, first, second in pairs[:MAX_PAIRS_WITH_CODE]:
-        code[first.student] = _evidence(book, first).code
-        code[second.student] = _evidence(book, second).code
+        code[first.student] = book.evidence(first.result).code
+        code[second.student] = book.evidence(second.result).code
     closest_first = sorted(similar.references, key=similar.references.__getitem__, reverse=True)
 
     return {
@@ -173,9 +173,12 @@ def _lab_summary(
         "bins": _histogram(scores, max_points),
         "parts": _grades_by_part(marks),
         "median": statistics.median(scores) if scores else None,
-        "statuses": {status: status_counts[status] for status in STATUSES if status_counts[status]},
+        "statuses": count_statuses(marks),
         "review": [mark for mark in marks if mark.review],
-        "missing": [mark for mark in marks if mark.attempt is None],
+        "missing": [mark for mark in marks if mark.status == "missing"],
+        "excused": [mark for mark in marks if mark.excused],
+        "extended": [mark for mark in marks if mark.extension],
+        "grouped": [mark for mark in marks if mark.group],
         "late": [mark for mark in marks if mark.late],
         "provisional": sum(mark.verdict.provisional for mark in marks),
         "failures": _common_failures(book, marks),
@@ -204,10 +207,6 @@ def _grades_by_part(marks: Sequence[Mark]) -> dict[str, list[PartGrade]]:
     return grades
 
 
-def _evidence(book: Gradebook, mark: Mark) -> Evidence:
-    return book.evidence(mark.attempt.result if mark.attempt else None)
-
-
 def _common_failures(book: Gradebook, marks: Sequence[Mark]) -> list[dict[str, Any]]:
     """Return the causes of failure that most students share, each with a short counterexample.
 
@@ -228,7 +227,7 @@ def _common_failures(book: Gradebook, marks: Sequence[Mark]) -> list[dict[str, A
         students = list(students_by_cause[cause].values())
         examples = []
         for mark, part_name in students[:EXAMPLE_CANDIDATES]:
-            if example := _evidence(book, mark).counterexamples.get(part_name):
+            if example := book.evidence(mark.result).counterexamples.get(part_name):
                 examples.append(example)
         if examples:
             _, diagnosis = cause

@@ -5,7 +5,6 @@ import re
 import zipfile
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -14,9 +13,9 @@ import msgspec
 
 from labkit.catalog import Course
 from labkit.grade import pages, similarity
-from labkit.grade.adjustments import COLUMNS as ADJUSTMENT_COLUMNS
 from labkit.grade.gradebook import Gradebook
-from labkit.grade.marks import ADJUSTMENTS, Mark, read_marks
+from labkit.grade.marks import Mark, read_marks
+from labkit.grade.policies import ADJUSTMENTS, create_policy_files
 from labkit.grade.sheets import write_sheet
 
 COLUMNS = (
@@ -36,6 +35,8 @@ COLUMNS = (
     "notes",
     "submission",
     "feedback",
+    "group",
+    "extension",
 )
 
 
@@ -53,12 +54,10 @@ def write_reports(
         The marks, and warnings for the instructor.
 
     Raises:
-        LabkitError: `adjustments.csv` is not valid.
+        LabkitError: A file of the policies is not valid.
     """
     with book.publishing():
-        with suppress(FileExistsError), (book.folder / ADJUSTMENTS).open("xb") as file:
-            file.write(write_sheet([ADJUSTMENT_COLUMNS]))
-
+        create_policy_files(book.folder)
         marks, warnings = read_marks(book, course)
         _name_pages(marks)
         course_labs = [lab.name for lab in course.labs]
@@ -104,7 +103,7 @@ def _name_pages(marks: Sequence[Mark]) -> None:
     safe_names = {mark.student: _safe_file_name(mark.student) for mark in marks}
     name_counts = Counter(name.lower() for name in safe_names.values())
     for mark in marks:
-        if mark.attempt is None:
+        if mark.attempt is None and not mark.excused:
             continue
         name = safe_names[mark.student]
         if name_counts[name.lower()] > 1:
@@ -149,8 +148,11 @@ def _json_row(mark: Mark) -> dict[str, Any]:
         "exercise": mark.lab,
         "submission": submission.file,
         **msgspec.to_builtins(verdict),
+        "status": mark.status,
         "score": mark.score,
         "autograded": verdict.score,
+        "group": mark.group,
+        "extension": mark.extended_until,
         "late": mark.late,
         "submitted": submitted_at,
         "attempts": mark.attempt.number if mark.attempt else 0,
@@ -196,7 +198,8 @@ def _tables(
                 for mark in lab_marks
                 if mark.score is not None
             }
-            yield f"upload/{lab}-marks.csv", roster.filled(column, scores)
+            excused = [mark.student for mark in lab_marks if mark.excused]
+            yield f"upload/{lab}-marks.csv", roster.filled(column, scores, excused)
 
 
 def _write_feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[Path | None]:
@@ -206,11 +209,17 @@ def _write_feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[Pa
     """
     backups = []
     members = {}  # each page's file and the digest of its inputs, by its path in the zip
+    lms_ids = {}
+    if roster_and_column := book.roster(lab):
+        roster, _ = roster_and_column
+        lms_ids = {student.id: student.lms_id for student in roster.students}
     for mark in marks:
-        if mark.attempt is None:
+        if not mark.page:
             continue
         page_inputs = (
-            mark.attempt.result,
+            mark.result,
+            mark.group,
+            mark.extended_until,
             mark.name,
             mark.submission,
             mark.late,
@@ -220,10 +229,10 @@ def _write_feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[Pa
         )
         inputs_digest = _digest(page_inputs)
         if not book.is_generated_from(mark.page, inputs_digest):
-            page = pages.feedback_page(mark, book.evidence(mark.attempt.result))
+            page = pages.feedback_page(mark, book.evidence(mark.result))
             backups.append(book.publish(mark.page, page.encode(errors="replace"), inputs_digest))
-        if mark.submission.feedback:
-            members[mark.submission.feedback] = (mark.page, inputs_digest)
+        if path := _path_in_upload(mark, lms_ids.get(mark.student, "")):
+            members[path] = (mark.page, inputs_digest)
 
     name = f"upload/{lab}-feedback.zip"
     inputs_digest = _digest(members)
@@ -234,6 +243,28 @@ def _write_feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[Pa
                 archive.write(book.folder / page, member)
         backups.append(book.publish(name, draft, inputs_digest))
     return backups
+
+
+def _path_in_upload(mark: Mark, lms_id: str) -> str:
+    """Return the path at which the LMS expects a student's page, or "" if that is unknown."""
+    submission = mark.submission
+    for handed_in in (submission, *(attempt.submission for attempt in mark.group_attempts)):
+        if handed_in.student == mark.student and handed_in.feedback:
+            return handed_in.feedback
+    if not submission.feedback:
+        return ""
+
+    # Another member has handed in for the group, so the path is modelled on that member's.
+    if submission.layout == "nbgrader":
+        _, _, inner_path = submission.feedback.partition("/")
+        return f"{_safe_file_name(mark.student)}/{inner_path}"
+    if submission.layout == "canvas" and mark.student.isdigit():
+        return f"member_{mark.student}_{submission.order:.0f}_feedback.html"
+    if submission.layout == "moodle" and lms_id:
+        name = re.sub(r"[_/\\]", " ", mark.name)
+        _, marker, ending = submission.feedback.rpartition("_assignsubmission_")
+        return f"{name}_{lms_id}{marker}{ending}"
+    return ""
 
 
 def _digest(value: object) -> str:

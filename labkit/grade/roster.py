@@ -5,7 +5,7 @@ The same sheet, with the marks filled in, is what the LMS imports.
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 
 from labkit.errors import LabkitError
@@ -270,12 +270,20 @@ class Roster:
             f"Which column of {self.name} is for {lab}? Name one with --column: {choices}"
         )
 
-    def filled(self, column: str, marks: Mapping[str, tuple[float, float]]) -> bytes:
+    @property
+    def excused_mark(self) -> str:
+        """What the sheet says for an excused student, or "" if its LMS imports only numbers."""
+        return "EX" if self.kind in ("canvas", "plain") else ""
+
+    def filled(
+        self, column: str, marks: Mapping[str, tuple[float, float]], excused: Collection[str] = ()
+    ) -> bytes:
         """Return the sheet to upload, with the marks scaled to the LMS's maximum.
 
         Args:
             column: The header of the column for the marks. It is added if it is missing.
             marks: The score and the lab's total, by student id. Other rows do not change.
+            excused: The ids of the students who are excused.
         """
         header = list(self._header)
         if column not in header:
@@ -293,6 +301,8 @@ class Roster:
 
         for student in self.students:
             row = rows[student.row]
+            if student.id in excused:
+                row[index] = self.excused_mark
             is_excused = row[index].strip().upper() == "EX"  # Canvas's mark for "excused"
             if student.id not in marks or is_excused:
                 continue
