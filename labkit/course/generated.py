@@ -6,7 +6,6 @@ replaced or removed only while it still has that digest.
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 from collections.abc import Mapping
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labkit.catalog import CourseError
+from labkit.course.manifest import digest
 
 Files = dict[str, bytes]  # contents by POSIX path, relative to the course's folder
 # The digest of each file as it was generated. None marks a file that is no longer generated.
@@ -50,7 +50,7 @@ def update(
     Args:
         folder: The target folder.
         files: The contents that the files should have.
-        manifest: The manifest's file name.
+        manifest: The manifest's file name. A handout has its own manifest among `files`.
         prune: Whether to remove the files that were generated earlier and are not among `files`.
         dry_run: Only report the changes, without making them.
 
@@ -60,13 +60,14 @@ def update(
     """
     digests = _read_manifest(folder / manifest)
     names = {*files, *digests} if prune else set(files)
+    names.discard(manifest)
 
     changes = Changes(written=[], removed=[], edited=[], conflicts=[])
     for name in sorted(names):
         path = folder / name
         previous_digest = digests.get(name)
-        wanted_digest = _digest(files[name]) if name in files else None
-        current_digest = _digest(path.read_bytes()) if path.exists() else None
+        wanted_digest = digest(files[name]) if name in files else None
+        current_digest = digest(path.read_bytes()) if path.exists() else None
 
         if current_digest == wanted_digest:
             digests[name] = wanted_digest
@@ -91,21 +92,19 @@ def _apply_changes(
 ) -> None:
     if not manifest.exists():
         # Mark the folder as generated at once, so that an interrupted first run can be resumed.
-        _write_atomically(manifest, b"{}\n")
+        _write_atomically(manifest, files.get(manifest.name, b"{}\n"))
     for name in changes.written:
         _write_atomically(folder / name, files[name])
     for name in changes.removed:
         _remove_file(folder, name)
 
+    if manifest.name in files:
+        _write_atomically(manifest, files[manifest.name])
+        return
     remaining_digests = {
         name: digest for name, digest in sorted(digests.items()) if digest is not None
     }
     _write_atomically(manifest, json.dumps(remaining_digests, indent=0).encode() + b"\n")
-
-
-def _digest(content: bytes) -> str:
-    # Git may convert line endings, which must not count as an edit.
-    return hashlib.sha256(content.replace(b"\r\n", b"\n")).hexdigest()[:16]
 
 
 def _read_manifest(path: Path) -> _Digests:
@@ -114,6 +113,7 @@ def _read_manifest(path: Path) -> _Digests:
     folder = path.parent.resolve()
     with suppress(ValueError, TypeError):
         digests = dict(json.loads(path.read_bytes()))
+        digests = digests.get("files", digests)  # a handout's manifest has further fields
         # An update may delete the listed files, so none may lie outside the folder.
         if all((folder / name).resolve().is_relative_to(folder) for name in digests):
             return digests

@@ -5,19 +5,65 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+import labkit
 from labkit.catalog import Course, CourseError, Lab, Unit, cells
 from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
 from labkit.catalog.stock import PACKAGED
 from labkit.course import progress
 from labkit.course.generated import Changes, Files, update
+from labkit.course.manifest import MANIFEST, Manifest, notebook_paths, read_manifest, with_manifest
 from labkit.course.release import START, generated_files, released_answer, start_notebook
 from labkit.course.text import CourseText, is_due
 
-MANIFEST = ".labkit-handout.json"
 KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
 FOLDERS = ("solutions", "exercises", "notebooks")
 # `include` in course.toml must not name these folders, which hold answers or learners' work.
 PRIVATE = (*FOLDERS, HIDDEN_SOLUTIONS, progress.FOLDER)
+
+
+def build(
+    course: Course,
+    *,
+    week: int | None = None,
+    self_study: bool = False,
+    hide_answers: bool = False,
+    previous: Manifest | None = None,
+) -> Files:
+    """Return the files of a handout of the current course, including its manifest.
+
+    Args:
+        course: The current course.
+        week: Leave out the units and labs of later weeks.
+        self_study: Include every answer that a later lab builds on, even if it is not released.
+        hide_answers: Put the answers into a hidden folder.
+        previous: The manifest of the last release, whose date is kept if nothing has changed.
+
+    Raises:
+        CourseError: A solved notebook is unusable, or a secret would be revealed.
+    """
+    files = _read_public_files(course, [course.file, *included_files(course)])
+    files |= _with_references(course, files, week)
+    for owner in course.entries:
+        if is_due(owner, week):
+            files |= _files_of(course, owner, week)
+    files |= start_notebook(course, files)
+
+    answers = _labs_with_answers(course, week, self_study)
+    answer_folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
+    for lab in answers:
+        _refuse_revealing_answer(course, lab, answers)
+        exercise = files[lab.notebook.relative_to(course.root).as_posix()]
+        answer_name = f"{answer_folder}/{lab.folder.name}/{lab.notebook.name}"
+        files[answer_name] = released_answer(lab, exercise)
+    refuse_key(course, files)
+
+    description = Manifest(
+        title=course.title,
+        labkit=labkit.__version__,
+        week=week,
+        notebooks=notebook_paths(entry for entry in course.entries if is_due(entry, week)),
+    )
+    return with_manifest(files, description, previous)
 
 
 def write(
@@ -47,23 +93,14 @@ def write(
     """
     _check_target(course, target.resolve())
 
-    files = _read_public_files(course, [course.file, *included_files(course)])
-    files |= _with_references(course, files, week)
-    for owner in course.entries:
-        if is_due(owner, week):
-            files |= _files_of(course, owner, week)
-    files |= start_notebook(course, files)
+    files = build(
+        course,
+        week=week,
+        self_study=self_study,
+        hide_answers=hide_answers,
+        previous=read_manifest(target),
+    )
     files |= extra or {}
-
-    answers = _labs_with_answers(course, week, self_study)
-    answer_folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
-    for lab in answers:
-        _refuse_revealing_answer(course, lab, answers)
-        exercise = files[lab.notebook.relative_to(course.root).as_posix()]
-        answer_name = f"{answer_folder}/{lab.folder.name}/{lab.notebook.name}"
-        files[answer_name] = released_answer(lab, exercise)
-    refuse_key(course, files)
-
     changes = update(target, files, MANIFEST, dry_run=dry_run)
     if START in changes.conflicts and start_notebook(course, {}):
         changes.conflicts.remove(START)  # Running it updates its map, so nothing is missed.
