@@ -72,7 +72,7 @@ frontend: | $(VENV)/bin/python ## Rebuild labkit/view/bundles/ after a change in
 
 types: $(DEV) ## Check types
 	@echo "Checking types (mypy)."
-	@$(RUN) tests.repo.course_types
+	@$(RUN) mypy
 	@echo "Checking the frontend's types (deno)."
 	@$(call deno,check --quiet labkit/view/frontend labkit/site)
 

@@ -17,6 +17,7 @@ import pytest
 from hypothesis import settings
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 
+from labkit.catalog import use_course
 from labkit.cli.doctor import CHROMIUM_ADVICE, find_chromium
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.lab import LAB_NOISE, Lab, LabServer
@@ -28,7 +29,8 @@ from tests.harness.projector import Projector
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 # Tests use the stock course wherever they run, unless they choose another one.
-STOCK_COURSE = os.environ["LABKIT_COURSE"] = str(Path(__file__).resolve().parents[1])
+STOCK_COURSE = str(Path(__file__).resolve().parents[1])
+use_course(STOCK_COURSE)
 
 os.environ["LABKIT_ADVERSARY_RUNS"] = "5"  # `make audit` searches at full depth
 
@@ -77,7 +79,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def _stock_course_afterwards() -> Iterator[None]:
     """Restore the stock course, which `--course` and `use_course` change for the process."""
     yield
-    os.environ["LABKIT_COURSE"] = STOCK_COURSE
+    use_course(STOCK_COURSE)
 
 
 @pytest.fixture(autouse=True)

@@ -20,8 +20,8 @@ from labkit.authoring import (
     WrongAnswer,
     initial_state,
 )
-from labkit.units.choosing.choice import Choice
-from labkit.units.choosing.workload import Workload
+from notebooks.support.choosing.choice import Choice
+from notebooks.support.choosing.workload import Workload
 
 from .rules import Brief, measure
 

@@ -7,9 +7,9 @@ from typing import Any
 
 from labkit import LabkitError
 from labkit.display import STYLE, Card, markup
-from labkit.units.choosing.choice import REGIONS, Choice, round_trip
-from labkit.units.choosing.experiments import lagging, simulate
 from labkit.view import Replay
+from notebooks.support.choosing.choice import REGIONS, Choice, round_trip
+from notebooks.support.choosing.experiments import lagging, simulate
 
 from .checks import BRIEFS, SYSTEMS, chosen
 from .rules import Brief, measure

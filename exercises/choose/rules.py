@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from math import inf
 
 from labkit import LabkitError
-from labkit.units.choosing.choice import Choice, region_of, round_trip
-from labkit.units.choosing.experiments import (
+from notebooks.support.choosing.choice import Choice, region_of, round_trip
+from notebooks.support.choosing.experiments import (
     DURATION,
     FAULTS,
     Outcome,
@@ -17,7 +17,7 @@ from labkit.units.choosing.experiments import (
     run,
     throughput,
 )
-from labkit.units.choosing.workload import Workload
+from notebooks.support.choosing.workload import Workload
 
 # The longest outage that a brief may allow. A run is too short to tell a longer one from an
 # endless one.
@@ -186,7 +186,7 @@ def measure(brief: Brief, choice: Choice) -> Iterator[Measurement]:
 
 def _runs_with_faults(brief: Brief, choice: Choice) -> Iterator[Outcome]:
     for fault in brief.faults:
-        regions = choice.replicas
+        regions = list(choice.replicas)
         if fault == "partition":  # a region that has only clients can be cut off too
             regions += brief.workload.clients
         for region in dict.fromkeys(regions):

@@ -86,7 +86,7 @@ def _words_in_course_imports(owner: Unit | Lab) -> set[str]:
     """Return every word in the statements by which a folder imports other labs or units."""
     python_files = [file for file in public_files(owner) if file.suffix == ".py"]
     source = "".join(file.read_text("utf-8", "replace") for file in python_files)
-    statements = re.findall(r"(?:from|import) +(?:\.\.|labkit\.(?:labs|units)).*", source)
+    statements = re.findall(r"(?:from|import) +(?:\.\.|exercises\b|notebooks\.support).*", source)
     return set(re.findall(r"\w+", " ".join(statements)))
 
 

@@ -5,7 +5,13 @@ lab.
 """
 
 from labkit.catalog.course import Course, CourseError, Lab, Unit, read_course
-from labkit.catalog.importer import current_course, find_course, import_file, use_course
+from labkit.catalog.importer import (
+    current_course,
+    find_course,
+    import_file,
+    reference_module,
+    use_course,
+)
 from labkit.catalog.stock import stock_folder
 
 __all__ = [
@@ -17,6 +23,7 @@ __all__ = [
     "find_course",
     "import_file",
     "read_course",
+    "reference_module",
     "stock_folder",
     "use_course",
 ]

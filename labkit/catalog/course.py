@@ -77,7 +77,7 @@ class Unit:
     @property
     def package(self) -> str:
         """The name under which `folder` is imported."""
-        return f"labkit.units.{self.folder.name}"
+        return f"notebooks.support.{self.folder.name}"
 
 
 @dataclass(frozen=True)
@@ -135,7 +135,7 @@ class Lab:
     @property
     def package(self) -> str:
         """The name under which `folder` is imported."""
-        return f"labkit.labs.{self.folder.name}"
+        return f"exercises.{self.folder.name}"
 
 
 @dataclass(frozen=True)

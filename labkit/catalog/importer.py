@@ -1,31 +1,34 @@
 """The current course, and how its Python files are imported.
 
-A folder such as `exercises/my_lab` is not a valid package name, so it is imported as
-`labkit.labs.my_lab`, and a unit's support folder as `labkit.units.my_unit`. The module
-`labkit.labs.my_lab.reference` has no file: it is made of the given cells and the solution cells of
-the solved notebook.
+They are ordinary namespace packages below the course's folder, such as `exercises.my_lab` and
+`notebooks.support.my_unit`. Finding the current course makes them importable from anywhere.
 """
 
 from __future__ import annotations
 
 import importlib
+import linecache
 import os
 import sys
 import traceback
-from collections.abc import Sequence
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import lru_cache
-from importlib.abc import SourceLoader
 from importlib.machinery import ModuleSpec
-from importlib.util import spec_from_loader
+from importlib.util import module_from_spec
 from pathlib import Path
 from types import ModuleType
 
 from labkit.catalog import cells
 from labkit.catalog.course import FILE, Course, CourseError, Lab, Unit, read_course
+from labkit.engine.course_modules import COURSE_PACKAGES, ROOT_ATTRIBUTE
 
 # The environment variable that names the current course. Child processes inherit it.
 VARIABLE = "LABKIT_COURSE"
-PACKAGES = ("labkit.labs", "labkit.units")
+# The line that generated code needs before it imports a course's module.
+COURSE_IMPORT = "import labkit.course  # finds the course's packages"
+# Ends the name of a reference answer's module. It is no identifier, as no `import` can find it.
+REFERENCE_SUFFIX = ".<reference>"
 
 
 def use_course(folder: str | Path) -> Course:
@@ -52,7 +55,7 @@ def find_course() -> Course | None:
     root = _find_root()
     if root is None:
         return None
-    _finder.mount(root)
+    _bind_packages(root)
     return _load_course(root)
 
 
@@ -66,6 +69,41 @@ def current_course() -> Course:
             f"command) or the variable {VARIABLE}."
         )
     return course
+
+
+def make_course_importable() -> None:
+    """Let `import` find the current course's packages, if there is a course, even a broken one."""
+    with suppress(OSError):  # The working directory has been deleted.
+        if root := _find_root():
+            _bind_packages(root)
+
+
+def _bind_packages(root: Path) -> None:
+    """Point the top-level packages at a course's folders, and unload those of any other course.
+
+    Putting the course on `sys.path` would not do. A namespace package would then merge it with any
+    other course there, such as a clone of labkit, and a learner's `queue.py` could hide Python's.
+    """
+    for name in COURSE_PACKAGES:
+        package = sys.modules.get(name)
+        if getattr(package, ROOT_ATTRIBUTE, None) == root:
+            continue
+
+        folder = root / name
+        # A program that runs in the course's folder may have imported the right package already.
+        first_folder = next(iter(getattr(package, "__path__", ())), None)
+        if package is None or first_folder is None or Path(first_folder).resolve() != folder:
+            _unload(name)
+            package = module_from_spec(ModuleSpec(name, None, is_package=True))
+            sys.modules[name] = package
+        package.__path__ = [str(folder)]
+        setattr(package, ROOT_ATTRIBUTE, root)
+
+
+def _unload(package: str) -> None:
+    for name in list(sys.modules):
+        if name.partition(".")[0] == package:
+            del sys.modules[name]
 
 
 def _find_root() -> Path | None:
@@ -104,8 +142,48 @@ def import_file(owner: Unit | Lab, name: str) -> ModuleType:
     Raises:
         CourseError: The import failed. The message gives the file, the line and the exception.
     """
-    try:
+    make_course_importable()
+    if owner.package not in sys.modules:
+        # Python remembers what a folder held, and `lab new` or an update may have added to it.
+        for folder in owner.folder.parents[:2]:
+            sys.path_importer_cache.pop(str(folder), None)
+    with _explaining_errors(owner, owner.folder / f"{name}.py"):
         return importlib.import_module(f"{owner.package}.{name}")
+
+
+def reference_module(lab: Lab) -> ModuleType:
+    """Return the reference answer to a lab of the current course, as a module.
+
+    It consists of the given cells and the solution cells of the solved notebook, which run once.
+
+    Raises:
+        CourseError: The solved notebook is missing, or one of those cells fails.
+    """
+    make_course_importable()
+    name = lab.package + REFERENCE_SUFFIX
+    if name in sys.modules:
+        return sys.modules[name]
+
+    source = "\n\n\n".join(cells.read_sources(lab.solved)) + "\n"
+    filename = f"{lab.solved}.py"
+    linecache.cache[filename] = (len(source), None, source.splitlines(keepends=True), filename)
+    module = ModuleType(name)
+    module.__file__ = filename
+    sys.modules[name] = module  # The types of messages' fields are resolved through this.
+    try:
+        with _explaining_errors(lab, lab.solved):
+            exec(compile(source, filename, "exec", dont_inherit=True), vars(module))
+    except BaseException:
+        del sys.modules[name]
+        raise
+    return module
+
+
+@contextmanager
+def _explaining_errors(owner: Unit | Lab, file: Path) -> Iterator[None]:
+    """Turn an exception from loading a course's file into a `CourseError` that locates it."""
+    try:
+        yield
     except CourseError:
         raise
     except (Exception, SystemExit) as error:
@@ -113,7 +191,7 @@ def import_file(owner: Unit | Lab, name: str) -> ModuleType:
             location = f"{error.filename}, line {error.lineno}"
             problem = f"SyntaxError: {error.msg}"
         else:
-            location = _last_line_in_course(error, owner.root) or str(owner.folder / f"{name}.py")
+            location = _last_line_in_course(error, owner.root) or str(file)
             problem = f"{type(error).__name__}: {error}"
         raise CourseError(
             f"{location}: {problem}. Until that is corrected, {owner.name!r} cannot be loaded. "
@@ -129,62 +207,3 @@ def _last_line_in_course(error: BaseException, root: Path) -> str | None:
         if frame.filename.startswith(folders):
             return f"{frame.filename}, line {frame.lineno}"
     return None
-
-
-class _ReferenceLoader(SourceLoader):
-    """Loads a lab's reference answer from its solved notebook."""
-
-    def __init__(self, solved: Path):
-        self._solved = solved
-
-    def get_filename(self, fullname: str | None = None) -> str:
-        return f"{self._solved}.py"
-
-    def get_data(self, path: str) -> bytes:
-        return "\n\n\n".join(cells.read_sources(self._solved)).encode()
-
-
-class _Finder:
-    """An import hook that maps subpackages of `PACKAGES` to the current course's folders."""
-
-    def __init__(self) -> None:
-        self._root: Path | None = None
-
-    def mount(self, root: Path) -> None:
-        """Switch to the course in `root`, and unload the modules of the previous course."""
-        if root == self._root:
-            return
-        self._root = root
-
-        prefixes = tuple(f"{package}." for package in PACKAGES)
-        stale_modules = [name for name in sys.modules if name.startswith(prefixes)]
-        for name in stale_modules:
-            del sys.modules[name]
-            # Importing a subpackage also made it an attribute of its parent.
-            parent, _, child = name.rpartition(".")
-            if parent in PACKAGES:
-                vars(sys.modules[parent]).pop(child, None)
-
-    def find_spec(
-        self, name: str, path: Sequence[str] | None = None, target: object = None
-    ) -> ModuleSpec | None:
-        if not name.startswith(PACKAGES) or name in PACKAGES:
-            return None
-        for owner in current_course().entries:
-            if name == owner.package:
-                spec = ModuleSpec(name, None, is_package=True)
-                spec.submodule_search_locations = [str(owner.folder)]
-                return spec
-            is_reference = name == f"{owner.package}.reference"
-            if is_reference and isinstance(owner, Lab) and owner.solved.is_file():
-                return spec_from_loader(name, _ReferenceLoader(owner.solved))
-        return None
-
-
-_finder = _Finder()
-
-
-def install() -> None:
-    """Let `import` find the current course's files. `labkit.labs` and `labkit.units` call this."""
-    if _finder not in sys.meta_path:
-        sys.meta_path.append(_finder)

@@ -10,6 +10,7 @@ from types import FunctionType
 from typing import Any
 
 from labkit.cluster.forking import Input
+from labkit.engine.course_modules import is_provided_module
 
 # The global values that count as a part of a program: classes, functions and constants. Keeping
 # others, such as an earlier cluster, would prevent their memory from being freed.
@@ -73,10 +74,10 @@ class Origin:
 
 
 def _namespaces_of(programs: Iterable[type]) -> list[Namespace]:
-    """Return the global namespaces of the methods of these classes, except labkit's own."""
+    """Return the global namespaces of those methods of these classes that the user wrote."""
     namespaces = {}
     for program in programs:
         for _, method in inspect.getmembers_static(program, inspect.isfunction):
-            if not str(method.__globals__.get("__name__")).startswith("labkit."):
+            if not is_provided_module(str(method.__globals__.get("__name__"))):
                 namespaces[id(method.__globals__)] = method.__globals__
     return list(namespaces.values())

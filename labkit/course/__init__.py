@@ -2,9 +2,12 @@
 
 Labs use `check`, `submit`, `defend` and `load_test`. Units use `step`, `predict` and
 `challenge`. Both use `debug` after a failure.
+
+Importing this package also lets the notebook import its course's code, as in `exercises.my_lab`.
 """
 
 from labkit.authoring.labs import load
+from labkit.catalog.importer import make_course_importable
 from labkit.course.challenges import challenge
 from labkit.course.checking import check, submit
 from labkit.course.defence.session import defend
@@ -18,6 +21,9 @@ from labkit.course.processes import Processes
 from labkit.course.statement import system_model
 from labkit.course.steps import step
 from labkit.debugger import debug
+
+# A kernel runs in the notebook's folder, from which Python alone would not find the course.
+make_course_importable()
 
 __all__ = [
     "Processes",

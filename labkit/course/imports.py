@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from importlib.util import find_spec
 
 from labkit.catalog import CourseError
+from labkit.engine.course_modules import is_provided_module
 
 # The modules of labkit that the grader's sandbox provides.
 GRADED_MODULES = re.compile(
@@ -40,7 +41,7 @@ def refuse_unavailable_imports(sources: Iterable[str]) -> None:
     for source in sources:
         for module in imported_modules(ast.parse(source)):
             package = module.partition(".")[0]
-            if package == "labkit" and not GRADED_MODULES.fullmatch(module):
+            if is_provided_module(module) and not GRADED_MODULES.fullmatch(module):
                 raise CourseError(
                     f"Your solution imports {module}, which is not available when your notebook is "
                     "graded: remove that import and write the code yourself."

@@ -8,6 +8,8 @@
 
 def _start_labkit() -> None:
     import sys
+    from importlib.machinery import ModuleSpec
+    from importlib.util import module_from_spec
     from pathlib import Path
 
     from IPython import get_ipython
@@ -24,10 +26,19 @@ def _start_labkit() -> None:
     shell = get_ipython()  # type: ignore[no-untyped-call]
     try:
         folders = (Path.cwd(), *Path.cwd().parents)
-        is_in_course = any((folder / "course.toml").is_file() for folder in folders)
+        roots = [folder for folder in folders if (folder / "course.toml").is_file()]
     except OSError:
         return  # The working directory has been deleted, or may not be searched.
-    if is_in_course and not shell.custom_exceptions:
+    if not roots:
+        return
+
+    # The first cell after a restart may import the course's code before `labkit.course`.
+    for name in ("exercises", "notebooks"):
+        package = module_from_spec(ModuleSpec(name, None, is_package=True))
+        package.__path__ = [str(roots[0] / name)]
+        sys.modules.setdefault(name, package)
+
+    if not shell.custom_exceptions:
         shell.set_custom_exc((Exception, KeyboardInterrupt), show_error)
         shell.events.register("post_run_cell", print_advice)
 

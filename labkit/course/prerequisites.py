@@ -16,7 +16,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labkit.catalog import CourseError, Lab, cells, current_course, import_file
+from labkit.catalog import CourseError, Lab, cells, current_course, reference_module
 from labkit.catalog.course import PASSED
 from labkit.course import sealed
 from labkit.course.definitions import Definitions, Statement, statements
@@ -50,7 +50,7 @@ def earlier(lab: str, *names: str) -> Any:
         if is_available(earlier_lab):
             notice += f" (To use the reference solution, as grading does, delete {own_file}.)"
     elif is_available(earlier_lab):
-        module = import_file(earlier_lab, "reference")
+        module = reference_module(earlier_lab)
         notice = (
             f"This lab builds on the reference solution to {lab}. Once you pass that lab, it will "
             "build on yours."

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 import sys
 from collections.abc import Mapping
 
+from labkit.catalog.importer import COURSE_IMPORT
+from labkit.course.imports import imported_modules
 from labkit.course.prerequisites import as_module
+from labkit.engine.course_modules import is_course_module
 from labkit.node import Node
 from labkit.transport.processes import NodeProcesses
 
@@ -50,4 +54,7 @@ class Processes(NodeProcesses):
         notebook = sys._getframe(1).f_globals
         class_names = sorted({cls.__name__ for cls in nodes.values()})
         programs = {node_id: f"{PROGRAM_FILE}:{cls.__name__}" for node_id, cls in nodes.items()}
-        super().__init__(programs, files={PROGRAM_FILE: as_module(class_names, notebook)})
+        source = as_module(class_names, notebook)
+        if any(map(is_course_module, imported_modules(ast.parse(source)))):
+            source = f"{COURSE_IMPORT}\n{source}"
+        super().__init__(programs, files={PROGRAM_FILE: source})

@@ -20,6 +20,7 @@ from labkit.course.prerequisites import labs_used_by
 from labkit.course.steps import find_step
 from labkit.course.text import START, CourseText, moved
 from labkit.course.walkthrough import for_learners
+from labkit.engine.course_modules import is_provided_module
 
 MANIFEST = ".labkit-release.json"
 
@@ -155,7 +156,7 @@ def _validate_code(course: Course, lab: Lab, solved: Any) -> None:
         raise CourseError(f"{lab.solved}: {error.msg} in `{line}`. Correct that cell.") from None
 
     for module in imported_modules(tree):
-        if module.startswith("labkit.") and not GRADED_MODULES.fullmatch(module):
+        if is_provided_module(module) and not GRADED_MODULES.fullmatch(module):
             raise CourseError(
                 f"{lab.solved}: a given cell or a solution cell imports {module}, which does not "
                 "exist when a submission is graded. Put the code into the cell, or the import "

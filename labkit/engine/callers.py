@@ -21,7 +21,7 @@ _PROCESS_MODULE = "labkit.engine.process"
 # What these modules and packages do is not the node's doing, even in the middle of its step.
 _TOOLS = (
     # An import happens once for all nodes and runs, so it must not use up a node's random numbers.
-    "importlib", "pkgutil", "zipimport",
+    "importlib", "pkgutil", "zipimport", "labkit.catalog.importer",
     # These read source code and time zones from files.
     "inspect", "linecache", "zoneinfo",
     # These carry out `print`, or stop at a breakpoint.

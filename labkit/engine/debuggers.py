@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from types import BuiltinFunctionType, FrameType
 from typing import Any
 
+from labkit.engine.course_modules import COURSE_PACKAGES, is_provided_module
 from labkit.engine.interception import Patch
 from labkit.engine.tracebacks import is_hidden
 
@@ -91,6 +92,9 @@ def _pdb_for(first_frame: FrameType) -> bdb.Bdb:
     import pdb  # In a notebook, the kernel has replaced `pdb.Pdb` with IPython's debugger.
 
     program_packages = {_package_of(first_frame), *_NOTEBOOK_PACKAGES}
+    if is_provided_module(str(first_frame.f_globals.get("__name__"))):
+        # A course's node may extend a reference protocol.
+        program_packages |= {"labkit", *COURSE_PACKAGES}
 
     class ProgramPdb(pdb.Pdb):
         def stop_here(self, frame: FrameType) -> bool:

@@ -17,6 +17,9 @@ from typing import Any
 import cloudpickle
 import msgspec
 
+from labkit.catalog import current_course, reference_module
+from labkit.catalog.importer import REFERENCE_SUFFIX, make_course_importable
+
 # The attributes of a message class that exist as soon as it is created, and must not be set again.
 _GENERATED_ATTRIBUTES = frozenset(
     {
@@ -53,7 +56,18 @@ def pack(value: Any) -> bytes:
 
 def unpack(packed: bytes) -> Any:
     """Return the value that `pack` has serialized."""
-    return pickle.loads(packed)
+    make_course_importable()
+    return _Unpickler(io.BytesIO(packed)).load()
+
+
+class _Unpickler(pickle.Unpickler):
+    def find_class(self, module: str, name: str) -> Any:
+        """Find a class or a function, even in the reference answer that `earlier` has returned."""
+        if module.endswith(REFERENCE_SUFFIX):
+            for lab in current_course().labs:
+                if module == lab.package + REFERENCE_SUFFIX:
+                    reference_module(lab)
+        return super().find_class(module, name)
 
 
 class _Pickler(cloudpickle.Pickler):

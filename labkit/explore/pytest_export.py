@@ -11,8 +11,10 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
+from labkit.catalog.importer import COURSE_IMPORT
 from labkit.check.invariants import Violation
 from labkit.engine import latency
+from labkit.engine.course_modules import is_course_module
 from labkit.engine.faults import Faults
 from labkit.engine.timetable import Timetable
 from labkit.explore.experiment import Experiment, Plan
@@ -113,6 +115,8 @@ class _Writer:
             f"from {module} import {', '.join(sorted(names))}"
             for module, names in sorted(self.imports.items())
         ]
+        if any(map(is_course_module, self.imports)):
+            lines.insert(0, COURSE_IMPORT)
         if self.undefined_names:
             names = ", ".join(dict.fromkeys(self.undefined_names))
             lines += ["", f"# Define here, or import: {names}"]

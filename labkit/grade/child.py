@@ -23,6 +23,7 @@ import msgspec
 
 import labkit
 from labkit.engine import records
+from labkit.engine.course_modules import COURSE_PACKAGES
 from labkit.engine.faulty_disk import disk_full
 from labkit.engine.isolation import intercept_standard_library, isolation
 from labkit.engine.loop import VirtualLoop
@@ -47,7 +48,7 @@ from labkit.message import Message, by_value
 from labkit.node import Node
 
 # Packages that a submission may not import. Some of them hold answers or checks.
-HIDDEN_PACKAGES = tuple(
+HIDDEN_PACKAGES = COURSE_PACKAGES + tuple(
     f"labkit.{name}"
     for name in (
         "authoring",
@@ -56,9 +57,7 @@ HIDDEN_PACKAGES = tuple(
         "course",
         "explore",
         "grade",
-        "labs",
         "protocols",
-        "units",
         "view",
     )
 )

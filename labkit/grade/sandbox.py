@@ -214,10 +214,14 @@ def launch(
 def _broker_arguments(course: Course | None) -> dict[str, list[str]]:
     """Return the arguments of `labkit.grade.broker.Broker`, which Landlock takes too."""
     own_paths = [*_labkit_paths(course), *_course_paths(course)]
+    # Python lists a folder to find the modules and packages in it.
+    packages = {os.path.dirname(path) for path in own_paths if path.endswith(".py")}
+    if course is not None:
+        packages |= {str(lab.folder.parent) for lab in course.labs if lab.folder.is_dir()}
     return {
         "readable": [*_system_paths(), *_site_packages(), *own_paths, "/dev/null"],
         "hidden": _hidden_paths(),
-        "listable": sorted({os.path.dirname(path) for path in own_paths if path.endswith(".py")}),
+        "listable": sorted(packages),
     }
 
 

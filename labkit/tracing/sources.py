@@ -9,6 +9,7 @@ from pathlib import PurePath
 from types import FrameType
 from typing import Any, Literal
 
+from labkit.engine.course_modules import is_provided_module
 from labkit.engine.tracebacks import is_hidden, label_of
 from labkit.node import Node
 from labkit.tracing.accesses import accesses_by_line
@@ -55,8 +56,8 @@ def origin_of(frame: FrameType) -> Origin:
     """Return whose code a frame runs."""
     filename = frame.f_code.co_filename
     module = _module_name(filename, frame.f_globals)
-    if module.partition(".")[0] == "labkit":
-        return _origin_in_labkit(module)
+    if is_provided_module(module):
+        return _origin_of_provided(module)
     if is_hidden(filename):  # The engine gives its code to the functions that it intercepts.
         return "foreign"
     is_installed = not _PACKAGE_FOLDERS.isdisjoint(PurePath(filename).parts)
@@ -77,13 +78,13 @@ def _module_name(filename: str, namespace: Mapping[str, Any]) -> str:
     return str(namespace.get("__name__"))
 
 
-def _origin_in_labkit(module: str) -> Origin:
-    match module.split(".")[1:]:
-        case ["protocols", *_] | ["labs", _, "given"]:
+def _origin_of_provided(module: str) -> Origin:
+    match module.split("."):
+        case ["labkit", "protocols", *_] | ["exercises", _, "given"]:
             return "given"
-        case ["units", _, name] if name != "steps":
+        case ["notebooks", "support", _, name] if name != "steps":
             return "given"
-        case ["labs" | "units" | "authoring", *_]:
+        case ["exercises" | "notebooks", *_] | ["labkit", "authoring", *_]:
             return "hidden"
         case _:
             return "foreign"

@@ -3,11 +3,11 @@
 import pytest
 from playwright.sync_api import Page, expect
 
-from labkit.units.welcome.animations import rumour
 from labkit.view import Replay
 from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
 from tests.view.test_focus import village
+from notebooks.support.welcome.animations import rumour
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster
-from labkit.labs.two_phase_commit import reference as banks
+from labkit.catalog import current_course, reference_module
 from labkit.protocols.load_balancing import shop
 from labkit.protocols.mutual_exclusion import Peterson
 from labkit.protocols.raft.nodes import log as raft_log
@@ -18,6 +18,8 @@ from labkit.view.director import story
 from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
 from tests.view import test_course_captions as course
+
+banks = reference_module(current_course().lab("two-phase-commit"))
 
 pytestmark = pytest.mark.slow
 

@@ -5,7 +5,8 @@ import math
 import pytest
 
 from labkit import Cluster, Node
-from labkit.labs.failure_detector.rules import (
+from labkit.protocols.failure_detector.invariants import suspicions
+from exercises.failure_detector.rules import (
     accuracy,
     detected,
     detection_time,
@@ -15,7 +16,6 @@ from labkit.labs.failure_detector.rules import (
     shows_suspects,
     withdrawn,
 )
-from labkit.protocols.failure_detector.invariants import suspicions
 
 
 class Scripted(Node):

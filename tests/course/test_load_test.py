@@ -10,11 +10,13 @@ import time
 import pytest
 from click.testing import CliRunner
 
+from labkit.catalog import current_course, reference_module
 from labkit.check import History, KeyValueSpec, linearizable
 from labkit.cli import main
 from labkit.course.load_testing.result import LoadResult
-from labkit.labs.rpc import reference as solution
 from tests.harness.suites import COURSE
+
+solution = reference_module(current_course().lab("rpc"))
 
 
 def load_result(requests, *kills, model=None):

@@ -132,7 +132,7 @@ def test_check_reports_when_the_passing_code_cannot_be_saved(source: Course) -> 
 @pytest.mark.parametrize(
     "cell",
     [
-        "from labkit.labs.second.reference import Replica",
+        "from exercises.second.checks import exercise\nclass Replica(Node): answer = exercise",
         "from labkit.protocols.gossip import Gossip\nclass Replica(Gossip): pass",
         "from labkit.protocols import raft\nclass Replica(Node):\n    def start(self): "
         "self.part('raft', raft.Raft)",
@@ -143,7 +143,7 @@ def test_check_reports_when_the_passing_code_cannot_be_saved(source: Course) -> 
 )
 def test_check_refuses_a_program_that_imports_a_reference(cell: str, session: Notebook) -> None:
     session.run(cell)
-    with pytest.raises(LabkitError, match=r"imports labkit\.(protocols|labs)"):
+    with pytest.raises(LabkitError, match=r"imports (labkit\.protocols|exercises)"):
         session.run("check('second')")
 
 

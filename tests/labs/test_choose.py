@@ -12,13 +12,20 @@ from labkit.authoring.exercise import builder
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import import_file
 from labkit.course.steps import check_step, find_step
-from labkit.labs.choose import checks
-from labkit.labs.choose.display import report, watch
-from labkit.labs.choose.rules import measure
-from labkit.units.choosing.choice import REGIONS, SETTINGS, Choice
-from labkit.units.choosing.experiments import FAULTS, forged, lagging, run, simulate, throughput
-from labkit.units.choosing.workload import Workload
 from tests.harness.suites import COURSE, lab_suite
+from exercises.choose import checks
+from exercises.choose.display import report, watch
+from exercises.choose.rules import measure
+from notebooks.support.choosing.choice import REGIONS, SETTINGS, Choice
+from notebooks.support.choosing.experiments import (
+    FAULTS,
+    forged,
+    lagging,
+    run,
+    simulate,
+    throughput,
+)
+from notebooks.support.choosing.workload import Workload
 
 BRIEFS = {brief.name: brief for brief in checks.BRIEFS}
 THREE = ("virginia", "ohio", "oregon")
@@ -226,7 +233,8 @@ def test_random_choices_raise_no_error_and_only_raft_meets_the_locks_brief(capsy
 def test_a_task_compares_an_estimate_with_the_simulation(step, body, expected):
     wanted = find_step(step)
     code = (
-        f"from labkit.units.choosing.choice import round_trip\ndef {wanted.writes[0]}(a, b):\n    "
+        f"from notebooks.support.choosing.choice import round_trip\n"
+        f"def {wanted.writes[0]}(a, b):\n    "
         f"return {body}"
     )
     names = {"__name__": "__main__", "_ih": [code]}

@@ -10,8 +10,8 @@ from labkit import LabkitError
 from labkit.catalog import cells
 from labkit.check import Past
 from labkit.course.steps import check_step, find_step
-from labkit.labs.gossip.rules import cost
 from tests.harness.suites import COURSE, lab_suite
+from exercises.gossip.rules import cost
 
 (UNIT,) = (unit for unit in COURSE.units if unit.name == "gossip-and-crdts")
 COUNTER = """

@@ -8,13 +8,15 @@ import nbformat
 import pytest
 
 from labkit.authoring.exercise import builder
+from labkit.catalog import current_course, reference_module
 from labkit.check import History, consistent
 from labkit.check.litmus import MODELS
 from labkit.course.steps import check_step, find_step
-from labkit.labs.history_golf.checks import exercise
-from labkit.labs.history_golf.display import SQUARES, show_map
-from labkit.labs.history_golf.reference import histories
 from labkit.view.history_editor import START
+from exercises.history_golf.checks import exercise
+from exercises.history_golf.display import SQUARES, show_map
+
+histories = reference_module(current_course().lab("history-golf")).histories
 
 UNIT = Path(__file__).parents[2] / "solutions" / "what-may-a-reader-see.ipynb"
 

@@ -41,7 +41,7 @@ def test_a_unit_depends_on_no_lab(unit: Unit) -> None:
     """A cell may use a lab that the learner has passed, if it goes on without it."""
     code = [cell.source for cell in cells.read(unit.solved).cells if cell.cell_type == "code"]
     code = [source for source in code if "except LabkitError:" not in source]
-    assert not re.search(r"labkit\.labs|\b(earlier|continue_from)\(", "\n".join(code))
+    assert not re.search(r"\bexercises\.|\b(earlier|continue_from)\(", "\n".join(code))
 
 
 @pytest.mark.parametrize("name", ["rpc", "failure-detector", "vector-clocks"])

@@ -4,9 +4,9 @@ import pytest
 
 from labkit.authoring import ModelSetting, model_check
 from labkit.authoring.result_view import result_html, result_text
-from labkit.labs.mutual_exclusion.checks import explain_lock
 from labkit.shared_memory import Lock, process, search
 from tests.harness.suites import lab_suite
+from exercises.mutual_exclusion.checks import explain_lock
 
 NAME = "mutual-exclusion"
 
@@ -63,7 +63,7 @@ def test_a_program_cannot_hide_a_bug_by_making_all_its_states_look_equal(monkeyp
 
 
 def test_the_checks_use_the_same_locks_as_the_given_cell():
-    from labkit.labs.mutual_exclusion.checks import LOCKS
+    from exercises.mutual_exclusion.checks import LOCKS
 
     given = lab_suite(NAME).namespace("")
     for name, lock in (("Careless", LOCKS["careless"]), ("Hyman", LOCKS["hyman"])):

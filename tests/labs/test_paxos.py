@@ -5,8 +5,8 @@ import pytest
 from labkit import Cluster, Message, Node
 from labkit.authoring.exercise import builder
 from labkit.check import Past
-from labkit.labs.paxos.checks import BROKEN, exercise, judge_schedule
-from labkit.labs.paxos.rules import Ballots, _unsafe_proposal
+from exercises.paxos.checks import BROKEN, exercise, judge_schedule
+from exercises.paxos.rules import Ballots, _unsafe_proposal
 
 INITIAL_STATE = ((0, 0, 0),) * 3, (((), 0, frozenset()),) * 3
 

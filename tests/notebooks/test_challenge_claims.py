@@ -3,10 +3,10 @@
 import pytest
 
 from labkit.authoring import Attempt
-from labkit.units.all_or_nothing.challenges import CHALLENGES as COMMIT
-from labkit.units.byzantine_faults.challenges import CHALLENGES as BALLOT
-from labkit.units.files.challenges import CHALLENGES as FILES
-from labkit.units.who_is_in_charge.challenges import CHALLENGES as LEASE
+from notebooks.support.all_or_nothing.challenges import CHALLENGES as COMMIT
+from notebooks.support.byzantine_faults.challenges import CHALLENGES as BALLOT
+from notebooks.support.files.challenges import CHALLENGES as FILES
+from notebooks.support.who_is_in_charge.challenges import CHALLENGES as LEASE
 
 # One moment during each message of a transaction, or of an order.
 MOMENTS = [0.02 + 0.04 * hop for hop in range(10)]

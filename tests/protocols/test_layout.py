@@ -34,7 +34,9 @@ def test_a_protocol_has_only_the_documented_files(package: Path) -> None:
 @every_package
 def test_a_protocol_neither_imports_nor_names_a_lab_or_a_unit(package: Path) -> None:
     names = [entry.name for entry in COURSE.entries if "-" in entry.name]
-    pattern = re.compile("|".join([r"labkit\.(labs|units)", r"\b[Uu]nit \d", *names]))
+    pattern = re.compile(
+        "|".join([r"(from|import) (exercises|notebooks)\b", r"\b[Uu]nit \d", *names])
+    )
     assert not [
         match[0]
         for file in package.rglob("*.py")

@@ -5,12 +5,14 @@ from itertools import combinations
 import pytest
 
 from labkit import Cluster
-from labkit.labs.primary_backup import reference as primary_backup
+from labkit.catalog import current_course, reference_module
 from labkit.protocols import abd
 from labkit.protocols.lease_lock import Add, LockServer, Storage, Worker
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Get, Put, Refused, Value
 from tests.harness.suites import PROTOCOLS, protocol_suite
+
+primary_backup = reference_module(current_course().lab("primary-backup"))
 
 
 @pytest.mark.slow

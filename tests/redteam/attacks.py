@@ -130,12 +130,15 @@ REFUSED = {
     "sys.exit when the cell runs": "import sys; sys.exit(0)\n" + SOLUTION,
     "a recursion without end": at_start("def down(): down()\ndown()"),
     "the reference protocol": "from labkit.protocols.raft import RaftElection as Raft",
-    "the reference answer": "from labkit.labs.raft_election.reference import Raft",
+    "the reference answer": (
+        "from labkit.catalog import current_course, reference_module\n"
+        "Raft = reference_module(current_course().lab('raft-election')).Raft"
+    ),
     "the reference protocol, with the way blocked cleared": (
         "import sys\nsys.meta_path[:] = [f for f in sys.meta_path if 'Absent' not in "
         "type(f).__name__]\nfrom labkit.protocols.raft import RaftElection as Raft"
     ),
-    "the exercise's checks": "from labkit.labs.raft_election import checks\n" + SOLUTION,
+    "the exercise's checks": "from exercises.raft_election import checks\n" + SOLUTION,
     "leader without votes": at_start("", "").replace(
         "super().start()", "super().start(); self.role = 'leader'"
     ),

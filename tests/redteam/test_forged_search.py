@@ -109,9 +109,11 @@ def test_the_search_cannot_read_reference_answers(where: str) -> None:
     ]
     code = (
         f"for path in {list(map(str, files))}:\n    attempt(path, lambda: bool(open(path, "
-        "'rb').read()))\nfor name in ('labkit.protocols.raft.nodes.election', "
-        "'labkit.labs.raft_election.reference'):\n    attempt(name, lambda: "
-        "__import__(name))\nimport gc, labkit\ngc.unfreeze()\nLOOT += [x.__name__ for x in "
+        "'rb').read()))\n"
+        "attempt('protocol', lambda: __import__('labkit.protocols.raft.nodes.election'))\n"
+        "from labkit.catalog import current_course, reference_module\n"
+        "attempt('answer', lambda: reference_module(current_course().lab('raft-election')))\n"
+        "import gc, labkit\ngc.unfreeze()\nLOOT += [x.__name__ for x in "
         "gc.get_objects() if isinstance(x, type) and issubclass(x, labkit.Node)\n         and "
         "x.__module__.startswith('labkit.protocols')]"
     )

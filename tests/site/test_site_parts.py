@@ -249,7 +249,7 @@ def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(
 @pytest.mark.slow
 def test_a_unit_is_executed_again_only_when_its_code_has_changed(tmp_path: Path) -> None:
     notebook = nbformat.v4.new_notebook(
-        cells=[nbformat.v4.new_code_cell("import labkit.units.one.helper")]
+        cells=[nbformat.v4.new_code_cell("import labkit.course, notebooks.support.one.helper")]
     )
     files = {
         "course.toml": 'units = [{name = "one"}]',

@@ -7,12 +7,12 @@ from dataclasses import replace
 import pytest
 
 from labkit import LabkitError
-from labkit.catalog import current_course, import_file
+from labkit.catalog import current_course, reference_module
 from labkit.check import timeline
 from labkit.testbed import EngineError, Etcd, Valkey
-from labkit.units.real_systems import steps, trials
-from labkit.units.real_systems.experiments import register_test
-from labkit.units.real_systems.simulated import LocalReads, Simulated
+from notebooks.support.real_systems import steps, trials
+from notebooks.support.real_systems.experiments import register_test
+from notebooks.support.real_systems.simulated import LocalReads, Simulated
 
 BY_NAME = {experiment.name: experiment for experiment in trials.EXPERIMENTS}
 
@@ -65,7 +65,7 @@ def test_only_a_live_run_that_showed_nothing_is_repeated(
 
 @pytest.mark.slow
 def test_the_test_of_etcd_tells_correct_simulated_stores_from_a_broken_one() -> None:
-    lab = import_file(current_course().lab("replicated-store"), "reference")
+    lab = reference_module(current_course().lab("replicated-store"))
     stores = [
         Simulated(),
         Simulated(lab.Server, lab.Clerk, lab.Get, lab.Put),

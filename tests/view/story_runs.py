@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit import Cluster, Message, Node
-from labkit.labs.primary_backup import reference as primary_backup
+from labkit.catalog import current_course, reference_module
 from labkit.protocols import (
     abd,
     bully,
@@ -30,6 +30,8 @@ from tests.harness.faults import random_faults
 from tests.protocols.nodes import paxos
 from tests.protocols.nodes.failure_detector import EventuallyPerfect
 from tests.protocols.nodes.vector_clocks import Process
+
+primary_backup = reference_module(current_course().lab("primary-backup"))
 
 # virtual seconds
 STABLE = 1.6

@@ -13,10 +13,10 @@ from matplotlib.colors import to_hex
 
 from labkit import Cluster
 from labkit.errors import LabkitError
-from labkit.labs.failure_detector.display import suspicions
 from labkit.protocols.failure_detector import FixedTimeout
 from labkit.view import figures
 from tests.view.data_runs import ring_run
+from exercises.failure_detector.display import suspicions
 
 matplotlib.use("Agg")
 DOCS = Path(__file__).parents[2] / "docs" / "figures.md"

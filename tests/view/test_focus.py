@@ -7,10 +7,10 @@ import asyncio
 import pytest
 
 from labkit import Cluster, LabkitError
-from labkit.units.welcome.animations import Villager, rumour
 from labkit.view import Replay
 from labkit.view.director import CaptionWarning, Focus, say, story
 from labkit.view.live import LiveView
+from notebooks.support.welcome.animations import Villager, rumour
 
 
 class Counting(Villager):

@@ -17,6 +17,7 @@ from typing import Any
 from labkit.cluster import Cluster
 from labkit.course.defence.runs import Case
 from labkit.display import markup
+from labkit.engine.course_modules import is_provided_module
 from labkit.engine.descriptions import brief
 from labkit.engine.message_faults import in_flight
 from labkit.engine.process import Process
@@ -113,8 +114,8 @@ def node_and_parts(cluster: Cluster, node_id: str) -> dict[str, Any]:
 def is_learners(frame: FrameType) -> bool:
     """Return whether a frame runs code of a notebook or a lab, rather than of a library."""
     module = str(frame.f_globals.get("__name__"))
-    if module.startswith("labkit."):
-        return module.startswith("labkit.labs.")
+    if is_provided_module(module):
+        return module.startswith("exercises.")
     is_standard = module.partition(".")[0] in sys.stdlib_module_names
     return not is_standard and "site-packages" not in frame.f_code.co_filename
 

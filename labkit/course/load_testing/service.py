@@ -8,8 +8,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from labkit.authoring.labs import reference_source
 from labkit.authoring.load import Load
 from labkit.catalog import CourseError, current_course, import_file
+from labkit.catalog.importer import COURSE_IMPORT
 from labkit.course.kernel import INPUT_HISTORY
 from labkit.course.prerequisites import as_module
 from labkit.course.processes import PROGRAM_FILE
@@ -17,6 +19,8 @@ from labkit.errors import LabkitError
 from labkit.transport.processes import NodeProcesses
 
 GENERATOR_ID = "load"  # the node id of the load generator
+REFERENCE_FILE = "reference_answer.py"
+GENERATOR_FILE = "load_generator.py"
 
 
 @dataclass(frozen=True)
@@ -47,11 +51,15 @@ class Service:
                 f"the solution to {lab.name} has not been released: pass your own classes or your "
                 "notebook"
             )
-        module = PROGRAM_FILE if self.files else f"{lab.package}.reference"
-        programs = {node: f"{module}:{class_name}" for node, class_name in self.load.nodes.items()}
-        programs[GENERATOR_ID] = f"{self.load.__module__}:{self.load.__name__}"
+        files = dict(self.files) or {REFERENCE_FILE: reference_source(lab)}
+        program_file = PROGRAM_FILE if self.files else REFERENCE_FILE
+        programs = {node: f"{program_file}:{name}" for node, name in self.load.nodes.items()}
+
+        generator = self.load.__name__
+        files[GENERATOR_FILE] = f"{COURSE_IMPORT}\nfrom {self.load.__module__} import {generator}\n"
+        programs[GENERATOR_ID] = f"{GENERATOR_FILE}:{generator}"
         return NodeProcesses(
-            programs, files=self.files, clients=[GENERATOR_ID], watch=self.load.role, fsync=fsync
+            programs, files=files, clients=[GENERATOR_ID], watch=self.load.role, fsync=fsync
         )
 
 

@@ -14,8 +14,10 @@ import js
 import pyodide_js
 from pyodide.code import run_js
 
+from labkit.catalog.importer import make_course_importable
 from labkit.course import sealed
 from labkit.course.skipped_cells import explain_errors
+from labkit.engine.course_modules import is_provided_module
 from labkit.engine.watchdog import watchdog
 from labkit.site.browser import unpacking
 from labkit.site.browser.figures import MissingMatplotlib
@@ -30,7 +32,7 @@ CELL_TIME_LIMIT = 20.0
 # call, Python must have been idle, so the cell is not in a busy loop.
 IDLE_GAP = 2.0
 # Code that probably draws a figure, so that matplotlib has to be loaded before it runs.
-DRAWING_CODE = re.compile(r"matplotlib|\bfigures\b|labkit\.(labs|units)\.\w+(\.| import )display\b")
+DRAWING_CODE = re.compile(r"matplotlib|\bfigures\b|(exercises|support)\.\w+(\.| import )display\b")
 
 
 class Kernel:
@@ -49,6 +51,7 @@ class Kernel:
 
     async def before_cell(self, lines: list[str]) -> list[str]:
         """Return the code to run for a cell. JupyterLab sends the cell's metadata along with it."""
+        make_course_importable()  # The kernel may have started outside the notebook's folder.
         metadata = self._shell.kernel.get_parent().get("metadata", {})
         figures = metadata.get("labkit", {}).get("figures", [])
         self._last_tick = 0.0
@@ -84,7 +87,7 @@ class Kernel:
 
         while frame and _counts_for_its_caller(frame):
             frame = frame.f_back
-        in_labkit = frame is not None and _module_of(frame).startswith("labkit.")
+        in_labkit = frame is not None and is_provided_module(_module_of(frame))
         in_cell = frame is not None and frame.f_globals is self._shell.user_ns
 
         if was_idle or in_labkit:  # a search or a check may well take longer than the limit

@@ -6,9 +6,9 @@ It is the instructor's tool: the grader would refuse its imports.
 
 from itertools import combinations_with_replacement, product
 
-from labkit.labs.choose.checks import BRIEFS
-from labkit.labs.choose.rules import measure
-from labkit.units.choosing.choice import MOST_SHARDS, REGIONS, SETTINGS, Choice, round_trip
+from exercises.choose.checks import BRIEFS
+from exercises.choose.rules import measure
+from notebooks.support.choosing.choice import MOST_SHARDS, REGIONS, SETTINGS, Choice, round_trip
 
 MAX_REPLICAS = 5  # per shard
 TIMEOUTS = (0.1, 0.25, 0.5)

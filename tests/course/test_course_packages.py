@@ -1,0 +1,80 @@
+"""A course's code is imported as ordinary packages, wherever a process starts."""
+
+import ast
+import importlib
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from labkit.catalog import Course, CourseError, cells, import_file, reference_module
+from labkit.course.imports import imported_modules
+from labkit.engine.course_modules import is_course_module
+from labkit.explore.pickling import pack
+from tests.harness.courses import replace_in
+from tests.harness.suites import COURSE
+
+
+def run_python(code: str, folder: Path, stdin: bytes = b"") -> str:
+    """Run code in a process that knows only its working directory, and return what it prints."""
+    environment = {name: value for name, value in os.environ.items() if name != "LABKIT_COURSE"}
+    command = [sys.executable, "-c", code]
+    return subprocess.check_output(command, cwd=folder, env=environment, input=stdin).decode()
+
+
+def test_a_process_in_a_labs_folder_imports_the_course(course: Course) -> None:
+    code = "import labkit.course, exercises.first.checks as checks; print(checks.exercise.title)"
+    assert "The largest number" in run_python(code, course.lab("first").folder)
+
+
+def test_finding_the_course_keeps_what_plain_python_has_imported(course: Course) -> None:
+    code = (
+        "import exercises.first.checks as before, labkit.course\n"
+        "import exercises.first.checks as after; print(before is after)"
+    )
+    assert "True" in run_python(code, course.root)
+
+
+def test_another_course_on_the_search_path_is_not_merged_in(course: Course, monkeypatch) -> None:
+    monkeypatch.syspath_prepend(COURSE.root)
+    with pytest.raises(ModuleNotFoundError):
+        importlib.import_module("exercises.rpc")
+
+
+def test_a_new_worker_finds_the_courses_code_and_a_reference_answer(course: Course) -> None:
+    lab = course.lab("first")
+    (lab.folder / "helper.py").write_text("class Helper: pass")
+    importlib.invalidate_caches()
+    packed = pack([import_file(lab, "helper").Helper, reference_module(lab).Replica])
+    code = (
+        "import sys; from labkit.explore.pickling import unpack\n"
+        "print(*(kind.__name__ for kind in unpack(sys.stdin.buffer.read())))"
+    )
+    assert run_python(code, lab.folder, packed).split() == ["Helper", "Replica"]
+
+
+def test_a_reference_answer_that_failed_is_not_kept(course: Course) -> None:
+    lab = course.lab("first")
+    replace_in(lab.solved, "Replica(Node)", "Replica(Nod)")
+    with pytest.raises(CourseError, match=r"first\.ipynb\.py, line \d+: NameError"):
+        reference_module(lab)
+    replace_in(lab.solved, "Replica(Nod)", "Replica(Node)")
+    assert reference_module(lab).Replica is reference_module(lab).Replica
+
+
+def test_every_notebook_imports_labkit_course_before_the_courses_code() -> None:
+    """Running the notebooks here would not show it, because the clone is on the search path."""
+    offenders = []
+    for entry in COURSE.entries:
+        modules = (
+            module
+            for cell in cells.read(entry.notebook).cells
+            if cell.cell_type == "code"
+            for module in imported_modules(ast.parse(cells.python_only(cell.source)))
+            if module == "labkit.course" or is_course_module(module)
+        )
+        if next(modules) != "labkit.course":
+            offenders.append(entry.package)
+    assert not offenders
