@@ -11,6 +11,7 @@ from labkit.course.defence.session import normalize_word
 from labkit.errors import LabkitError
 from labkit.grade.collect import Notebook, collect
 from labkit.grade.defence import find_code, mark
+from labkit.grade.directory import Directory
 from labkit.grade.gradebook import Defence, Gradebook
 from labkit.grade.grader import graded_program
 from labkit.grade.grades import Submission
@@ -38,9 +39,11 @@ def defence(submissions: Path, word: str, out: Path | None, exercise: str | None
     "tuesday"). The marks go into the gradebook, beside those of the lab, and into defences.csv.
     """
     course = current_course()
-    collected = collect(submissions, course, exercise)
     sandbox = Isolation().probe()
     with Gradebook(out or course.root / "grades") as book:
+        roster = book.class_list(exercise)
+        directory = Directory(roster) if roster else None
+        collected = collect(submissions, course, exercise, directory)
         book.identify([submission for submission, _ in collected])
         for submission, notebook in collected:
             marked_defence = _mark_defence(submission, notebook, normalize_word(word), sandbox)

@@ -18,6 +18,7 @@ from labkit.errors import LabkitError
 from labkit.grade import sandbox
 from labkit.grade.batch import Task, grade_all, stale
 from labkit.grade.collect import collect
+from labkit.grade.directory import Directory
 from labkit.grade.gradebook import FILE, Attempt, Gradebook
 from labkit.grade.grader import earlier_answers, lowered_runs
 from labkit.grade.grades import INFRASTRUCTURE, Submission, Verdict
@@ -66,11 +67,11 @@ class Options:
 @click.option(
     "--roster",
     type=PATH,
-    help="Canvas's gradebook export, Moodle's grading worksheet, or a CSV of ids.",
+    help="Your LMS's gradebook export, Moodle's grading worksheet, or a CSV of ids.",
 )
 @click.option(
     "--column",
-    help="The assignment in Canvas's export.  [default: the one whose title names the lab]",
+    help="The assignment in the LMS's export.  [default: the one whose title names the lab]",
 )
 @click.option(
     "--due",
@@ -112,7 +113,7 @@ class Options:
 def grade(**arguments: Any) -> None:
     """Grade a class.
 
-    SUBMISSIONS is the zip from Canvas or Moodle, nbgrader's submitted/, a folder with a notebook or
+    SUBMISSIONS is the zip from your LMS, nbgrader's submitted/, a folder with a notebook or
     a folder for each student, or one notebook. They are added to the gradebook, and whatever is new
     or out of date in their lab is graded. Without SUBMISSIONS, the gradebook is brought up to date:
     do that after you correct a lab or edit adjustments.csv, extensions.csv or groups.csv.
@@ -195,15 +196,19 @@ def _import_submissions(
         roster = Roster(options.roster.read_bytes(), str(options.roster))
     collected = []
     if options.submissions is not None:
-        collected = collect(options.submissions, course, options.exercise)
+        class_list = roster or book.class_list(options.exercise)
+        directory = Directory(class_list, policies.memberships) if class_list else None
+        collected = collect(
+            options.submissions, course, options.exercise, directory, options.student
+        )
+    elif options.student is not None:
+        raise LabkitError("--student is for a single notebook: give its file")
     submissions = [submission for submission, _ in collected]
 
     labs = {submission.lab for submission in submissions}
     if not labs and options.exercise:
         labs = {options.exercise}
     _check_labs_are_unambiguous(labs, roster, options.due)
-    if options.student is not None:
-        _assign_student(submissions, options.student)
     for lab in labs:
         earlier_answers(course.lab(lab))  # raises if an answer that the lab needs is missing
         if options.due is not None:
@@ -225,15 +230,6 @@ def _check_labs_are_unambiguous(labs: set[str], roster: Roster | None, due: str 
     is_for_one_lab = due or (roster and roster.kind == "moodle")
     if not labs or (is_for_one_lab and len(labs) > 1):
         raise LabkitError("--roster and --due are for one lab: name it with --exercise")
-
-
-def _assign_student(submissions: list[Submission], student: str) -> None:
-    if len(submissions) != 1:
-        raise LabkitError(
-            "--student is for a single notebook, but SUBMISSIONS holds several or none"
-        )
-    submissions[0].student = student
-    submissions[0].lms_id = ""
 
 
 def _apply_roster(

@@ -146,5 +146,7 @@ def _normalized_path(name: str) -> PurePosixPath:
 
 def _is_litter(path: PurePosixPath) -> bool:
     """Whether a path is hidden, or was added by an operating system or a tool."""
+    if re.search(r"(^|/)backups/\d{4}[^/]*/", str(path)):  # An update keeps old notebooks there.
+        return True
     litter = ("__MACOSX", "__pycache__", "Thumbs.db", "desktop.ini")
     return any(part.startswith(".") or part in litter for part in path.parts)

@@ -1,12 +1,4 @@
-"""Finds each student's submission in a download from Canvas, Moodle or nbgrader, or in a folder.
-
-| layout | path of a file |
-|---|---|
-| canvas | `NAME[_LATE]_USERID_FILEID_ORIGINAL`, or `[LATE_]anon_ID_FILEID_ORIGINAL` |
-| moodle | `Full Name_ID_assignsubmission_file[_]/ORIGINAL`, or the same with `_` for the `/` |
-| nbgrader | `STUDENT/ASSIGNMENT/ORIGINAL`, beside `timestamp.txt` |
-| plain | `STUDENT.ipynb` or `STUDENT/.../ORIGINAL` |
-"""
+"""Finds each student's newest submission in a download. `layouts` says whose each file is."""
 
 import hashlib
 import io
@@ -16,7 +8,6 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
 from pathlib import Path, PurePosixPath
 from typing import Any
 
@@ -25,18 +16,12 @@ from msgspec.structs import replace
 from labkit.catalog import Course, CourseError, cells
 from labkit.course.program import PLACEHOLDER, lab_of, read_notebook
 from labkit.errors import LabkitError
-from labkit.grade.archives import File, UnreadableFile, files_in, members, on_disk
+from labkit.grade.archives import File, UnreadableFile, members
+from labkit.grade.directory import Directory
 from labkit.grade.grades import Submission
+from labkit.grade.layouts import COPY_SUFFIX, DATED, file_stem, identify_students, list_files
+from labkit.grade.path_times import attempt_number
 
-CANVAS_FILE_NAME = re.compile(
-    r"(?P<prefix>(?:(?P<anonymous_late>LATE_)?anon_(?P<anonymous>\w+?)|(?P<name>.*?)_(?P<late>LATE_)?(?P<id>\d+))_"
-    r"(?:(?P<file>\d+)_|(?=(?:text|link)\.html$)))(?P<original>.+)"
-)
-MOODLE_FILE_NAME = re.compile(
-    r"(?P<prefix>(?P<name>.*)_(?P<id>\d+)_assignsubmission_)[a-z]+(?P<end>_?)(?P<original>.*)"
-)
-# The suffix that browsers, Jupyter and file managers add to the name of a copy.
-COPY_SUFFIX = re.compile(r"(?: ?\((\d+)\)|-Copy(\d+)| - Copy| copy(?: (\d+))?)$")
 NON_NOTEBOOK_SUFFIXES = (
     ".pdf",
     ".py",
@@ -51,7 +36,6 @@ NON_NOTEBOOK_SUFFIXES = (
     ".toml",
     ".csv",
 )
-TIMESTAMP_FILE = "timestamp.txt"  # nbgrader puts it beside each submission
 MAX_DEFENCE_CODES = 20  # how many of a cell's last defence codes are kept
 MAX_OTHER_FILES = 10  # how many of a student's ungraded files are named
 
@@ -63,8 +47,7 @@ class _Candidate:
     """A file that may be a student's submission.
 
     Attributes:
-        assignment: Groups the files that were handed in for the same lab. It is nbgrader's folder,
-            "" in a download from an LMS, or None in a plain folder, which may mix labs.
+        assignment: As in `layouts.Upload`.
         lab: The lab that the notebook says it is for, if any.
     """
 
@@ -75,7 +58,11 @@ class _Candidate:
 
 
 def collect(
-    source: Path, course: Course, lab: str | None = None
+    source: Path,
+    course: Course,
+    lab: str | None = None,
+    directory: Directory | None = None,
+    student: str | None = None,
 ) -> list[tuple[Submission, Notebook]]:
     """Return each student's newest submission for each lab, and its notebook without outputs.
 
@@ -83,10 +70,12 @@ def collect(
         source: A zip, a folder or a single notebook.
         course: The course whose labs they are for.
         lab: The lab that they were handed in for. By default, it is read from the notebooks.
+        directory: The students and groups to look for in the paths, if there is a roster.
+        student: Whose work it is, whatever its path says.
 
     Raises:
-        LabkitError: There is nothing to grade, the archive is refused, or no notebook names a lab
-            of the course.
+        LabkitError: There is nothing to grade, the archive is refused, the layout is not
+            understood, or no notebook names a lab of the course.
     """
     if not source.exists():
         raise LabkitError(
@@ -94,14 +83,11 @@ def collect(
             "notebook"
         )
     labs = [course_lab.name for course_lab in course.labs]
-    if source.is_dir() or _is_download(source):
-        files = files_in(source)
-    else:
-        files = _single_submission(source.resolve(), labs)
-
+    files = list_files(source, labs)
     candidates: list[_Candidate] = []
-    for file, candidate in _identify_students(files, labs):
-        candidates += _read_notebooks(file, candidate, labs)
+    for upload in identify_students(files, labs, directory, is_named=student is not None):
+        candidate = _Candidate(upload.submission, upload.assignment)
+        candidates += _read_notebooks(upload.file, candidate, labs)
     if not candidates:
         raise LabkitError(
             f"{source} holds no submissions: give the downloaded zip, or the folder of the "
@@ -112,149 +98,15 @@ def collect(
     for candidate in _assign_labs(candidates, labs, lab):
         submission = candidate.submission
         groups[submission.student, submission.lms_id, submission.lab].append(candidate)
-    return [_choose_submission(group) for _, group in sorted(groups.items())]
+    collected = [_choose_submission(group) for _, group in sorted(groups.items())]
 
-
-def _is_download(file: Path) -> bool:
-    """Whether a file is the zip of a whole class, rather than one student's upload."""
-    is_upload = CANVAS_FILE_NAME.fullmatch(file.name) or MOODLE_FILE_NAME.fullmatch(file.name)
-    return file.suffix.lower() == ".zip" and not is_upload
-
-
-def _single_submission(file: Path, labs: Sequence[str]) -> list[File]:
-    """List one file, with as much of its path as identifies the student."""
-    timestamp_file = file.parent / TIMESTAMP_FILE
-    if timestamp_file.is_file():
-        return [on_disk(path, "/".join(path.parts[-3:])) for path in (file, timestamp_file)]
-    if MOODLE_FILE_NAME.fullmatch(file.parent.name) or _stem(file.name) in labs:
-        return [on_disk(file, "/".join(file.parts[-2:]))]  # The folder names the student.
-    return [on_disk(file, file.name)]
-
-
-def _stem(name: str) -> str:
-    """Return a file's name without its extensions and without the suffix of a copy."""
-    stem = re.sub(r"(\.ipynb)+(\.\w+)?$|\.\w{1,5}$", "", name, flags=re.IGNORECASE)
-    return COPY_SUFFIX.sub("", stem).strip() or name
-
-
-# -- identifying the students
-
-
-def _identify_students(files: list[File], labs: Sequence[str]) -> Iterator[tuple[File, _Candidate]]:
-    """Recognize the layout of each file's path, and derive the student from it."""
-    timestamps = {
-        file.path.parent: _read_timestamp(file)
-        for file in files
-        if file.path.name == TIMESTAMP_FILE and len(file.path.parts) > 2
-    }
-    files = [file for file in files if file.path.name != TIMESTAMP_FILE]
-    depth = _count_wrapper_folders([file.path for file in files], labs)
-
-    # A plain name can match Canvas's pattern by chance, so most of the names must match.
-    top_names = {file.path.parts[depth] for file in files}
-    canvas_names = [name for name in top_names if CANVAS_FILE_NAME.fullmatch(name)]
-    is_canvas = len(canvas_names) > len(top_names) / 2
-
-    for file in files:
-        plain_submission = Submission(
-            student="", lab="", file=str(file.path), order=file.time, time=file.time
-        )
-        top_name, *inner_parts = file.path.parts[depth:]
-        stamped_folders = [folder for folder in file.path.parents if folder in timestamps]
-        if moodle := _match_moodle(file.path):
-            yield file, _Candidate(_from_moodle(plain_submission, moodle), assignment="")
-        elif is_canvas and (canvas := CANVAS_FILE_NAME.fullmatch(top_name)):
-            yield file, _Candidate(_from_canvas(plain_submission, canvas), assignment="")
-        elif stamped_folders:
-            folder = stamped_folders[0]
-            submission = _from_nbgrader(plain_submission, folder, timestamps[folder])
-            yield file, _Candidate(submission, assignment=folder.name)
-        else:
-            student = top_name if inner_parts else _stem(top_name)
-            yield file, _Candidate(replace(plain_submission, student=student), assignment=None)
-
-
-def _count_wrapper_folders(paths: Sequence[PurePosixPath], labs: Sequence[str]) -> int:
-    """Count the outer folders that hold the whole class, as when a folder was zipped."""
-    depth = 0
-    while _is_wrapper_folder(paths, depth, labs):
-        depth += 1
-    return depth
-
-
-def _is_wrapper_folder(paths: Sequence[PurePosixPath], depth: int, labs: Sequence[str]) -> bool:
-    """Whether all paths share one folder at this depth, and it is not a single student's."""
-    if not paths or any(len(path.parts) <= depth + 1 for path in paths):
-        return False
-    folders = {path.parts[depth] for path in paths}
-    if len(folders) > 1:
-        return False
-
-    entries = [path.parts[depth + 1] for path in paths]
-    stems = {_stem(entry) for entry in entries}
-    if not stems.isdisjoint([*labs, "exercises"]):  # These are the names inside a student's folder.
-        return False
-    looks_like_class = len(stems) > 2 or all(CANVAS_FILE_NAME.fullmatch(entry) for entry in entries)
-    return looks_like_class or "submi" in folders.pop().lower()  # "submissions" or "submitted"
-
-
-def _match_moodle(path: PurePosixPath) -> re.Match[str] | None:
-    for part in path.parts:
-        if match := MOODLE_FILE_NAME.fullmatch(part):
-            return match
-    return None
-
-
-def _from_canvas(plain_submission: Submission, match: re.Match[str]) -> Submission:
-    id = match["id"] or match["anonymous"]
-    return replace(
-        plain_submission,
-        student=id,
-        name=match["name"] or "",
-        layout="canvas",
-        lms_id=id,
-        feedback=f"{match['prefix']}feedback.html" if match["file"] else "",
-        late=bool(match["late"] or match["anonymous_late"]),
-        order=float(match["file"] or 0),  # A later upload has a higher file id.
-        time=None,
-    )
-
-
-def _from_moodle(plain_submission: Submission, match: re.Match[str]) -> Submission:
-    return replace(
-        plain_submission,
-        student=match["name"],
-        name=match["name"],
-        layout="moodle",
-        lms_id=match["id"],
-        feedback=f"{match['prefix']}file{match['end']}/feedback.html",
-    )
-
-
-def _from_nbgrader(
-    plain_submission: Submission, folder: PurePosixPath, time: float | None
-) -> Submission:
-    student = folder.parent.name
-    return replace(
-        plain_submission,
-        student=student,
-        layout="nbgrader",
-        feedback=f"{student}/{folder.name}/{PurePosixPath(plain_submission.file).stem}.html",
-        order=time or 0,
-        time=time,
-    )
-
-
-def _read_timestamp(file: File) -> float | None:
-    """Parse nbgrader's time of submission, such as `2030-01-30 10:30:47.524219 UTC`."""
-    with suppress(LabkitError, ValueError):
-        text = file.read().decode().strip()
-        # ISO 8601 allows neither a zone's name nor a space before an offset.
-        submitted_at = datetime.fromisoformat(re.sub(r" +[A-Za-z]+$| +(?=[+-])", "", text))
-        if submitted_at.tzinfo is None:
-            submitted_at = submitted_at.replace(tzinfo=UTC)
-        return submitted_at.timestamp()
-    return None
+    if student is not None:
+        if len(collected) != 1:
+            raise LabkitError(f"--student is for a single notebook, but {source} holds several")
+        submission, _ = collected[0]
+        submission.student = student
+        submission.lms_id = ""
+    return collected
 
 
 # -- reading the notebooks
@@ -284,7 +136,7 @@ def _read_notebooks(
     except (UnreadableFile, CourseError) as error:
         candidate.submission.error = str(error)
 
-    stem = _stem(file.path.name)
+    stem = file_stem(file.path.name)
     if not candidate.lab and stem in labs:
         candidate.lab = stem
     yield candidate
@@ -398,13 +250,24 @@ def _choose_submission(group: list[_Candidate]) -> tuple[Submission, Notebook]:
         candidate.submission.file
         for candidate in group
         if candidate is not best_candidate
+        and not _is_earlier_attempt(candidate.submission, best_candidate.submission)
+        and not candidate.submission.uncertain
         and ".ipynb" in candidate.submission.file
         and candidate.lab in ("", best_candidate.lab)
         and code_digest(candidate.notebook) != code_digest(best_candidate.notebook)
     ]
-    return replace(
-        best_candidate.submission, others=other_files[:MAX_OTHER_FILES]
-    ), best_candidate.notebook
+    uncertain_files = [file for candidate in group for file in candidate.submission.uncertain]
+    submission = replace(
+        best_candidate.submission,
+        others=other_files[:MAX_OTHER_FILES],
+        uncertain=uncertain_files[:MAX_OTHER_FILES],
+    )
+    return submission, best_candidate.notebook
+
+
+def _is_earlier_attempt(submission: Submission, newest: Submission) -> bool:
+    """Whether the download itself says that a submission has been superseded."""
+    return submission.layout == newest.layout == DATED and submission.order < newest.order
 
 
 def _rank(candidate: _Candidate) -> tuple[Any, ...]:
@@ -420,6 +283,9 @@ def _rank(candidate: _Candidate) -> tuple[Any, ...]:
         names_lab,
         is_answer,
         ".ipynb" in name,
+        not submission.uncertain,
+        # The times of plain files may be those of the download, so a number says more.
+        attempt_number(submission.file) if submission.layout == "plain" else 0,
         submission.order // 1,  # Files from the same second count as equally new.
         _copy_number(name),
         len(text),

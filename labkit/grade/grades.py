@@ -17,7 +17,7 @@ class Submission(msgspec.Struct, kw_only=True):
     lab: str
     file: str  # its path in the download
     name: str = ""  # the student's name
-    layout: str = "plain"  # the download's layout: "canvas", "moodle", "nbgrader" or "plain"
+    layout: str = "plain"  # "canvas", "moodle", "nbgrader", "dated" or "plain"
     # Canvas's user id or Moodle's participant id. The latter differs between assignments.
     lms_id: str = ""
     feedback: str = ""  # the path that the LMS expects for the feedback page
@@ -26,6 +26,7 @@ class Submission(msgspec.Struct, kw_only=True):
     late: bool = False  # whether the LMS marks it as late
     error: str = ""  # why it cannot be read
     others: list[str] = []  # the student's other files with an answer, which were not graded
+    uncertain: list[str] = []  # files that were taken for the student's, but may be a stranger's
 
 
 class PartGrade(msgspec.Struct):

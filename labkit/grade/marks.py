@@ -101,6 +101,9 @@ class Mark:
             return reasons
         if self.on_roster is False:
             reasons.append("the student is not on the roster")
+        for file in self.submission.uncertain:
+            outcome = "was graded" if self.submission.file.startswith(file) else "was not graded"
+            reasons.append(f"the file {file} {outcome}: check whether it is this student's")
         if self.stale:
             reasons.append("the lab or labkit has changed since it was graded")
 

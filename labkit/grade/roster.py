@@ -1,15 +1,17 @@
-"""A class list: Canvas's gradebook export, Moodle's grading worksheet, or a plain table of ids.
+"""A class list: an LMS's gradebook export, Moodle's grading worksheet, or a plain table of ids.
 
 The same sheet, with the marks filled in, is what the LMS imports.
 """
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
+from functools import cached_property
 
 from labkit.errors import LabkitError
 from labkit.grade.grades import Submission
+from labkit.grade.names import lower_case, spellings, words
 from labkit.grade.sheets import number, read_sheet, write_sheet
 
 # The titles by which a plain table's columns are recognized, in order of preference.
@@ -17,13 +19,37 @@ ID_COLUMNS = (
     "student",
     "id",
     "student id",
-    "student_id",
     "username",
+    "user name",
     "login",
+    "benutzername",
+    "user id",
+    "netid",
+    "orgdefinedid",
+    "org defined id",
+    "identifier",
+    "student number",
+    "matriculation number",
+    "matrikelnummer",
     "email",
+    "e mail",
     "email address",
+    "github username",
+    "github",
 )
 NAME_COLUMNS = ("name", "full name", "student name", "student")
+GIVEN_NAME_COLUMNS = ("first name", "firstname", "given name", "vorname")
+FAMILY_NAME_COLUMNS = ("last name", "lastname", "family name", "surname", "nachname")
+# How each LMS heads the column of an assignment in its export.
+ASSIGNMENT_HEADERS = {
+    "canvas": re.compile(r"(?P<title>.*)\(\d+\)"),
+    "blackboard": re.compile(r"(?P<title>.*?)(?:\[[^\d\[]*(?P<maximum>[\d.,]+)[^\[]*\])? ?\|\d+"),
+    "brightspace": re.compile(
+        r"(?P<title>.*) Points Grade(?: <.*?MaxPoints:(?P<maximum>[\d.,]+).*>)?"
+    ),
+    "sakai": re.compile(r"(?P<title>.*) \[(?P<maximum>[\d.,]+)\]"),
+}
+BRIGHTSPACE_LAST_COLUMN = "End-of-Line Indicator"
 # The columns of Canvas's export that describe the student.
 CANVAS_IDENTITY_COLUMNS = (
     "Student",
@@ -69,7 +95,7 @@ class Roster:
         name: The file's name, for error messages.
 
     Attributes:
-        kind: "canvas", "moodle" or "plain".
+        kind: "canvas", "moodle", "blackboard", "brightspace", "sakai" or "plain".
         students: The students, in the order of the rows.
 
     Raises:
@@ -84,19 +110,34 @@ class Roster:
         self._header = rows[0] if rows else []
         self._rows = rows[1:]
 
-        if self._is_from_canvas():
-            self.kind = "canvas"
+        self.kind = self._recognize_kind()
+        if self.kind == "canvas":
             self.students = self._canvas_students()
-        elif self._is_from_moodle():
-            self.kind = "moodle"
+        elif self.kind == "moodle":
             self.students = self._moodle_students()
         else:
-            self.kind = "plain"
             self.students = self._plain_students()
 
         for id, count in Counter(student.id for student in self.students).items():
             if count > 1:
                 raise LabkitError(f"{name} lists the student {id!r} twice. Remove one of the rows.")
+
+    def _recognize_kind(self) -> str:
+        if self._is_from_canvas():
+            return "canvas"
+        if BRIGHTSPACE_LAST_COLUMN in self._header:
+            return "brightspace"
+        for kind in ("blackboard", "sakai"):
+            if self._assignments(kind):
+                return kind
+        return "moodle" if self._is_from_moodle() else "plain"
+
+    def _assignments(self, kind: str) -> dict[str, dict[str, str]]:
+        """Return the title and any maximum in each header that this LMS gives an assignment."""
+        if kind not in ASSIGNMENT_HEADERS:
+            return {}
+        matches = map(ASSIGNMENT_HEADERS[kind].fullmatch, self._header)
+        return {match[0]: match.groupdict("") for match in matches if match}
 
     def _is_from_canvas(self) -> bool:
         return {"ID", "Section"} <= set(self._header) and self._header[0] in CANVAS_IDENTITY_COLUMNS
@@ -168,35 +209,53 @@ class Roster:
         return 0
 
     def _plain_students(self) -> list[Student]:
-        titles = [title.strip().lower() for title in self._header]
-        id_columns = [titles.index(title) for title in ID_COLUMNS if title in titles]
+        id_columns = self._columns_titled(ID_COLUMNS)
         if not id_columns:
             raise LabkitError(
-                f"{self.name} is not a class list. Give Canvas's gradebook export, Moodle's "
+                f"{self.name} is not a class list. Give your LMS's gradebook export, Moodle's "
                 "grading worksheet for an assignment that is graded in points, or a CSV file "
                 "with a column called id."
             )
-        id_column = id_columns[0]
-        if "student" in titles and {"id", "student id", "student_id"} & set(titles):
-            id_column = id_columns[1]  # Beside a column of ids, "student" holds the names.
-        name_columns = [titles.index(title) for title in NAME_COLUMNS if title in titles]
-        name_column = name_columns[0] if name_columns else id_column
+        if self._columns_titled(["student"]) and self._columns_titled(["id", "student id"]):
+            del id_columns[0]  # Beside a column of ids, "student" holds the names.
+        name_columns = self._columns_titled(NAME_COLUMNS)[:1]
+        if given_name_columns := self._columns_titled(GIVEN_NAME_COLUMNS):
+            name_columns = given_name_columns + (
+                self._columns_titled(FAMILY_NAME_COLUMNS) or name_columns
+            )
 
         students = []
         for index, row in enumerate(self._rows):
-            if id := row[id_column].strip():
-                name = row[name_column]
-                aliases = _aliases(name, *(row[column] for column in id_columns))
-                students.append(Student(id, name, row=index, aliases=aliases))
+            # Brightspace writes # before an id, and Blackboard may leave the student id empty.
+            cells = [row[column].strip().removeprefix("#") for column in id_columns]
+            ids = [cell for cell in cells if cell]
+            if ids:
+                name = " ".join(row[column] for column in name_columns).strip() or ids[0]
+                students.append(Student(ids[0], name, row=index, aliases=_aliases(name, *ids)))
         return students
+
+    def _columns_titled(self, wanted_titles: Iterable[str]) -> list[int]:
+        titles = [" ".join(words(title)) for title in self._header]
+        return [titles.index(title) for title in wanted_titles if title in titles]
 
     def find(self, text: str) -> Student | None:
         """Return the student with this id, login, email address or name, if exactly one has it."""
         matches = [student for student in self.students if student.id == text]
         if not matches:
-            alias = text.strip().lower()
+            alias = lower_case(text.strip())
             matches = [student for student in self.students if alias in student.aliases]
+        # Only a name may be spelt in another way: the login `ann.lee` need not be Ann Lee's.
+        if not matches and " " in text:
+            matches = self._students_by_spelling.get(" ".join(words(text)), [])
         return matches[0] if len(matches) == 1 else None
+
+    @cached_property
+    def _students_by_spelling(self) -> dict[str, list[Student]]:
+        students = defaultdict(list)
+        for student in self.students:
+            for spelling in spellings(student.name):
+                students[spelling].append(student)
+        return students
 
     def check(self, submissions: Iterable[Submission]) -> None:
         """Raise `LabkitError` if the submissions are evidently for another assignment or class."""
@@ -223,7 +282,8 @@ class Roster:
             misnamed_submissions = [
                 submission
                 for submission in listed_submissions
-                if _normalize_words(submission.name) != names[submission.lms_id]
+                # In a group assignment, the group's name precedes the student's.
+                if not _normalize_words(submission.name).endswith(names[submission.lms_id])
             ]
             is_swapped = any(
                 _normalize_words(submission.name) in names.values()
@@ -244,24 +304,24 @@ class Roster:
         This is the `wanted` one, or else the one whose title names the lab.
 
         Raises:
-            LabkitError: That matches none or several of Canvas's assignments. Canvas would create
+            LabkitError: That matches none or several of the LMS's assignments. It would create
                 a new assignment for an unknown column.
         """
         if self.kind == "moodle":
             return self._header[self._moodle_maximum_column() - 1]
-        # In Canvas, the title of an assignment ends with its id in parentheses.
-        assignments = [title for title in self._header if re.search(r"\(\d+\)$", title)]
-        if self.kind == "plain" or not assignments:
-            return wanted or lab
+        assignments = self._assignments(self.kind)
+        if not assignments:
+            title = wanted or lab
+            return f"{title} Points Grade" if self.kind == "brightspace" else title
 
-        words = _normalize_words(wanted or lab)
+        phrase = _normalize_words(wanted or lab)
         exact_matches = [
-            title
-            for title in assignments
-            if words in (_normalize_words(title), _normalize_words(title.rpartition("(")[0]))
+            header
+            for header, fields in assignments.items()
+            if phrase in (_normalize_words(header), _normalize_words(fields["title"]))
         ]
         matches = exact_matches or [
-            title for title in assignments if words in _normalize_words(title)
+            header for header in assignments if phrase in _normalize_words(header)
         ]
         if len(matches) == 1:
             return matches[0]
@@ -299,6 +359,9 @@ class Roster:
         if maxima_row is not None and not maxima_row[index] and marks:
             maxima_row[index] = f"{max(total for _, total in marks.values()):g}"
 
+        # The others give it in the header.
+        header_maximum = self._assignments(self.kind).get(column, {}).get("maximum", "")
+
         for student in self.students:
             row = rows[student.row]
             if student.id in excused:
@@ -309,19 +372,24 @@ class Roster:
             if self.kind == "moodle":
                 maximum = row[index + 1]
             else:
-                maximum = maxima_row[index] if maxima_row else ""
+                maximum = maxima_row[index] if maxima_row else header_maximum
             score, total = marks[student.id]
             row[index] = _scaled_score(score, total, maximum)
 
-        kept_columns = list(range(len(header)))
-        if self.kind == "canvas":
-            # Canvas would overwrite newer marks with those of the other assignments in the export.
-            kept_columns = [
-                n for n in kept_columns if header[n] in (*CANVAS_IDENTITY_COLUMNS, column)
-            ]
+        kept_columns = self._columns_to_upload(header, column)
         return write_sheet(
             [[row[n] for n in kept_columns] for row in (header, *rows)], self._delimiter
         )
+
+    def _columns_to_upload(self, header: list[str], column: str) -> list[int]:
+        """Leave out the other assignments, whose old marks would overwrite newer ones."""
+        if self.kind == "canvas":
+            dropped_titles = set(header) - set(CANVAS_IDENTITY_COLUMNS)
+        else:
+            dropped_titles = set(self._assignments(self.kind))
+        dropped_titles.discard(column)
+        columns = [index for index, title in enumerate(header) if title not in dropped_titles]
+        return sorted(columns, key=lambda index: header[index] == BRIGHTSPACE_LAST_COLUMN)
 
 
 def _scaled_score(score: float, total: float, maximum: str) -> str:
@@ -334,11 +402,11 @@ def _scaled_score(score: float, total: float, maximum: str) -> str:
 
 def _aliases(*texts: str) -> frozenset[str]:
     """Return the texts in lower case, and the user name of each email address among them."""
-    aliases = {text.strip().lower() for text in texts}
+    aliases = {lower_case(text.strip()) for text in texts}
     user_names = {alias.partition("@")[0] for alias in aliases}
     return frozenset(aliases | user_names) - {""}
 
 
 def _normalize_words(text: str) -> str:
     """Reduce a text to lower-case words with a space on each side, so `in` matches whole words."""
-    return " ".join(["", *re.findall(r"[^\W_]+", text.lower()), ""])
+    return " ".join(["", *words(text), ""])

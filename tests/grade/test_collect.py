@@ -69,6 +69,7 @@ COUNTS = {
         "ann",
         {
             "__MACOSX/ann/._rpc.ipynb": b"",
+            "ann/backups/2027-03-01-120000/rpc.ipynb": nb("long" * 9),
             "ann/.ipynb_checkpoints/rpc.ipynb": nb(),
             "ann/rpc.ipynb": nb(),
         },

@@ -1,0 +1,174 @@
+"""With a roster, any LMS's download is matched to the right students, or refused."""
+
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from labkit.catalog import current_course
+from labkit.errors import LabkitError
+from labkit.grade.collect import collect
+from labkit.grade.directory import Directory
+from labkit.grade.grades import Submission
+from labkit.grade.path_times import time_in
+from labkit.grade.policies import Membership
+from labkit.grade.roster import Roster
+from tests.grade.test_collect import nb, zipped
+
+ROSTER = """\
+login,name,student number,github_username
+ann,Ann Lee,1001,octo
+ann2,Ann Lee Smith,10012,octo-cat
+mary_ann,Mary O'Brien,1003,
+lee,Jürgen Müller,1,
+zoe,Zoë Łęcka,20270301,
+wei1,Wei Wang,12,
+wei2,Wei Wang,1007,
+jo.se,José Paz,1008,
+jose,Jose Paz,1009,
+"""
+TEAM = [Membership("Team 1", student, lab="", line=2) for student in ("ann", "zoe")]
+DIRECTORY = Directory(Roster(ROSTER.encode()), TEAM)
+FIRST = "attempt_2027-03-01-12-00-00"
+SECOND = "attempt_2027-03-02-09-00-00"
+
+# For each path, the student for whom it counts, or None.
+LMS_DOWNLOADS = {
+    "Blackboard": {
+        f"Lab_1_2_ann_{FIRST}.txt": None,
+        f"Lab_1_2_ann_{FIRST}_rpc-v9 (1).ipynb": None,
+        f"Lab_1_2_ann_{SECOND}.txt": None,
+        f"Lab_1_2_ann_{SECOND}_zoe.ipynb": "ann",
+        f"Lab_1_2_mary_ann_{FIRST}_rpc.ipynb": "mary_ann",
+        f"Lab_1_2_stranger_lee_{FIRST}_rpc.ipynb": "stranger_lee",
+        f"Lab_1_2_Team 1_{FIRST}_rpc.ipynb": "Team 1",
+    },
+    "Brightspace": {
+        "index.html": None,
+        "12-77 - Ann Lee - Mar 1, 2027 1159 AM/rpc.ipynb": None,
+        "12-77 - Ann Lee - Mar 1, 2027 105 PM/rpc.ipynb": "ann",
+        "13-77 - Ann Lee Smith - Mar 1, 2027 105 PM - lee.ipynb": "ann2",
+        "14-77 - Zoe Lecka- Mar 1, 2027 105 PM/rpc.ipynb": "zoe",
+        "15-77 - Ann Other - Mar 2, 2027 105 PM/rpc.ipynb": "Ann Other",
+    },
+    "Sakai": {
+        "Lab 1/grades.csv": None,
+        "Lab 1/Wang, Wei(wei2)/timestamp.txt": None,
+        "Lab 1/Wang, Wei(wei2)/Submission attachment(s)/rpc.ipynb": "wei2",
+        "Lab 1/Wang, Wei(wei2)/Feedback Attachment(s)/rpc (1).ipynb": None,
+        "Lab 1/Lee, Ann(ann)/comments.txt": None,
+    },
+    "ILIAS": {
+        "Lab 1/Lab 1.xlsx": None,
+        "Lab 1/Abgaben/Lee_Ann_ann_1003/rpc.ipynb": "ann",
+        "Lab 1/Abgaben/Mueller_Juergen_jm_55/rpc.ipynb": "lee",
+        "Lab 1/Abgaben/Wang_Wei_wei2_12/rpc.ipynb": "wei2",
+    },
+    "GitHub Classroom": {
+        "rpc-submissions/rpc-octo/README.md": None,
+        "rpc-submissions/rpc-octo/rpc.ipynb": "ann",
+        "rpc-submissions/rpc-octo-cat/rpc.ipynb": "ann2",
+        "rpc-submissions/rpc-team-1/rpc.ipynb": "Team 1",
+    },
+    "dates": {"ann_2027_03_01_rpc.ipynb": None, "ann_2027_03_12_x.ipynb": "ann"},
+}
+DOWNLOADS = LMS_DOWNLOADS | {
+    "Canvas": {"obrienmary_501_9_x.ipynb": "mary_ann", "leeann_LATE_502_9_x.ipynb": "ann"},
+    "like Canvas": {"lab_3_1001_x.ipynb": "ann", "lab_3_10012_x.ipynb": "ann2"},
+    "Moodle's group": {"Team 1_9_assignsubmission_file/x.ipynb": "Team 1"},
+    "accents": {
+        "Jose\u0301 Paz.ipynb": "jo.se",
+        "Jose Paz.ipynb": "jose",
+        "MULLER, Jurgen.ipynb": "lee",
+    },
+    "punctuation": {"rpc-jo.se.ipynb": "jo.se", "rpc-jose.ipynb": "jose"},
+    "numbers": {"20270301.ipynb": "zoe", "12.ipynb": "wei1", "lab 1 ann.ipynb": "ann"},
+    "a login in the title": {"Prof Lee/ann.ipynb": "ann", "Prof Lee/zoe.ipynb": "zoe"},
+    "a classmate's name": {"ann/zoe.ipynb": "ann"},
+    "numbered attempts": {"ann/attempt 9/rpc.ipynb": None, "ann/attempt 10/x.ipynb": "ann"},
+    "two members": {"ann_zoe.ipynb": "ann"},
+}
+
+
+def collected(
+    folder: Path, paths: list[str], directory: Directory | None = DIRECTORY
+) -> list[Submission]:
+    files = {path: nb(repr(path)) if ".ipynb" in path else b"20270301120000123" for path in paths}
+    download = folder / "gradebook_CS_101_2027_Lab_2027-03-05-10-00-00.zip"
+    download.write_bytes(zipped(files))
+    return [submission for submission, _ in collect(download, current_course(), None, directory)]
+
+
+@pytest.mark.parametrize("layout", DOWNLOADS)
+def test_each_student_gets_their_newest_attempt(layout: str, tmp_path: Path) -> None:
+    submissions = collected(tmp_path, list(DOWNLOADS[layout]))
+    expected = [
+        (who, path.replace("e\u0301", "é")) for path, who in DOWNLOADS[layout].items() if who
+    ]
+    assert [(submission.student, submission.file) for submission in submissions] == sorted(expected)
+    assert not any(submission.uncertain for submission in submissions)
+
+
+@pytest.mark.parametrize("layout", LMS_DOWNLOADS)
+def test_no_students_are_invented_without_a_roster(layout: str, tmp_path: Path) -> None:
+    with pytest.raises(LabkitError, match=r"not understood.*--roster"):
+        collected(tmp_path, list(DOWNLOADS[layout]), directory=None)
+
+
+@pytest.mark.parametrize(
+    ("path", "message"),
+    [
+        ("joanna.ipynb", "names nobody"),
+        ("ann3/rpc.ipynb", "names nobody"),
+        ("stranger_2027-12-01.ipynb", "names nobody"),
+        (f"Lab_stranger_{FIRST}_ann.ipynb", "names nobody"),
+        ("Wei Wang.ipynb", "may be by wei1 or wei2"),
+        ("1-7 - Wei Wang - Mar 1, 2027 105 PM/rpc.ipynb", "may be by wei1 or wei2"),
+        ("ann and jose.ipynb", "may be by ann or jose"),
+    ],
+)
+def test_an_unknown_or_ambiguous_notebook_is_refused(
+    path: str, message: str, tmp_path: Path
+) -> None:
+    with pytest.raises(LabkitError, match=f"{path}' {message}"):
+        collected(tmp_path, ["zoe.ipynb", path])
+
+
+@pytest.mark.parametrize("path", ["ann-marie/rpc (2).ipynb", "stranger/ann (2).ipynb"])
+def test_a_possible_stranger_never_replaces_a_students_work(path: str, tmp_path: Path) -> None:
+    (submission,) = collected(tmp_path, ["ann/rpc.ipynb", path])
+    assert (submission.file, submission.uncertain) == ("ann/rpc.ipynb", [path])
+
+
+def test_the_time_of_a_submission_is_the_one_that_the_lms_states(tmp_path: Path) -> None:
+    (sakai,) = collected(tmp_path, list(DOWNLOADS["Sakai"]))
+    assert sakai.time == datetime(2027, 3, 1, 12, tzinfo=UTC).timestamp()
+    (blackboard,) = collected(tmp_path, [f"2026-01-01_ann_{SECOND}_2020-01-01.ipynb"])
+    assert blackboard.time == datetime(2027, 3, 2, 9).timestamp()
+    for name in ("Mar 1, 2027 1205 AM", "1 March 2027 0005", "20270301000500", "2027-03-01T00:05"):
+        assert time_in(name) == datetime(2027, 3, 1, 0, 5).timestamp()
+
+
+@pytest.mark.parametrize(
+    ("header", "row", "filled_row"),
+    [
+        (
+            "Last Name,First Name,Username,Student ID,rpc [Total Pts: 20 Score] |7,Quiz|8",
+            "Lee,Ann,ann,,Needs Grading,3",
+            "Lee,Ann,ann,,10",
+        ),
+        (
+            "Username,Name,rpc Points Grade <Numeric MaxPoints:20>,End-of-Line Indicator",
+            "#ann,Ann Lee,,#",
+            "#ann,Ann Lee,10,#",
+        ),
+        ("Username,Name,End-of-Line Indicator", "#ann,Ann Lee,#", "#ann,Ann Lee,2,#"),
+        ("Student ID,Name,Quiz [5],Lab 1: rpc [20]", 'ann,"Lee, Ann",3,', 'ann,"Lee, Ann",10'),
+        ("Nachname;Vorname;Benutzername", "Lee;Ann;ann", "Lee;Ann;ann;2"),
+    ],
+)
+def test_another_lms_gets_its_own_sheet_back(header: str, row: str, filled_row: str) -> None:
+    roster = Roster(f"{header}\n{row}\n".encode())
+    assert roster.find("Ann Lee").id == "ann"
+    sheet = roster.filled(roster.column("rpc"), {"ann": (2, 4)})
+    assert sheet.decode().splitlines()[1] == filled_row
