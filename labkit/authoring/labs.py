@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-import hashlib
 import os
 import re
 import sys
 import traceback
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from types import ModuleType
+from weakref import WeakKeyDictionary
 
 from labkit.authoring.exercise import Exercise
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, current_course, import_file
 from labkit.catalog.course import public_files
+
+_imported_content: WeakKeyDictionary[ModuleType, bytes] = WeakKeyDictionary()
 
 
 def load(name: str) -> Exercise:
@@ -31,6 +35,7 @@ def load(name: str) -> Exercise:
             "correct the lab's entry in course.toml."
         )
     exercise = getattr(import_file(lab, "checks"), "exercise", None)
+    imported_files()  # Note their content now, before an update can change it.
     if not isinstance(exercise, Exercise):
         raise CourseError(
             f"{file} does not define `exercise`. End it with `exercise = Exercise(title, nodes, "
@@ -50,24 +55,22 @@ def reference_source(lab: Lab) -> str:
     return "\n\n\n".join(cells.read_sources(lab.solved))
 
 
-def version(name: str) -> str:
-    """Return a digest of everything that decides a lab's grades.
+def imported_files() -> dict[Path, bytes]:
+    """Return the course's files that this process has imported, with the content they had then.
 
-    It covers the lab's points, the files that it uses, and the reference answers of the labs that
-    it builds on.
+    Python does not keep that content, so it is noted by the first call after the import.
     """
-    course = current_course()
-    lab = course.lab(name)
-    prerequisites = course.prerequisites(lab)
-
-    digest = hashlib.sha256(repr(lab.points).encode())
-    for owner in with_imported(course, [*prerequisites, lab]):
-        for file in public_files(owner):
-            digest.update(file.name.encode() + b"\0" + file.read_bytes())
-    for earlier_lab in prerequisites:
-        if earlier_lab.solved.is_file():
-            digest.update(reference_source(earlier_lab).encode())
-    return digest.hexdigest()[:12]
+    prefixes = tuple(f"{entry.package}." for entry in current_course().entries)
+    files = {}
+    for name, module in list(sys.modules.items()):
+        if not name.startswith(prefixes) or not module.__file__:
+            continue
+        file = Path(module.__file__)
+        with suppress(OSError):  # The module of a reference answer has no file.
+            if module not in _imported_content:
+                _imported_content[module] = file.read_bytes()
+            files[file] = _imported_content[module]
+    return files
 
 
 def with_imported(course: Course, labs: Sequence[Lab]) -> list[Unit | Lab]:

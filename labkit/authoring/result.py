@@ -77,6 +77,7 @@ class ExerciseResult:
         notes: Sentences without their full stop, such as where a passing program was saved.
         slip: A Python mistake, such as a missing `await`, if a part failed.
         unrun_edit: A warning that the saved notebook has newer code than the one that was judged.
+        version_warning: Sentences that say how the checks differ from the instructor's.
         is_scored: False if the caller chose the runs. Passing those earns no points.
         output_note: Sentences that say where to find what the program printed, and how to reach
             its breakpoints. They are empty if it has neither.
@@ -90,6 +91,7 @@ class ExerciseResult:
     notes: tuple[str, ...] = ()
     slip: str = ""
     unrun_edit: str = ""
+    version_warning: str = ""
     is_scored: bool = True
     output_note: str = ""
     next_link: tuple[str, str] | None = None

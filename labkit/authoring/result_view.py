@@ -33,6 +33,8 @@ _UNSCORED = _Outcome("", "○", "--")
 def result_text(result: ExerciseResult) -> str:
     """Return the result for a terminal."""
     lines = [_heading(result)]
+    if result.version_warning:
+        lines.append(f"  {result.version_warning}")
     if result.unrun_edit:
         lines.append(f"  {result.unrun_edit}")
     if result.slip:
@@ -73,11 +75,12 @@ def result_html(result: ExerciseResult) -> str:
         label, url = result.next_link
         notes += f'<p>Next → <strong><a href="{escape(url)}">{escape(label)}</a></strong></p>'
     heading = f"<h4>{escape(_heading(result))}</h4>"
-    return verdict_html(f"{heading}{unrun_edit_html(result.unrun_edit)}{notes}{body}")
+    warnings = warning_html(result.version_warning) + warning_html(result.unrun_edit)
+    return verdict_html(f"{heading}{warnings}{notes}{body}")
 
 
-def unrun_edit_html(warning: str) -> str:
-    """Return the warning that older code than the saved one was judged, if there is one."""
+def warning_html(warning: str) -> str:
+    """Return a warning that puts the whole verdict in doubt, if there is one."""
     if not warning:
         return ""
     return f'<div class="said partly"><strong>{with_code(warning)}</strong></div>'

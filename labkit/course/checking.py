@@ -28,6 +28,7 @@ from labkit.course.prerequisites import save_passing_answer
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.course.progress import record_lab
 from labkit.course.unrun_edits import find_unrun_edit, open_notebook_path
+from labkit.course.version_warnings import added_to_errors, version_warning
 from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import markup
 from labkit.engine import debuggers
@@ -61,7 +62,12 @@ _VIOLATION_HTML = """
 
 
 def check(
-    name: str, *, part: str | None = None, seeds: int | None = None, seed: int | None = None
+    name: str,
+    *,
+    part: str | None = None,
+    seeds: int | None = None,
+    seed: int | None = None,
+    version: str | None = None,
 ) -> ExerciseResult:
     """Judge this notebook's answer to a lab, as its cells were last executed.
 
@@ -73,6 +79,9 @@ def check(
         seeds: The number of runs for each part. More runs find rarer bugs. This gives no points.
         seed: Make only the run with this seed, which gives no points either. If it passes, it
             prints and stops at breakpoints.
+        version: The versions of labkit and the lab that made a mark, as its feedback gives them.
+            The result warns if yours differ. Like the grader, the check then ignores earlier
+            failures, and builds on the reference answers to earlier labs if the course has them.
 
     Returns:
         The points of each part. In a notebook it also shows a replay of the first failure.
@@ -83,10 +92,12 @@ def check(
             does not provide.
     """
     skipped_cells.explain_errors(shell())
-    exercise = load(name)
     lab = current_course().lab(name)
-    if part is not None:
-        exercise = exercise.only(part)
+    warning = version_warning(lab, graded_version=version)
+    with added_to_errors(warning):
+        exercise = load(name)
+        if part is not None:
+            exercise = exercise.only(part)
     chosen_seeds = _seeds_to_run(seed, count=seeds)
 
     notebook = sys._getframe(1).f_globals
@@ -94,8 +105,12 @@ def check(
     find, program = answer(lab, names, notebook)
     unrun_edit = find_unrun_edit(names, notebook, _own_notebook(lab))
     failures = remembered.recall(name, notebook, seed)
-    result = _evaluate(exercise, find, program, chosen_seeds, failures)
-    result = replace(result, unrun_edit=unrun_edit)
+    if version is not None:
+        find, program = _as_graded(find, program)
+        failures = {}
+    with added_to_errors(warning):
+        result = _evaluate(exercise, find, program, chosen_seeds, failures)
+    result = replace(result, unrun_edit=unrun_edit, version_warning=warning)
     remembered.remember(result, notebook)
     if chosen_seeds is not None:
         return result  # the learner chose the runs, so this is not a score
@@ -106,6 +121,19 @@ def check(
     if note := save_passing_answer(lab, exercise.nodes, notebook):
         result = replace(result, notes=(*result.notes, note))
     return _with_next_link(result, lab)
+
+
+def _as_graded(find: Find, program: Program) -> tuple[Find, Program]:
+    """Load a program on the reference answers to earlier labs, or note that they are missing."""
+    if missing_labs := unavailable_labs(program):
+        note = (
+            f"this used your own solution to {join_names(missing_labs)}, but the grader used the "
+            "reference solution, so the run may differ. Your feedback shows the grader's run"
+        )
+        return find, replace(program, notes=[*program.notes, note])
+    if earlier_labs(program):
+        find = run_program(program, own_earlier_labs=False)
+    return find, program
 
 
 def _with_next_link(result: ExerciseResult, lab: Lab) -> ExerciseResult:
@@ -157,8 +185,10 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
         LabkitError: There is no such lab, or the file cannot be read, holds no answer, or holds one
             that does not run.
     """
-    exercise = load(name)
     lab = current_course().lab(name)
+    warning = version_warning(lab)
+    with added_to_errors(warning):
+        exercise = load(name)
     notebook = sys._getframe(1).f_globals
     path = Path(file).resolve() if file else open_notebook_path(notebook, _own_notebook(lab))
 
@@ -175,6 +205,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     find = run_program(program, own_earlier_labs=uses_own_labs)
     # Like the grader, this knows nothing of earlier failures.
     result = _evaluate(exercise, find, program, seeds=None, failures={})
+    result = replace(result, version_warning=warning)
     lost_points = result.score < result.max
 
     earlier_lab_names = join_names(earlier_labs(program))

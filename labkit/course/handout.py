@@ -14,6 +14,7 @@ from labkit.course.generated import Changes, Files, update
 from labkit.course.manifest import MANIFEST, Manifest, notebook_paths, read_manifest, with_manifest
 from labkit.course.release import START, generated_files, released_answer, start_notebook
 from labkit.course.text import CourseText, is_due
+from labkit.course.versions import lab_version
 
 KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
 FOLDERS = ("solutions", "exercises", "notebooks")
@@ -57,10 +58,12 @@ def build(
         files[answer_name] = released_answer(lab, exercise)
     refuse_key(course, files)
 
+    due_labs = [lab for lab in course.labs if is_due(lab, week)]
     description = Manifest(
         title=course.title,
         labkit=labkit.__version__,
         week=week,
+        labs={lab.name: lab_version(course, lab, files) for lab in due_labs},
         notebooks=notebook_paths(entry for entry in course.entries if is_due(entry, week)),
     )
     return with_manifest(files, description, previous)

@@ -9,12 +9,11 @@ from __future__ import annotations
 from collections.abc import Mapping, MutableMapping
 from typing import Any
 
-import labkit
-from labkit.authoring import labs
 from labkit.authoring.earlier_failures import EarlierFailure, updated
 from labkit.authoring.result import ExerciseResult
 from labkit.course import progress
 from labkit.course.kernel import is_notebook
+from labkit.course.versions import mark_version
 
 # The notebook's global variable that maps the name of a lab to its `LabFailures`.
 FAILURES_VARIABLE = "_labkit_failures"
@@ -45,7 +44,7 @@ def recall(
     record = notebook.get(FAILURES_VARIABLE, {}).get(lab)
     if record is None and is_notebook(notebook) and progress.is_kept():
         record = progress.load(LabFailures, lab)
-    if record is None or record.version != _version(lab):
+    if record is None or record.version != mark_version(lab):
         return {}
     return {
         part: [failure for failure in failures if seed in (None, failure.plan.seed)]
@@ -61,10 +60,6 @@ def remember(result: ExerciseResult, notebook: MutableMapping[str, Any]) -> None
         if failures := updated(parts.get(part.name, []), part, is_whole=result.is_scored):
             parts[part.name] = failures
     if parts:
-        record = LabFailures(_version(lab), parts, name=lab)
+        record = LabFailures(mark_version(lab), parts, name=lab)
         notebook.setdefault(FAILURES_VARIABLE, {})[lab] = record
         progress.save_if_in_notebook(record, notebook)
-
-
-def _version(lab: str) -> str:
-    return f"{labkit.__version__}/{labs.version(lab)}"

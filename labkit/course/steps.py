@@ -16,7 +16,7 @@ from labkit.authoring.earlier_failures import EarlierFailure, judge_again, updat
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Judge, Part
 from labkit.authoring.python_mistakes import find_mistake
-from labkit.authoring.result_view import unrun_edit_html
+from labkit.authoring.result_view import warning_html
 from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.catalog.cells import unwritten
@@ -446,7 +446,7 @@ def _card(
             footer=footer,
             guide=guide_html() if verdict.wrong else "",
         )
-    html = verdict_html(f"{unrun_edit_html(unrun_edit)}{body}")
+    html = verdict_html(f"{warning_html(unrun_edit)}{body}")
     return StepCard(html, f"{unrun_edit}\n{verdict.message}".strip(), verdict.counterexample)
 
 

@@ -10,8 +10,8 @@ from functools import cache
 
 from labkit.authoring.parts import RUNS_VARIABLE
 from labkit.authoring.seeds import Seeds
+from labkit.course.versions import mark_version
 from labkit.grade.gradebook import Attempt, Gradebook
-from labkit.grade.grader import lab_version
 from labkit.grade.grades import INFRASTRUCTURE, Job, Result
 from labkit.grade.workers import Pool
 
@@ -35,7 +35,7 @@ def stale(attempts: Collection[Attempt], seeds: Seeds, runs: int | None) -> list
     @cache
     def full_key(lab: str) -> str:
         secret_digest = hashlib.sha256(seeds.secret(lab).encode()).hexdigest()
-        return f"{lab_version(lab)}, seeds {secret_digest[:8]}"
+        return f"{mark_version(lab)}, seeds {secret_digest[:8]}"
 
     run_limits = [limit for limit in (runs, os.environ.get(RUNS_VARIABLE)) if limit]
     limits_suffix = "".join(f", runs {limit}" for limit in run_limits)

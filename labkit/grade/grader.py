@@ -1,21 +1,18 @@
 """Grades one submission: assembles its program, has the referee run it, and builds the result."""
 
-import functools
-import hashlib
 import os
 import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
-import labkit
 from labkit.authoring.exercise import Exercise
-from labkit.authoring.labs import load, reference_source, version
+from labkit.authoring.labs import load, reference_source
 from labkit.authoring.parts import RUNS_VARIABLE, Adversary
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.catalog import CourseError, Lab, current_course
-from labkit.catalog.stock import library_files
 from labkit.course.program import Program, saved_program
+from labkit.course.versions import mark_version
 from labkit.grade import similarity
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
 from labkit.grade.grades import UNSCORED, Evidence, Job, PartGrade, Result, Verdict
@@ -43,21 +40,6 @@ class Outcome:
     seeds: Sequence[int] = ()
     strict_runs: int = 0
     search_runs: int = 0
-
-
-@functools.cache
-def labkit_version() -> str:
-    """Labkit's version number with a digest of its Python files, so that every change counts."""
-    digest = hashlib.sha256()
-    for name, file in sorted(library_files().items()):
-        if name.endswith(".py"):
-            digest.update(file.read_bytes().replace(b"\r\n", b"\n"))
-    return f"{labkit.__version__}+{digest.hexdigest()[:8]}"
-
-
-def lab_version(lab: str) -> str:
-    """Return a short text that identifies all code that the grades of a lab depend on."""
-    return f"labkit {labkit_version()}, lab {version(lab)}"
 
 
 def lowered_runs(runs: int | None) -> str:
@@ -138,7 +120,7 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
         strict_runs=outcome.strict_runs,
         search_runs=outcome.search_runs,
         provisional=bool(lowered_runs(job.runs)),
-        version=lab_version(job.lab),
+        version=mark_version(job.lab),
     )
     evidence = _evidence(exercise, program, outcome)
     return Result(verdict, evidence, similarity.tokens(source for _, source in evidence.code))

@@ -68,7 +68,7 @@ class Verdict(msgspec.Struct, kw_only=True):
     strict_runs: int = 0  # the number of adversarial runs that the referee observed
     search_runs: int = 0  # the number of runs that the untrusted search made
     provisional: bool = False  # whether it had fewer runs than the lab asks for
-    version: str = ""  # the versions of labkit and of the lab
+    version: str = ""  # the versions of labkit and of the lab, as the text of a `MarkVersion`
 
 
 class Evidence(msgspec.Struct, kw_only=True):

@@ -8,9 +8,9 @@ from datetime import datetime
 
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError
+from labkit.course.versions import mark_version
 from labkit.grade.adjustments import EXCUSED, Adjustment, adjusted
 from labkit.grade.gradebook import Attempt, Defence, Gradebook
-from labkit.grade.grader import lab_version
 from labkit.grade.grades import STATUSES, UNSCORED, Submission, Verdict
 from labkit.grade.policies import ADJUSTMENTS, EXTENSIONS, GROUPS, Policies, read_policies
 
@@ -283,7 +283,7 @@ class _LabMarking:
         max_points = 0.0
         version = ""
         with suppress(CourseError):  # The lab may be broken, or may have left the course.
-            version = lab_version(self._lab)
+            version = mark_version(self._lab)
             max_points = load(self._lab).max
 
         for mark in self._marks.values():

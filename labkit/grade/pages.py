@@ -16,6 +16,7 @@ import jinja2
 from markupsafe import Markup
 
 from labkit.catalog import Course
+from labkit.course.versions import labkit_version
 from labkit.explore.counterexample import Counterexample
 from labkit.explore.counterexample_view import (
     evidence_html,
@@ -26,7 +27,6 @@ from labkit.explore.counterexample_view import (
 )
 from labkit.explore.guide import folded_guide_html
 from labkit.grade.gradebook import Gradebook
-from labkit.grade.grader import labkit_version
 from labkit.grade.grades import Evidence, PartGrade
 from labkit.grade.marks import Mark, count_statuses
 from labkit.grade.similarity import Similarity

@@ -27,9 +27,10 @@ import msgspec
 from labkit.catalog import Course
 from labkit.catalog.course import public_files
 from labkit.catalog.importer import VARIABLE
+from labkit.course.versions import labkit_version
 from labkit.errors import LabkitError
 from labkit.grade import confine, sandbox
-from labkit.grade.grader import grade, labkit_version
+from labkit.grade.grader import grade
 from labkit.grade.grades import INFRASTRUCTURE, Job, Result, Verdict
 
 MAX_TRIES = 3  # how often a job is tried if the infrastructure fails

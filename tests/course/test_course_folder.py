@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from labkit.authoring.labs import version
 from labkit.authoring.variants import patched
 from labkit.catalog import Course, CourseError, current_course, read_course, use_course
 from labkit.course import load, step
+from labkit.course.versions import mark_version
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
 
@@ -115,19 +115,19 @@ def test_switching_courses_reimports_a_lab_of_the_same_name(course: Course, tmp_
 
 
 def test_the_points_in_the_course_file_scale_the_parts(course: Course) -> None:
-    before = version("first")
+    before = mark_version("first")
     replace_in(course.file, "\nreleased = false", "\npoints = 33.33")
     assert [part.points for part in load("first").parts] == [15, 10, 8.33]
-    assert version("first") != before
+    assert mark_version("first") != before
     with notebook() as session:
         session.run_cells(course.lab("first").solved, "given", "solution")
         assert session.run("check('first')").score == 33.33
 
 
 def test_the_version_of_a_lab_changes_with_any_of_its_files(course: Course) -> None:
-    before = version("first")
+    before = mark_version("first")
     (course.lab("first").folder / "helper.py").write_text("LIMIT = 1")
-    assert version("first") != before
+    assert mark_version("first") != before
 
 
 def test_a_copy_of_a_course_has_its_solutions_but_no_learners_work(

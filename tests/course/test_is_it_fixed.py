@@ -87,7 +87,7 @@ def test_a_failure_outlives_the_kernel_but_not_a_change_of_the_lab(course, sessi
     fail_with_a_rare_seed(session)
     session.run(f"del {FAILURES_VARIABLE}")
     assert session.run("check('first')").score == 0
-    (course.lab("first").folder / "checks.py").write_text(f"{CHECKS}\n# corrected\n")
+    (course.lab("first").folder / "checks.py").write_text(f"{CHECKS}\nCORRECTED = True\n")
     assert session.run("check('first')").score == 10
 
 

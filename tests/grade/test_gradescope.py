@@ -30,7 +30,14 @@ PART = {
     "message": "holds",
     "seed": None,
 }
-GRADE = {"exercise": "echo", "score": 3, "message": "", "notes": [], "parts": [PART]}
+GRADE = {
+    "version": "0.1.0/5d41402a",
+    "exercise": "echo",
+    "score": 3,
+    "message": "",
+    "notes": [],
+    "parts": [PART],
+}
 
 
 def export(*arguments: object) -> None:

@@ -37,7 +37,10 @@ def test_a_bug_that_only_the_search_finds_is_confirmed_and_can_be_replayed() -> 
     made, page = graded(wrong("n == 250"))
     assert (made.status, made.score, made.notes, made.search_runs) == ("wrong", 3, [], 151)
     seed = made.parts[-1].seed
-    assert f'check("echo", part="adversary", seed={seed})' in unescape(page) and "<iframe" in page
+    assert (
+        f'check("echo", part="adversary", seed={seed}, version=' in unescape(page)
+        and "<iframe" in page
+    )
     assert checked(wrong("n == 250"), seed=seed).parts[-1].message == made.parts[-1].message
 
 

@@ -84,7 +84,7 @@ def results(grade: Json, notes: list[str]) -> Json:
     """Convert an entry of `grades.json` to Gradescope's format, adding `notes` for the student."""
     lines = [ended(text) for text in (grade["message"], *notes, *grade["notes"]) if text]
     tests = [
-        _test_entry(part, grade["exercise"], number)
+        _test_entry(part, grade["exercise"], grade["version"], number)
         for number, part in enumerate(grade["parts"], 1)
     ]
     if grade["score"] is None:
@@ -119,10 +119,10 @@ def _results_json(score: float, output: str, tests: list[Json], *, graded: bool)
     }
 
 
-def _test_entry(part: Json, lab: str, number: int) -> Json:
+def _test_entry(part: Json, lab: str, version: str, number: int) -> Json:
     test = {"number": str(number), "name": part["title"], "output": ended(part["message"])}
     if part["seed"] is not None and not part["passed"]:
-        call = f'check("{lab}", part="{part["name"]}", seed={part["seed"]})'
+        call = f'check("{lab}", part="{part["name"]}", seed={part["seed"]}, version="{version}")'
         test["output"] += (
             f"\n\nTo reproduce and watch this run, execute this in your notebook:\n    {call}"
         )

@@ -1,0 +1,115 @@
+"""The version of a lab, and the warnings when a student's checks are not the instructor's."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from labkit.catalog import Course, CourseError, read_course, use_course
+from labkit.course import handout
+from labkit.course.manifest import read_manifest
+from labkit.course.versions import lab_version, mark_version
+from tests.harness.courses import Notebook, labkit, notebook, replace_in
+
+ONE_RUN = "check('first', part='quiet', seed=0)"
+
+
+def version_in(folder: Path, name: str = "first") -> str:
+    course = read_course(folder)
+    return lab_version(course, course.lab(name))
+
+
+def correct_the_checks(course: Course) -> None:
+    replace_in(course.lab("first").folder / "checks.py", "SETTLE_TIME = 1.0", "SETTLE_TIME = 1.5")
+
+
+def replay_line(course: Course, copy: Course, part: str = "quiet") -> str:
+    use_course(course.root)
+    version = mark_version("first")
+    use_course(copy.root)
+    return f"check('first', part={part!r}, seed=0, version={version!r})"
+
+
+@pytest.fixture
+def copy(course: Course, tmp_path: Path) -> Course:
+    """A student's folder, as the current course."""
+    handout.write(course, tmp_path / "handout")
+    return use_course(tmp_path / "handout")
+
+
+@pytest.fixture
+def session(course: Course, copy: Course) -> Iterator[Notebook]:
+    with notebook() as session:
+        session.run_cells(course.lab("first").solved, "given", "solution")
+        yield session
+
+
+def test_a_lab_has_one_version_in_the_source_and_in_a_handout_without_answers(course, tmp_path):
+    labkit("lab", "new", "second")
+    replace_in(course.file, 'name = "second"', 'name = "second"\nbuilds_on = ["first"]')
+    handout.write(use_course(course.root), tmp_path / "handout")
+    recorded = read_manifest(tmp_path / "handout").labs["second"]
+    assert recorded == version_in(course.root, "second")
+    assert recorded == version_in(tmp_path / "handout", "second")
+
+
+def test_prose_and_line_endings_do_not_change_a_version(course):
+    before = version_in(course.root)
+    checks = course.lab("first").folder / "checks.py"
+    replace_in(checks, "# virtual seconds", "\n\n# Seconds")
+    replace_in(checks, "Send ever larger numbers", "Send\n    growing numbers")
+    checks.write_bytes(checks.read_bytes().replace(b"\n", b"\r\n"))
+    checks.with_name("notes.md").write_text("Read this first.")
+    assert version_in(course.root) == before
+
+
+def test_code_in_another_lab_counts_only_if_it_is_imported(course):
+    labkit("lab", "new", "second")
+    shared = read_course(course.root).lab("second").folder / "shared.py"
+    before = version_in(course.root)
+    shared.write_text("LIMIT = '#1'")
+    assert version_in(course.root) == before
+
+    (course.lab("first").folder / "rules.py").write_text("from ..second.shared import LIMIT")
+    before = version_in(course.root)
+    shared.write_text("LIMIT = '#2'")
+    assert version_in(course.root) != before
+
+
+def test_a_students_own_files_cause_no_warning(course, copy, session):
+    (copy.lab("first").folder / "scratch.py").write_text("x = 1")
+    assert session.run(ONE_RUN).version_warning == ""
+    assert session.run(replay_line(course, copy)).version_warning == ""
+
+
+def test_edited_checks_are_named_in_text_and_html(copy, session):
+    correct_the_checks(copy)
+    for shown in session.run(ONE_RUN)._repr_mimebundle_().values():
+        assert "in exercises/first/checks.py, and the grader uses" in shown
+
+
+def test_a_kernel_that_loaded_the_checks_before_they_changed_asks_for_a_restart(copy, session):
+    session.run(ONE_RUN)
+    correct_the_checks(copy)
+    assert "still runs the old checks" in session.run(ONE_RUN).version_warning
+
+
+def test_another_labkit_is_reported_by_check_and_submit(course, session, monkeypatch):
+    monkeypatch.setattr("labkit.__version__", "0.0.1")
+    submit = f"submit('first', {str(course.lab('first').notebook)!r})"
+    session.run("from labkit.course import submit")
+    for call in (ONE_RUN, submit):
+        assert "runs labkit 0.0.1, but your handout" in session.run(call).version_warning
+
+
+def test_a_replay_line_names_both_versions_even_if_its_part_is_new(course, copy, session):
+    correct_the_checks(course)
+    both = f"version {version_in(course.root)} of first, but you have {version_in(copy.root)}"
+    assert both in session.run(replay_line(course, copy)).version_warning
+    with pytest.raises(CourseError, match=both):
+        session.run(replay_line(course, copy, part="new"))
+
+
+def test_a_truncated_version_is_refused(session):
+    with pytest.raises(CourseError, match="Copy the whole line"):
+        session.run("check('first', seed=0, version='0.1')")
