@@ -1,65 +1,133 @@
 """`labkit start`."""
 
+import errno
 import os
+from contextlib import suppress
 from pathlib import Path
 
 import click
 
-from labkit.catalog import read_course
+from labkit.catalog import CourseError, read_course
+from labkit.catalog.course import FILE
 from labkit.catalog.importer import VARIABLE
 from labkit.cli.options import reporting_errors
-from labkit.course import self_study
-from labkit.course.generated import Changes
+from labkit.course import self_study, updates
 from labkit.course.release import START
+from labkit.course.updates.sources import is_url
+from labkit.course.updates.state import SELF_STUDY
+from labkit.errors import LabkitError
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
 @click.argument("arguments", metavar="[DIR] [JUPYTERLAB OPTIONS]", nargs=-1, type=click.UNPROCESSED)
 @click.option(
+    "--from",
+    "source",
+    metavar="HANDOUT",
+    help="Your instructor's handout: a folder, a zip, or the URL of a zip. It is remembered.",
+)
+@click.option(
+    "--force", is_flag=True, help="Accept an older handout, or another course's. Your work is kept."
+)
+@click.option(
     "--no-lab", is_flag=True, help="Create or update the folder, but do not open JupyterLab."
 )
-def start(arguments: tuple[str, ...], no_lab: bool) -> None:
-    """Copy the course into DIR, and open JupyterLab on its start page.
+def start(arguments: tuple[str, ...], source: str | None, force: bool, no_lab: bool) -> None:
+    """Create or update your copy of the course in DIR, and open it in JupyterLab.
 
-    Run it again to continue. That updates the checks and the notebooks that you have not changed,
-    and never overwrites your work. If DIR is a folder that your instructor handed out, it is opened
-    as it is.
+    Run it again to continue. That fetches new weeks and corrections, and never loses your work: a
+    notebook that you have started gets the new text with your answers in place, and a backup.
+    Without --from, a new folder gets the course that comes with labkit.
 
-    The default for DIR is the handout or copy that you are in, and otherwise labkit-work. Further
-    options, such as --port=8890 or --no-browser, go to JupyterLab.
+    The default for DIR is the copy that you are in, and otherwise labkit-work. Further options,
+    such as --port=8890 or --no-browser, go to JupyterLab.
     """
     with reporting_errors():
         if arguments and not arguments[0].startswith("-"):
             folder = Path(arguments[0]).expanduser().resolve()
             lab_options = arguments[1:]
         else:
-            folder = self_study.default_folder(Path.cwd())
+            folder = self_study.default_folder(Path.cwd().resolve())
             lab_options = arguments
-        is_new = not (folder / self_study.ORIGIN).exists()
-        changes = self_study.prepare(folder)
-        title = read_course(folder).title
+        if source and not is_url(source):
+            source = str(Path(source).expanduser().absolute())
 
-    if changes is not None and is_new:
-        click.echo(f'Copied the course "{title}" into {folder}. Your work is saved there.')
-    elif changes is not None:
-        _report_update(folder, changes)
+        was_interrupted = updates.undo_interrupted_update(folder)
+        if was_interrupted:
+            click.echo("The last update was interrupted, and has been undone.")
+        is_new = not (folder / FILE).exists()
+        if is_new and was_interrupted and not source:
+            raise CourseError(f"{folder} has no course yet. Repeat the command that created it.")
+
+        usual_source = updates.remembered_source(folder)
+        if is_new:
+            _update(folder, source or usual_source or self_study.default_source(folder), force)
+        elif source and (no_lab or source != usual_source):
+            _update(folder, source, force)
+        else:
+            _update_if_possible(folder, usual_source, force)
+        read_course(folder)  # raises if the folder is unusable
+
     if not no_lab:
         click.echo(f"Opening JupyterLab in {folder}. To stop it, press Ctrl-C twice.")
         _open_lab(folder, lab_options)
 
 
-def _report_update(folder: Path, changes: Changes) -> None:
-    if updated_count := len(changes.written) + len(changes.removed):
-        click.echo(f"Updated {updated_count} of the files in {folder}.")
+def _update(folder: Path, source: str, force: bool) -> None:
+    """Create or update a folder, and say what is new, or raise `CourseError`."""
+    is_self_study = source.startswith(SELF_STUDY)
+    origin = self_study.course_folder(source) if is_self_study else source
+    try:
+        if is_self_study:
+            files = self_study.build(source, folder)
+        elif not is_url(source) and Path(source).resolve() == folder:
+            raise CourseError("That is the folder itself. Name another folder to work in.")
+        else:
+            files = updates.fetch(source)
+        report = updates.apply_update(folder, files, source=source, force=force)
+    except (LabkitError, OSError) as error:
+        raise CourseError(
+            f"Could not get the course from {origin}\n{_explain(error)}\n"
+            f"Nothing in {folder} was changed."
+        ) from None
+
+    if report.is_first:
+        title = read_course(folder).title
+        click.echo(f'Copied the course "{title}" into {folder}. Your work is saved there.')
+    elif report.lines():
+        click.echo(f"Updated {folder} from {origin}")
     else:
-        click.echo(f"No file in {folder} was replaced.")
-    if changes.conflicts:
-        click.echo(
-            "You have changed these files, so they were kept, although the course has changed "
-            "them too:"
-        )
-        click.echo("\n".join(f"  {name}" for name in changes.conflicts))
-        click.echo("To get the course's version of one, rename yours and run `labkit start` again.")
+        click.echo(f"{folder} is up to date with {origin}")
+    _print_report(report)
+
+
+def _update_if_possible(folder: Path, source: str, force: bool) -> None:
+    """Try to update a folder. No failure keeps the student from their work."""
+    if not source:
+        click.echo(f"{folder} does not know where its updates come from. Say so with --from.")
+        return
+    try:
+        _update(folder, source, force)
+    except CourseError as error:
+        click.echo(str(error), err=True)
+        click.echo("You can work with what you have. To use another handout, add --from.", err=True)
+        with suppress(LabkitError, OSError):  # as in a read-only folder; the next start tries again
+            _print_report(updates.repair(folder))
+
+
+def _explain(error: Exception) -> str:
+    if not isinstance(error, OSError):
+        return str(error)
+    if error.errno in (errno.ENOSPC, errno.EDQUOT):
+        return "The disk is full. Free some space, and try again."
+    return f"{error}. Check that the files are accessible, and not open in another program."
+
+
+def _print_report(report: updates.UpdateReport) -> None:
+    for line in report.lines():
+        click.echo(f"  {line}")
+    if report.rewrote_notebooks:
+        click.echo("  If a notebook is still open, close it and open it again, with a new kernel.")
 
 
 def _open_lab(folder: Path, options: tuple[str, ...]) -> None:

@@ -12,6 +12,7 @@ import hashlib
 import json
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -140,13 +141,20 @@ def encode_notebook(notebook: dict[str, Any]) -> bytes:
     return f"{text}\n".encode(errors="backslashreplace")
 
 
+def is_as_released(notebook_id: str, content: bytes) -> bool:
+    """Return whether a notebook is still exactly the original that it names."""
+    with suppress(CourseError):
+        return digest(content) in map(digest, _with_original(notebook_id, "", content).values())
+    return False
+
+
 def _with_original(notebook_id: str, path: str, content: bytes) -> dict[str, bytes]:
     """Return a notebook that names its original, and that original."""
     try:
         notebook = json.loads(content)
         metadata = notebook["metadata"].setdefault("labkit", {})
         metadata.pop("original", None)
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         raise CourseError(f"{path} is not a valid notebook. Repair or remove it.") from None
     original = f"{originals_prefix(notebook_id)}{digest(encode_notebook(notebook))}.json"
     metadata["original"] = original

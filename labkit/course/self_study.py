@@ -1,18 +1,18 @@
-"""A learner's own copy of a course, which `labkit start` creates and keeps up to date."""
+"""Where a learner's folder is, and where its handout comes from if no instructor provides one."""
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 
-from labkit.catalog import stock_folder, use_course
+from labkit.catalog import CourseError, stock_folder, use_course
 from labkit.catalog.course import FILE
 from labkit.course import handout, release
-from labkit.course.generated import Changes
+from labkit.course.generated import Files
+from labkit.course.manifest import MANIFEST, read_manifest
+from labkit.course.updates.state import SELF_STUDY
 
 DEFAULT_FOLDER = "labkit-work"
-# This file marks a folder as a self-study copy. It holds the path of the course that was copied,
-# and is empty for the stock course.
-ORIGIN = ".labkit-origin"
 
 
 def default_folder(here: Path) -> Path:
@@ -29,39 +29,36 @@ def default_folder(here: Path) -> Path:
     return course
 
 
-def prepare(folder: Path) -> Changes | None:
-    """Create or update a self-study copy, without overwriting any file that the learner changed.
+def default_source(folder: Path) -> str:
+    """Return the source of a new copy: the course that contains it, or else the stock course."""
+    course = _enclosing_course(folder)
+    if course and _is_source(course):
+        return f"{SELF_STUDY}{course}"
+    return SELF_STUDY
 
-    A new copy is made from the course whose source contains `folder`, or else from the stock
-    course.
 
-    Returns:
-        The changes, or None if `folder` was left alone because it is an instructor's handout or
-        another course, or because its source has gone.
+def course_folder(source: str) -> Path:
+    """Return the folder of the course that a self-study copy's source names."""
+    path = source.removeprefix(SELF_STUDY)
+    return Path(path).resolve() if path else stock_folder()
+
+
+def build(source: str, folder: Path) -> Files:
+    """Build the handout for the self-study copy in `folder`.
 
     Raises:
-        CourseError: The folder holds other files.
-        OSError: The folder cannot be written.
+        CourseError: The course is missing or unusable.
     """
-    folder = folder.resolve()
-    if (folder / ORIGIN).is_file():
-        origin = (folder / ORIGIN).read_text("utf-8").strip()
-    elif (folder / FILE).exists():
-        return None
-    else:
-        course = _enclosing_course(folder)
-        origin = str(course) if course and _is_source(course) else ""
-
-    source = Path(origin) if origin else stock_folder()
-    if not (source / FILE).is_file():
-        return None
-    return handout.write(
-        use_course(source),
-        folder,
-        self_study=True,
-        hide_answers=True,
-        extra={ORIGIN: origin.encode()},
-    )
+    course = course_folder(source)
+    if not (course / FILE).is_file():
+        raise CourseError("That course no longer exists.")
+    # Building runs the course's code, so a folder that someone sent must not supply its own.
+    if source != SELF_STUDY and course.is_relative_to(folder):
+        raise CourseError("A folder cannot be updated from a course inside it.")
+    previous = None
+    with suppress(CourseError):  # The update replaces a damaged manifest.
+        previous = read_manifest(folder)
+    return handout.build(use_course(course), self_study=True, hide_answers=True, previous=previous)
 
 
 def _enclosing_course(folder: Path) -> Path | None:
@@ -73,4 +70,4 @@ def _enclosing_course(folder: Path) -> Path | None:
 
 def _is_source(course: Path) -> bool:
     """Return whether a course's folder is the author's original rather than a copy for learners."""
-    return (course / release.MANIFEST).exists()
+    return (course / release.MANIFEST).exists() and not (course / MANIFEST).exists()

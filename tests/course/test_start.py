@@ -16,6 +16,7 @@ from labkit.catalog import read_course
 from labkit.cli import main
 from labkit.course import handout, release, scaffold
 from labkit.course.prerequisites import is_available
+from tests.harness.courses import replace_in
 from tests.harness.lab import free_port
 
 NOTEBOOK = "exercises/first/first.ipynb"
@@ -52,23 +53,22 @@ def test_a_copy_has_only_prerequisite_answers_and_hides_them(source: Path) -> No
     assert is_available(copy.labs[0]) and not (copy.root / "solutions").exists()
 
 
-def test_a_second_start_updates_all_but_the_learners_work(
+def test_a_second_start_updates_the_copy_and_keeps_the_learners_work(
     source: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     start()
     copy = source / "labkit-work"
-    (copy / NOTEBOOK).write_text("my work")
+    replace_in(copy / NOTEBOOK, "# YOUR CODE HERE", "mine = 1")
     (copy / "notes.txt").write_text("my notes")
     (source / CHECKS).write_text((source / CHECKS).read_text() + "# corrected\n")
     for lab in read_course(source).labs:
         lab.solved.write_text(lab.solved.read_text().replace("largest number", "greatest number"))
     monkeypatch.chdir(copy / "exercises")
     result = start()
-    assert result.exit_code == 0 and NOTEBOOK in result.output and "rename yours" in result.output
-    assert [(copy / name).read_text() for name in (NOTEBOOK, "notes.txt")] == [
-        "my work",
-        "my notes",
-    ]
+    assert result.exit_code == 0 and "Changed: lab first, lab second." in result.output
+    assert "mine = 1" in (copy / NOTEBOOK).read_text()
+    assert "greatest number" in (copy / NOTEBOOK).read_text()
+    assert (copy / "notes.txt").read_text() == "my notes"
     assert "# corrected" in (copy / CHECKS).read_text()
     assert "greatest number" in (copy / "exercises/second/second.ipynb").read_text()
 

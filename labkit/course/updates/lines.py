@@ -1,0 +1,101 @@
+"""A three-way merge of the lines of one cell.
+
+Unlike Git, it accepts changes to adjacent lines, because that is the usual case here: the course
+corrects a docstring, and the student has replaced the placeholder directly below it.
+"""
+
+import ast
+import re
+import warnings
+from collections import Counter
+from difflib import SequenceMatcher
+from typing import NamedTuple
+
+from labkit.catalog import cells
+
+_DEFINITION = re.compile(r"\s*(?:async def|def|class) (\w+)")
+_PLACEHOLDER_LINES = (cells.COMMENT, cells.RAISE, cells.ELLIPSIS)
+
+
+class _Edit(NamedTuple):
+    """Replaces the original's lines from `start` up to, but excluding, `end`."""
+
+    start: int
+    end: int
+    lines: list[str]
+
+
+def merge_lines(original: str, students: str, courses: str) -> str | None:
+    """Apply both sides' changes to the original text, or return None if they overlap."""
+    original_lines = original.split("\n")
+    edits = _edits(original_lines, courses.split("\n"))
+    edits += [edit for edit in _edits(original_lines, students.split("\n")) if edit not in edits]
+    # Of two insertions at one place, the more deeply indented one continues the block above.
+    edits.sort(key=lambda edit: (edit.start, edit.end, -_indentation(edit.lines)))
+
+    merged = []
+    position = 0
+    for edit in edits:
+        if edit.start < position:
+            return None
+        merged += original_lines[position : edit.start]
+        merged += edit.lines
+        position = edit.end
+    return "\n".join(merged + original_lines[position:])
+
+
+def merge_code(original: str, students: str, courses: str) -> str | None:
+    """Like `merge_lines`, but also return None if the result would break the student's code."""
+    merged = merge_lines(original, students, courses)
+    if merged is None:
+        return None
+    if _is_python(students) and not _is_python(merged):
+        return None
+    # If both sides have added the same method, the course's stub might hide the student's answer.
+    expected_definitions = _definitions(students) | _definitions(courses)
+    if _definitions(merged) - expected_definitions:
+        return None
+    return merged
+
+
+def _edits(original: list[str], changed: list[str]) -> list[_Edit]:
+    matcher = SequenceMatcher(a=_comparable(original), b=_comparable(changed), autojunk=False)
+    return [
+        _Edit(start, end, changed[changed_start:changed_end])
+        for operation, start, end, changed_start, changed_end in matcher.get_opcodes()
+        if operation != "equal"
+    ]
+
+
+def _comparable(lines: list[str]) -> list[tuple[str, str]]:
+    """Pair each placeholder with its function's name.
+
+    All placeholders look alike. If a diff confused two, an answer would move to another function.
+    """
+    keys = []
+    function = ""
+    for line in lines:
+        if definition := _DEFINITION.match(line):
+            function = definition[1]
+        owner = function if line.strip() in _PLACEHOLDER_LINES else ""
+        keys.append((owner, line.rstrip()))
+    return keys
+
+
+def _indentation(lines: list[str]) -> int:
+    first_line = next((line for line in lines if line.strip()), "")
+    return len(first_line) - len(first_line.lstrip())
+
+
+def _definitions(source: str) -> Counter[str]:
+    matches = map(_DEFINITION.match, source.split("\n"))
+    return Counter(match[1] for match in matches if match)
+
+
+def _is_python(source: str) -> bool:
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            ast.parse(cells.python_only(source))
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return False
+    return True
