@@ -10,6 +10,7 @@ from labkit.catalog import current_course
 from labkit.cli.options import course_option, reporting_errors
 from labkit.course.handout import KEY
 from labkit.grade.gradescope.export import write
+from labkit.grade.internals import exposure_warning
 
 
 @click.group()
@@ -46,3 +47,5 @@ def gradescope(name: str, out: Path | None, key: Path | None) -> None:
     write(course, course.lab(name), read_key(key or course.root / KEY), target)
     click.echo(f"Wrote {target}. It contains the course's key: keep it from students.")
     click.echo(f"Upload it to a programming assignment with {points:g} autograder points.")
+    if warning := exposure_warning(course, course.lab(name)):
+        click.secho(f"WARNING: {warning}.", fg="red", err=True)

@@ -22,6 +22,7 @@ from labkit.grade.directory import Directory
 from labkit.grade.gradebook import FILE, Attempt, Gradebook
 from labkit.grade.grader import earlier_answers, lowered_runs
 from labkit.grade.grades import INFRASTRUCTURE, Submission, Verdict
+from labkit.grade.internals import exposure_warning
 from labkit.grade.marks import Mark, count_statuses, policies_of
 from labkit.grade.policies import Policies, parse_deadline
 from labkit.grade.reports import write_reports
@@ -144,6 +145,7 @@ def grade(**arguments: Any) -> None:
         marks = [mark for mark in marks if mark.lab in graded_labs]
         for lab in sorted(graded_labs):
             warnings += _excuse_warnings(book, lab, marks)
+            warnings.append(exposure_warning(course, course.lab(lab)))
 
     _summarize(marks, earlier_attempts, out, tasks)
     for warning in (*warnings, lowered_runs(options.seeds)):
@@ -358,6 +360,9 @@ def _print_special_cases(marks: Sequence[Mark]) -> None:
     review_lines = [
         f"{_student_label(mark)}: {'; '.join(mark.review)}" for mark in marks if mark.review
     ]
+    for number in sorted({mark.cluster for mark in marks if mark.cluster}):
+        students = [_student_label(mark) for mark in marks if mark.cluster == number]
+        review_lines.append(f"similar code, cluster {number}: {'; '.join(students)}")
     adjustment_lines = [
         f"{_student_label(mark)}: {_format_outcome(mark.verdict)} -> {_format_score(mark.score)}"
         for mark in marks

@@ -16,6 +16,7 @@ from labkit.course.versions import mark_version
 from labkit.grade import similarity
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
 from labkit.grade.grades import UNSCORED, Evidence, Job, PartGrade, Result, Verdict
+from labkit.grade.internals import internals_used
 from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.program import EARLIER
 from labkit.grade.recordings import with_recording
@@ -111,6 +112,7 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
         ambiguous=program.ambiguous or bool(program.objections),
         ran=outcome.result is not None,
         parts=_part_grades(exercise, outcome.result),
+        internals=internals_used(program.cells, program.given),
         events=outcome.events,
         seconds=round(time.monotonic() - started_at, 3),
         cpu=round(outcome.cpu, 3),

@@ -58,6 +58,7 @@ class Verdict(msgspec.Struct, kw_only=True):
     ambiguous: bool = False
     ran: bool = False  # whether its cells ran, so that the parts could be judged
     parts: list[PartGrade] = []
+    internals: list[str] = []  # what the code uses of labkit's or Python's internals, and where
     events: int = 0
     seconds: float = 0.0
     # seconds of processor time, without the start of the sandbox, which all submissions share

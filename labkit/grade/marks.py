@@ -26,7 +26,7 @@ class Mark:
         extension: The deadline that replaces the lab's for this student, if any.
         on_roster: Whether the roster lists the student, or None if there is no roster.
         stale: Whether the lab or labkit has changed since the attempt was graded.
-        similar: A remark for the teaching staff if the code resembles a reference answer.
+        cluster: The number, from 1, of the lab's cluster of similar code that this code is in.
         findings: Reasons for review that the verdict does not show. Only staff see them.
         page: The feedback page's path within the gradebook's folder.
     """
@@ -44,7 +44,7 @@ class Mark:
     stale: bool = False
     adjustments: list[Adjustment] = field(default_factory=list)
     defences: list[Defence] = field(default_factory=list)
-    similar: str = ""
+    cluster: int | None = None
     findings: list[str] = field(default_factory=list)
     page: str = ""
 
@@ -97,6 +97,9 @@ class Mark:
         If the score was overridden by hand, doubts about the autograder's score are left out.
         """
         reasons = list(self.findings)
+        if self.verdict.internals:
+            uses = ", ".join(self.verdict.internals)
+            reasons.append(f"the code touches the internals of labkit or Python: {uses}")
         if self.excused:
             return reasons
         if self.on_roster is False:

@@ -28,6 +28,7 @@ from labkit.explore.counterexample_view import (
 from labkit.explore.guide import folded_guide_html
 from labkit.grade.gradebook import Gradebook
 from labkit.grade.grades import Evidence, PartGrade
+from labkit.grade.internals import exposure_warning
 from labkit.grade.marks import Mark, count_statuses
 from labkit.grade.similarity import Similarity
 
@@ -35,8 +36,7 @@ TEMPLATES = Path(__file__).with_name("templates")
 
 # How much `class.html` shows for each lab.
 MAX_FAILURES = 3  # common failures, each with a replay
-MAX_PAIRS = 40  # pairs of similar programs
-MAX_PAIRS_WITH_CODE = 10  # pairs whose code is shown too
+MAX_CLUSTERS_WITH_CODE = 10  # clusters of similar programs whose closest two are shown
 EXAMPLE_CANDIDATES = 5  # students whose counterexamples are compared, to show the shortest
 HISTOGRAM_BINS = 10  # Full marks get one more bin of their own.
 
@@ -144,7 +144,9 @@ def class_page(
         _lab_summary(book, lab, lab_marks, similar.get(lab, Similarity([], {})))
         for lab, lab_marks in marks.items()
     ]
-    return _environment().get_template("class.html.j2").render(title=course.title, labs=labs)
+    warnings = {lab.name: exposure_warning(course, lab) for lab in course.labs}
+    template = _environment().get_template("class.html.j2")
+    return template.render(title=course.title, labs=labs, warnings=warnings)
 
 
 def _lab_summary(
@@ -153,17 +155,6 @@ def _lab_summary(
     """Compute what the template of the overview shows for one lab."""
     scores = [mark.score for mark in marks if mark.score is not None]
     max_points = max(mark.verdict.max for mark in marks)
-
-    mark_of = {mark.student: mark for mark in marks}
-    pairs = [
-        (share, mark_of[first], mark_of[second])
-        for share, first, second in similar.pairs[:MAX_PAIRS]
-    ]
-    code = {}
-    for _, first, second in pairs[:MAX_PAIRS_WITH_CODE]:
-        code[first.student] = book.evidence(first.result).code
-        code[second.student] = book.evidence(second.result).code
-    closest_first = sorted(similar.references, key=similar.references.__getitem__, reverse=True)
 
     return {
         "name": lab,
@@ -182,11 +173,27 @@ def _lab_summary(
         "late": [mark for mark in marks if mark.late],
         "provisional": sum(mark.verdict.provisional for mark in marks),
         "failures": _common_failures(book, marks),
-        "pairs": pairs,
-        "more_pairs": len(similar.pairs) > MAX_PAIRS,
-        "code": code,
-        "copies": [mark_of[student] for student in closest_first],
+        "clusters": _cluster_summaries(book, marks, similar),
     }
+
+
+def _cluster_summaries(
+    book: Gradebook, marks: Sequence[Mark], similar: Similarity
+) -> list[dict[str, Any]]:
+    mark_of = {mark.student: mark for mark in marks}
+    summaries = []
+    for number, cluster in enumerate(similar.clusters, 1):
+        closest_marks = []
+        if number <= MAX_CLUSTERS_WITH_CODE:
+            closest_marks = [mark_of[student] for student in cluster.students[:2]]
+        summary = {
+            "marks": [mark for mark in marks if mark.cluster == number],
+            "size": len(cluster.students),
+            "share": cluster.share,
+            "code": [(mark, book.evidence(mark.result).code) for mark in closest_marks],
+        }
+        summaries.append(summary)
+    return summaries
 
 
 def _histogram(scores: Sequence[float], max_points: float) -> list[int]:

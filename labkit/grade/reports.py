@@ -119,15 +119,23 @@ def _safe_file_name(student: str) -> str:
 def _compare_programs(
     book: Gradebook, course: Course, lab: str, marks: Sequence[Mark]
 ) -> similarity.Similarity:
-    """Compare a lab's programs, and add a remark to each mark whose code resembles a reference."""
-    programs = {
-        mark.student: book.tokens(mark.attempt.result) for mark in marks if mark.attempt is not None
-    }
-    similar = similarity.compare(course, course.lab(lab), programs)
+    """Compare a lab's programs, and record on each mark what its code resembles."""
+    # A group's members share one result, which is compared once, under the first member's id.
+    authors: dict[int, list[Mark]] = defaultdict(list)
     for mark in marks:
-        if mark.student in similar.references:
-            share, reference = similar.references[mark.student]
-            mark.similar = f"{share:.0%} of the code matches {reference}"
+        if mark.result is not None:
+            authors[mark.result].append(mark)
+    marks_of = {members[0].student: members for members in authors.values()}
+    programs = {student: book.tokens(members[0].result) for student, members in marks_of.items()}
+
+    similar = similarity.compare(course, course.lab(lab), programs)
+    for student, (share, reference) in similar.references.items():
+        for mark in marks_of[student]:
+            mark.findings.append(f"{share:.0%} of the code matches {reference}")
+    for number, cluster in enumerate(similar.clusters, 1):
+        for student in cluster.students:
+            for mark in marks_of[student]:
+                mark.cluster = number
     return similar
 
 
@@ -138,9 +146,9 @@ def _json_row(mark: Mark) -> dict[str, Any]:
     submitted_at = ""
     if submission.time is not None:
         submitted_at = datetime.fromtimestamp(submission.time, UTC).isoformat(" ", "seconds")
-    notes = list(verdict.notes)
-    if mark.similar:
-        notes.append(mark.similar)
+    review = mark.review
+    if mark.cluster:
+        review.append(f"similar code, cluster {mark.cluster}")
 
     return {
         "student": mark.student,
@@ -158,8 +166,7 @@ def _json_row(mark: Mark) -> dict[str, Any]:
         "attempts": mark.attempt.number if mark.attempt else 0,
         "defence": mark.defence,
         "adjustments": msgspec.to_builtins(mark.adjustments),
-        "review": mark.review,
-        "notes": notes,
+        "review": review,
         "feedback": mark.page,
     }
 

@@ -8,21 +8,45 @@ Similarity is evidence for a person, and never changes a mark.
 """
 
 import ast
+import functools
 import io
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from labkit.authoring.variants import read_variants
 from labkit.catalog import Course, CourseError, Lab, cells
 
+if TYPE_CHECKING:
+    from numpy import float32
+    from numpy.typing import NDArray
+
+PROTOCOLS = Path(__file__).parents[1] / "protocols"
 K = 25  # the length of a k-gram, in characters of tokenized code; copydetect's default
-MIN_SHARE = 0.5  # Two programs are listed if at least this share of fingerprints is common.
+# Two programs are listed if at least this share of fingerprints is common. The stock course's
+# correct programs have at most 0.4 of theirs in common with a reference protocol.
+MIN_SHARE = 0.5
+# Padding lowers a copy's own share, so containing most of a reference counts too. But an honest
+# answer may contain most of a tiny one, so this many fingerprints (about 30 lines) must be common.
+MIN_PASTED_FINGERPRINTS = 400
 MIN_FINGERPRINTS = 60  # Programs with fewer are alike by chance, and are not compared.
 MAX_LENGTH = 50_000  # how many characters of a program are compared
-MAX_PAIRS = 1000  # how many of the most similar pairs are kept
 BLOCK_SIZE = 2048  # fingerprints in one matrix product, which bounds the memory used
+
+
+@dataclass(frozen=True)
+class SimilarPrograms:
+    """A cluster of programs, each of which is similar to at least one other.
+
+    Attributes:
+        students: Their authors, beginning with the two whose programs are closest.
+        share: How much those two have in common.
+    """
+
+    students: list[str]
+    share: float
 
 
 @dataclass(frozen=True)
@@ -30,12 +54,12 @@ class Similarity:
     """The result of comparing the programs of one lab.
 
     Attributes:
-        pairs: The similar programs as (share, student, student), most similar first.
+        clusters: The clusters of similar programs, most similar first.
         references: For each student whose program is close to one of the course's unreleased
-            answers, the share and the name of the closest.
+            answers or to a reference protocol, the share and the name of the closest.
     """
 
-    pairs: list[tuple[float, str, str]]
+    clusters: list[SimilarPrograms]
     references: dict[str, tuple[float, str]]
 
 
@@ -73,7 +97,7 @@ def _fingerprints(tokenized_code: str) -> set[int]:
 
 
 def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity:
-    """Compare the programs (`tokens` by student) with each other and with the course's answers.
+    """Compare the programs (`tokens` by student) with each other and with the references.
 
     Code that was handed out is ignored: the stubs, the given code and the released answers.
     Programs without a function are not compared: they are plain data, and without their strings,
@@ -87,27 +111,51 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
             if len(own_fingerprints) >= MIN_FINGERPRINTS:
                 fingerprints[student] = own_fingerprints
 
-    answers = {
+    if not fingerprints:
+        return Similarity(clusters=[], references={})
+
+    originals = {
         name: _fingerprints(tokens([source])) - handed_out_fingerprints
         for name, source in _reference_answers(lab).items()
     }
+    for name, protocol in _protocol_fingerprints().items():
+        originals[f"labkit's reference protocol {name}"] = protocol - handed_out_fingerprints
     references = {}
     for student, own_fingerprints in fingerprints.items():
-        shares = [
-            (len(own_fingerprints & answer) / len(own_fingerprints), name)
-            for name, answer in answers.items()
-        ]
-        if any(share >= MIN_SHARE for share, _ in shares):
-            # Among nearly equal shares the first wins, which is the main reference answer.
-            references[student] = max(shares, key=lambda match: round(match[0], 2))
+        if closest := _closest_original(own_fingerprints, originals):
+            references[student] = closest
 
-    def both_match_reference(pair: tuple[float, str, str]) -> bool:
-        _, first, second = pair
-        return first in references and second in references
+    def position(cluster: SimilarPrograms) -> tuple[bool, float]:
+        # Copies of a public answer resemble each other, too, which is no news.
+        return all(student in references for student in cluster.students), -cluster.share
 
-    # Copies of a public answer resemble each other, too, and must not crowd out the other pairs.
-    pairs = sorted(_similar_pairs(fingerprints), key=both_match_reference)
-    return Similarity(pairs, references)
+    return Similarity(clusters=sorted(_clusters(fingerprints), key=position), references=references)
+
+
+def _closest_original(
+    program: set[int], originals: Mapping[str, set[int]]
+) -> tuple[float, str] | None:
+    """Return the share of a program that matches an original, and its name, if any is close."""
+    matches = []
+    for name, original in originals.items():
+        common_count = len(program & original)
+        share = common_count / len(program)
+        is_pasted = common_count >= max(MIN_PASTED_FINGERPRINTS, MIN_SHARE * len(original))
+        if share >= MIN_SHARE or is_pasted:
+            matches.append((share, name))
+    # Among nearly equal shares the first wins, which is the main reference answer.
+    return max(matches, key=lambda match: round(match[0], 2), default=None)
+
+
+@functools.cache
+def _protocol_fingerprints() -> dict[str, set[int]]:
+    """Return the fingerprints of each reference protocol's nodes, which every student can read."""
+    fingerprints: dict[str, set[int]] = {}
+    for file in sorted([*PROTOCOLS.glob("*/nodes.py"), *PROTOCOLS.glob("*/nodes/*.py")]):
+        protocol = file.relative_to(PROTOCOLS).parts[0]
+        tokenized_code = tokens([file.read_text(encoding="utf-8")])
+        fingerprints.setdefault(protocol, set()).update(_fingerprints(tokenized_code))
+    return fingerprints
 
 
 def _handed_out_fingerprints(course: Course, lab: Lab) -> set[int]:
@@ -138,8 +186,32 @@ def _reference_answers(lab: Lab) -> dict[str, str]:
     return {}
 
 
-def _similar_pairs(fingerprints: Mapping[str, set[int]]) -> list[tuple[float, str, str]]:
-    """Return the pairs that share at least `MIN_SHARE` of the shorter program's fingerprints.
+def _clusters(fingerprints: Mapping[str, set[int]]) -> Iterator[SimilarPrograms]:
+    """Yield the connected components of the graph whose edges join similar programs."""
+    import numpy as np
+    from networkx.utils import UnionFind
+
+    students = list(fingerprints)
+    shares = _pairwise_shares(fingerprints)
+    components = UnionFind()
+    for index, row in enumerate(shares):
+        components.union(index, *np.flatnonzero(row >= MIN_SHARE).tolist())
+
+    for component in components.to_sets():
+        if len(component) == 1:
+            continue
+        indexes = sorted(component)
+        first = max(indexes, key=lambda index: shares[index].max())
+        second = int(shares[first].argmax())
+        others = [index for index in indexes if index not in (first, second)]
+        yield SimilarPrograms(
+            students=[students[index] for index in (first, second, *others)],
+            share=float(shares[first, second]),
+        )
+
+
+def _pairwise_shares(fingerprints: Mapping[str, set[int]]) -> "NDArray[float32]":
+    """Return, for each pair of programs, the share of the shorter one's fingerprints in common.
 
     Intersecting every pair of sets is slow for a large class. Instead, let M be the 0/1 matrix with
     a row for each student and a column for each fingerprint. Then `M @ M.T` counts the common
@@ -148,8 +220,6 @@ def _similar_pairs(fingerprints: Mapping[str, set[int]]) -> list[tuple[float, st
     import numpy as np
 
     students = list(fingerprints)
-    if len(students) < 2:
-        return []
 
     # List M's non-zero entries as (row, column). Only a shared fingerprint gets a column.
     fingerprint_counts = np.array(
@@ -172,10 +242,4 @@ def _similar_pairs(fingerprints: Mapping[str, set[int]]) -> list[tuple[float, st
         common_counts += block @ block.T
 
     # Above the diagonal, each pair of different students occurs once.
-    shares = np.triu(common_counts / np.minimum.outer(fingerprint_counts, fingerprint_counts), 1)
-    first_indexes, second_indexes = np.nonzero(shares >= MIN_SHARE)
-    order = np.argsort(-shares[first_indexes, second_indexes], kind="stable")[:MAX_PAIRS]
-    return [
-        (float(shares[first, second]), students[first], students[second])
-        for first, second in zip(first_indexes[order], second_indexes[order], strict=True)
-    ]
+    return np.triu(common_counts / np.minimum.outer(fingerprint_counts, fingerprint_counts), 1)

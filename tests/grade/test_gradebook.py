@@ -97,7 +97,7 @@ def test_a_disguised_copy_is_found_and_untouched_stubs_are_not_paired() -> None:
     found = similarity.compare(
         course, course.lab("raft-election"), {k: similarity.tokens([v]) for k, v in texts.items()}
     )
-    assert [pair[1:] for pair in found.pairs] == [("ann", "bo")]
+    assert [cluster.students for cluster in found.clusters] == [["ann", "bo"]]
     assert {student: name for student, (_, name) in found.references.items()} == dict.fromkeys(
         ("ann", "bo"), "the reference answer"
     )
@@ -107,4 +107,4 @@ def test_answers_that_are_plain_data_are_not_reported_as_copies():
     course = current_course()
     answer = similarity.tokens([lab_suite("choose").solution])
     found = similarity.compare(course, course.lab("choose"), {"ann": answer, "bo": answer})
-    assert not found.pairs and not found.references
+    assert not found.clusters and not found.references

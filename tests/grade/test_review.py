@@ -1,0 +1,99 @@
+"""What needs a person is listed for review, ordinary code is not, and no mark changes."""
+
+from pathlib import Path
+
+import pytest
+
+from labkit.catalog import current_course
+from labkit.grade import similarity
+from labkit.grade.gradebook import Gradebook
+from labkit.grade.grades import Result, Verdict
+from labkit.grade.internals import exposure_warning, internals_used
+from labkit.grade.marks import Mark
+from labkit.grade.reports import write_reports
+from tests.grade import echo
+from tests.grade.test_gradebook import hand_in
+from tests.harness.suites import lab_suite
+
+
+@pytest.mark.parametrize(
+    ("source", "name"),
+    [
+        ("import sys; sys.modules['labkit.grade.search']._search = None", "sys.modules"),
+        ("import linecache; linecache.getlines('earlier lab raft-log')", "linecache.getlines"),
+        ("from sys import modules as peers; peers.get('x')", "sys.modules.get"),
+        ("import sys as s; getattr(s, 'mod' + 'ules')", "sys"),
+        ("from gc import *", "gc.*"),
+        ("from labkit import engine; engine.loop", "labkit.engine.loop"),
+        ("__import__('s' + 'ys')", "__import__"),
+        ("getattr(self.send, '__globals__')", "__globals__"),
+        ("error.__traceback__.tb_frame", "tb_frame"),
+        ("import typing; typing.sys.modules", "sys"),
+        ("self._process.world", "_process"),
+        ("Node.send = None", "a change to labkit.Node"),
+    ],
+)
+def test_a_use_of_internals_is_found(source: str, name: str) -> None:
+    cells = [("given", "from labkit import Node; eval('1')"), ("cell 2", source)]
+    assert internals_used(cells, given=["given"]) == [f"{name} (cell 2, line 1)"]
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "import sys, os; print(sys.maxsize, file=sys.stderr)  # sys.modules",
+        "import re; re.compile('linecache'); signal = code = 1",
+        "def _process(self): self._process(self._log, type(self).__name__, self.__dict__)",
+        "import labkit; labkit.Node",
+    ],
+)
+def test_ordinary_code_is_not_listed(source: str) -> None:
+    assert internals_used([("cell", source)]) == []
+
+
+@pytest.mark.slow
+def test_full_marks_with_internals_are_listed_for_the_staff_only(echo_course: Path) -> None:
+    verdict, page = echo.graded(f"import sys\n{echo.SOLUTION}    size = len(sys.modules)\n")
+    mark = Mark("ann", "", "echo", verdict)
+    (reason,) = mark.review
+    assert mark.score == 4 and "sys.modules" in reason and "touches the internals" not in page
+
+
+@pytest.mark.slow
+def test_a_pasted_reference_protocol_is_found_even_if_it_is_padded() -> None:
+    course = current_course()
+    pasted = (similarity.PROTOCOLS / "tendermint/nodes.py").read_text()
+    padding = [lab_suite(lab).solution for lab in ("raft-snapshots", "sharded-store", "shards")]
+    programs = {
+        "pasted": similarity.tokens([pasted.replace("height", "level")]),
+        "padded": similarity.tokens([pasted, *padding]),
+        "own": similarity.tokens(padding),
+    }
+    references = similarity.compare(course, course.lab("byzantine"), programs).references
+    assert set(references) == {"pasted", "padded"}
+    share, name = references["padded"]
+    assert share < similarity.MIN_SHARE and name == "labkit's reference protocol tendermint"
+
+
+@pytest.mark.slow
+def test_copiers_form_clusters_and_a_declared_group_does_not(tmp_path: Path) -> None:
+    (tmp_path / "groups.csv").write_text("group,student,lab\nred,s8,\nred,s9,\nblue,s0,\nblue,s1,")
+    originals = [
+        similarity.tokens([lab_suite(lab).solution]) for lab in ("shards", "gossip", "bully")
+    ]
+    with Gradebook(tmp_path) as book:
+        for number in range(10):
+            hand_in(book, "code", student=f"s{number}")
+            result = Result(Verdict(status="ok", score=5), tokens=originals[number // 4])
+            book.record(number + 1, "key", result)
+        marks, _ = write_reports(book, current_course(), feedback=False)
+    assert [mark.cluster for mark in marks] == [1, 1, 1, 1, 2, 2, 2, 2, None, None]
+    assert {mark.score for mark in marks} == {5}
+    overview = (tmp_path / "class.html").read_text()
+    assert overview.count("Similar code, cluster") == 2 and "cluster 1: 3 submissions" in overview
+
+
+def test_a_lab_that_builds_on_an_unreleased_answer_gets_a_warning() -> None:
+    course = current_course()
+    assert "raft-log" in exposure_warning(course, course.lab("replicated-store"))
+    assert not exposure_warning(course, course.lab("rpc"))
