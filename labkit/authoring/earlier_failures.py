@@ -54,7 +54,8 @@ def judge_again(
             if plan != Plan(plan.seed):  # No seed reproduces it, so it needs a counterexample.
                 judge.reported_causes.discard(retrial.violation.cause)
             result = part.failed(judge, retrial.failing_run, retrial.runs)
-            return replace(result, retried=" ".join([*accounts[:1], retrial.account]))
+            account = " ".join([*accounts[:1], retrial.account])
+            return replace(result, retried=account, is_standard=False)
         if not failure.is_settled:
             accounts.append(retrial.account)
 

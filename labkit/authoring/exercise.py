@@ -12,6 +12,7 @@ from labkit.authoring.earlier_failures import EarlierFailure, judge_again
 from labkit.authoring.parts import Adversary, Build, Judge, ModelCheckedPart, Part
 from labkit.authoring.python_mistakes import find_mistake, find_shared_state
 from labkit.authoring.result import ExerciseResult, PartResult
+from labkit.authoring.seeds import seeds_from
 from labkit.catalog import CourseError
 from labkit.cluster import Cluster
 from labkit.engine.quiet import noticing
@@ -20,6 +21,10 @@ from labkit.explore.system_model import SystemModel
 from labkit.node import as_node
 
 AnyPart = Part | ModelCheckedPart
+
+# Stands in for the grader's secret in a notebook, so that the further runs cover the same variants
+# of a scenario as the grader's do.
+PUBLIC_SECRET = "submit"
 
 
 def builder(find: Callable[[str], Any], first: str) -> Build:
@@ -42,23 +47,6 @@ def builder(find: Callable[[str], Any], first: str) -> Build:
         return cluster
 
     return build
-
-
-def skipped(part: AnyPart, earlier_results: Iterable[PartResult]) -> PartResult | None:
-    """Return the result of a part that is skipped, or None if the part must be judged.
-
-    Only the adversary is ever skipped, namely after an earlier part has found a violation.
-    """
-    violations = [result for result in earlier_results if result.cause is not None]
-    if not violations or not isinstance(part, Adversary):
-        return None
-    message = (
-        "not run: this part runs only if no other part finds a violation, and "
-        f"{violations[0].name!r} found one"
-    )
-    return PartResult(
-        part.name, part.title, points=0, max=part.points, message=message, runs=0, status="skipped"
-    )
 
 
 def _copy_part(part: AnyPart, **changes: Any) -> AnyPart:
@@ -119,7 +107,7 @@ class Exercise:
         *earlier_parts, last_part = self.parts
         if any(isinstance(part, Adversary) for part in earlier_parts):
             raise LabkitError(
-                "the Adversary must be the last part, because it runs only if the others pass"
+                "the Adversary must be the last part, because the others decide whether it runs"
             )
         if self.model is None and isinstance(last_part, Adversary):
             object.__setattr__(self, "model", last_part.model)
@@ -184,6 +172,35 @@ class Exercise:
         """
         return Judge(build, nodes=self.nodes, model=self.model, lab=self.name, **options)
 
+    def skipped(self, part: AnyPart, earlier_results: Iterable[PartResult]) -> PartResult | None:
+        """Return the result of a part that is skipped, or None if the part must be judged.
+
+        Only the adversary is ever skipped, namely if its classes are known to be incorrect. A
+        program that is merely expensive, or that lacks another task, can still earn its points.
+
+        Args:
+            part: The next part.
+            earlier_results: The results of the parts before it.
+        """
+        if not isinstance(part, Adversary):
+            return None
+        for result in earlier_results:
+            if result.kind not in ("safety", "liveness"):
+                continue
+            # Any class in the failing part may be at fault, so the adversary must run them all.
+            suspects = self.part(result.name).classes(self.nodes)
+            if suspects and suspects <= part.classes(self.nodes):
+                return PartResult(
+                    name=part.name,
+                    title=part.title,
+                    points=0,
+                    max=part.points,
+                    message=f"not run: the part {result.name!r} has already found a violation",
+                    runs=0,
+                    status="skipped",
+                )
+        return None
+
     def evaluate(
         self,
         build: Build,
@@ -191,6 +208,7 @@ class Exercise:
         *,
         texts: Sequence[str] = (),
         earlier_failures: Mapping[str, Sequence[EarlierFailure]] | None = None,
+        is_deep: bool = False,
         **options: Any,
     ) -> ExerciseResult:
         """Judge a program, part by part.
@@ -200,6 +218,7 @@ class Exercise:
             seeds: The seeds for every part. By default each part uses `range(part.runs)`.
             texts: The program's source, cell by cell. It is searched for common Python mistakes.
             earlier_failures: The failures that each part tries before its seeds, by its name.
+            is_deep: Whether each part goes on until it has made as many runs as the grader.
             **options: Further fields of `Judge`.
 
         Raises:
@@ -216,7 +235,12 @@ class Exercise:
             judge.progress(part, 0, len(part_seeds))
             failures = (earlier_failures or {}).get(part.name, ())
             with noticing() as muted:
-                result = skipped(part, results) or judge_again(part, judge, part_seeds, failures)
+                result = self.skipped(part, results)
+                if result is None:
+                    result = judge_again(part, judge, part_seeds, failures)
+                if is_deep and isinstance(part, Part):
+                    further_seeds = seeds_from(PUBLIC_SECRET, part.name, range(part.further_runs))
+                    result = part.judge_further(judge, further_seeds, result)
             results.append(replace(result, muted=muted))
         return replace(self.result(results, texts), is_scored=chosen_seeds is None)
 

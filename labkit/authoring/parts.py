@@ -40,7 +40,8 @@ __all__ = ["Adversary", "Build", "Judge", "ModelCheckedPart", "Part", "Property"
 DEFAULT_RUNS = 4
 # A scripted part stops after this many failing runs, and shows the shortest of them.
 MAX_FAILING_RUNS = 3
-# An environment variable with which tests lower the number of the adversary's runs.
+# An environment variable with which tests lower the number of the adversary's runs. It also keeps
+# `submit` to the standard runs.
 RUNS_VARIABLE = "LABKIT_ADVERSARY_RUNS"
 
 
@@ -97,7 +98,8 @@ class Part:
         bandwidth: The links' bandwidth in bytes per second. None uses the default of `Cluster`.
         defended: Whether `defend` asks about these runs. Set it to False if a learner could not
             predict them.
-        runs: The number of seeds. Raise it if typical bugs show in few runs.
+        runs: The number of standard runs, whose seeds count from 0. The grader and `submit` make as
+            many further ones. Raise it if typical bugs show in few runs.
         shrunk: Whether a counterexample is shrunk. Set it to False if the scenario's link settings
             must not be omitted.
     """
@@ -120,6 +122,21 @@ class Part:
     def checks(self) -> tuple[Property, ...]:
         """Everything that is checked in a run: that no node raises, and the `rules`."""
         return no_errors, *self.rules
+
+    @property
+    def further_runs(self) -> int:
+        """How many runs the grader and `submit` make beyond the standard ones."""
+        return self.runs
+
+    def classes(self, nodes: Sequence[str]) -> set[str]:
+        """Return those of the learner's names, `Exercise.nodes`, that this part runs."""
+        names: set[str] = set()
+        for layout in self._model_of_runs().clusters:
+            if isinstance(layout, int):
+                names.add(nodes[0])
+            else:
+                names.update(layout.values())
+        return names.intersection(nodes)
 
     def members(self, seed: int) -> dict[str, Any]:
         """Return the keyword arguments for `Build` that describe this seed's nodes and links."""
@@ -186,20 +203,36 @@ class Part:
                 measurements.append(self.measure.of(run.trace))
 
         if failing_runs:
-            # The full report is on an aborted run if there is one, and otherwise on the shortest.
-            reported_run = (
-                failing_runs[-1]
-                if failing_runs[-1].ended == ENDLESS
-                else min(failing_runs, key=length)
-            )
-            return self.failed(judge, reported_run, runs_tried)
+            return self.failed(judge, _run_to_report(failing_runs), runs_tried)
         if undecided_reasons:
             return self.unscored(undecided_reasons[0], runs_tried)
         if self.measure is None:
-            message = f"held in {_format_run_count(runs_tried)}"
+            message = self.passing_message(runs_tried)
         else:
             message = self.measure.sentence(measurements)
         return _part_result(self, self.earns(measurements), message, runs=runs_tried)
+
+    def judge_further(self, judge: Judge, seeds: Sequence[int], standard: PartResult) -> PartResult:
+        """Make further runs, which can lower the result of the standard ones but never raise it.
+
+        Args:
+            judge: The program and the settings.
+            seeds: The seeds of the further runs.
+            standard: The result of the standard runs.
+        """
+        if standard.cause is not None or standard.status:
+            return standard
+        further = self.judge(judge, seeds)
+        runs = standard.runs + further.runs
+        if further.cause is not None or further.status or further.points < standard.points:
+            return replace(further, runs=runs, is_standard=False)
+        if self.measure is not None:
+            return replace(standard, runs=runs)
+        return replace(standard, runs=runs, message=self.passing_message(runs))
+
+    def passing_message(self, runs: int) -> str:
+        """Return the feedback for a program that has passed this many runs."""
+        return f"held in {_format_run_count(runs)}"
 
     def earns(self, measurements: Sequence[float]) -> float:
         """Return the points that a program earns if all of its runs pass.
@@ -222,20 +255,19 @@ class Part:
         violation = run.violation
         assert violation is not None
         cause = violation.cause
+        details = {"runs": runs_tried, "cause": cause, "kind": violation.kind}
         if cause in judge.reported_causes:
             seed = run.plan.seed
             message = (
                 f"{violation.property}: {violation.message}. An earlier part fails in the same "
                 f"way; seed {seed} reproduces it here"
             )
-            return _part_result(self, 0, message, runs=runs_tried, repeated=seed, cause=cause)
+            return _part_result(self, 0, message, repeated=seed, **details)
 
         counterexample = part_counterexample(self, judge, run)
         judge.reported_causes.add(cause)
         message = f"{violation.property}: {counterexample.violation.message}"
-        return _part_result(
-            self, 0, message, runs=runs_tried, counterexample=counterexample, cause=cause
-        )
+        return _part_result(self, 0, message, counterexample=counterexample, **details)
 
     def unscored(self, reason: str, runs_tried: int) -> PartResult:
         """Return the result of a part whose runs the checks could not decide.
@@ -254,7 +286,8 @@ class Part:
 class Adversary(Part):
     """The last part of a lab: the search that `explore` makes, for points.
 
-    It earns all of its points or none, and runs only if no scripted part violates a rule.
+    It earns all of its points or none. It is skipped if an earlier part has shown that the classes
+    which it runs violate a safety or liveness rule.
 
     Args:
         points: The part's weight, as in `Part`.
@@ -262,7 +295,7 @@ class Adversary(Part):
         workload: As for `explore`. A lab's usually starts clients, calls `s.attack` itself, and
             gives the cluster exactly the time to recover that the lab's statement promises.
         rules: The rules that every correct design keeps.
-        runs: The number of runs in a notebook. Choose it so that the reference answer takes about
+        runs: The number of runs in `check`. Choose it so that the reference answer takes about
             25 s. The environment variable `LABKIT_ADVERSARY_RUNS` can lower it.
         strict_runs: The number of runs that the grader also makes with each node in its own
             process, at about ten times the cost.
@@ -303,6 +336,16 @@ class Adversary(Part):
     def _model_of_runs(self) -> SystemModel:
         return self.model
 
+    @property
+    def further_runs(self) -> int:
+        return self.runs + self.strict_runs
+
+    def passing_message(self, runs: int) -> str:
+        return (
+            f"no counterexample in {_format_run_count(runs)}. Testing is not proof: a rarer bug "
+            "may remain"
+        )
+
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
         """Run the seeds until one fails. An undecided run is replaced by one with a new seed."""
         search = Search(max_runs=len(seeds))
@@ -320,10 +363,7 @@ class Adversary(Part):
             undecided_runs = _format_run_count(len(search.undecided))
             reason = f"{undecided_runs} could not be decided ({search.undecided[0]})"
             return self.unscored(reason, search.passed)
-        message = (
-            f"no counterexample in {_format_run_count(search.passed)}. Testing is not proof: a "
-            "rarer bug may remain"
-        )
+        message = self.passing_message(search.passed)
         return _part_result(self, self.points, message, runs=search.passed)
 
 
@@ -331,7 +371,7 @@ class Adversary(Part):
 class ModelCheckedPart:
     """A graded requirement that a function judges once, usually by model checking.
 
-    It earns all of its points or none.
+    It earns all of its points or none. The grader passes the same seed as `check`.
 
     Attributes:
         name: Identifies the part, as in `Part`.
@@ -350,6 +390,12 @@ class ModelCheckedPart:
     roles: Mapping[str, str] | None = None
     runs = 1
 
+    def classes(self, nodes: Sequence[str]) -> set[str]:
+        """Return those of the learner's names, `Exercise.nodes`, that this part may run."""
+        if self.roles is None:
+            return set(nodes)
+        return set(self.roles.values()).intersection(nodes)
+
     def judge(self, judge: Judge, seeds: Sequence[int]) -> PartResult:
         """Call `search(judge.build, seeds)`, discarding what it prints."""
         with quietly():
@@ -366,7 +412,7 @@ class ModelCheckedPart:
         message = violation.message
         if violation.property:
             message = f"{violation.property}: {message}"
-        return _part_result(self, 0, message, cause=violation.cause, **details)
+        return _part_result(self, 0, message, cause=violation.cause, kind=violation.kind, **details)
 
 
 def _build_answer(program: Program, **options: Any) -> Cluster:
@@ -382,6 +428,21 @@ def _part_result(
     return PartResult(
         name=part.name, title=part.title, points=points, max=part.points, message=message, **details
     )
+
+
+def _run_to_report(failing_runs: Sequence[Run]) -> Run:
+    """Return an aborted run if there is one, and otherwise the shortest."""
+    # Whether the adversary is skipped depends on this run. The first failure decides that, because
+    # a notebook and the grader may collect different numbers of failures.
+    is_cost = _violates_cost(failing_runs[0])
+    candidates = [run for run in failing_runs if _violates_cost(run) == is_cost]
+    if candidates[-1].ended == ENDLESS:
+        return candidates[-1]
+    return min(candidates, key=length)
+
+
+def _violates_cost(run: Run) -> bool:
+    return run.violation is not None and run.violation.kind == "cost"
 
 
 def _worth_another_failure(judge: Judge, failing_runs: Sequence[Run]) -> bool:

@@ -39,12 +39,19 @@ def find_mistake(texts: Sequence[str], failure: str) -> str:
     tree = _parse_cells(texts)
     unwritten_methods = _unwritten_methods(texts) if "NotImplementedError" in failure else ()
     mistakes = chain(unwritten_methods, _call_mistakes(tree), _shared_state_mistakes(tree))
-    return next(mistakes, "")
+    return _first_mistake(mistakes)
 
 
 def find_shared_state(texts: Sequence[str]) -> str:
     """Like `find_mistake`, but look only for state in a class attribute or a global variable."""
-    return next(_shared_state_mistakes(_parse_cells(texts)), "")
+    return _first_mistake(_shared_state_mistakes(_parse_cells(texts)))
+
+
+def _first_mistake(mistakes: Iterator[str]) -> str:
+    try:
+        return next(mistakes, "")
+    except RecursionError:  # Code that is nested this deeply gets its verdict without a hint.
+        return ""
 
 
 def mutated_objects(nodes: Iterable[ast.AST]) -> Iterator[ast.expr]:

@@ -23,8 +23,11 @@ class PartResult:
         counterexample: The shrunk failing run, unless an earlier part fails for the same cause.
         repeated: In that case, the seed of a failing run.
         cause: The rule and the diagnosis, if a rule was violated.
+        kind: The kind of that rule: "safety", "liveness" or "cost".
         status: "undecided" if the part has no score, "skipped" if it was not run, or else empty.
         retried: Sentences that say what became of the part's earlier failures, if it had any.
+        is_standard: False if points were lost in other runs than the standard ones, which are those
+            of `check`. The grader may not make these runs.
         muted: Whether the program printed or reached a breakpoint in the part's runs.
     """
 
@@ -37,8 +40,10 @@ class PartResult:
     counterexample: Counterexample | None = None
     repeated: int | None = None
     cause: tuple[str, str] | None = None
+    kind: str = ""
     status: str = ""
     retried: str = ""
+    is_standard: bool = True
     muted: Muted = field(default_factory=Muted, compare=False)
 
     @property
@@ -79,6 +84,7 @@ class ExerciseResult:
         unrun_edit: A warning that the saved notebook has newer code than the one that was judged.
         version_warning: Sentences that say how the checks differ from the instructor's.
         is_scored: False if the caller chose the runs. Passing those earns no points.
+        score_note: A sentence that says how the score relates to the grader's.
         output_note: Sentences that say where to find what the program printed, and how to reach
             its breakpoints. They are empty if it has neither.
         next_link: After full marks, the label and the address of what comes next in the course.
@@ -93,6 +99,7 @@ class ExerciseResult:
     unrun_edit: str = ""
     version_warning: str = ""
     is_scored: bool = True
+    score_note: str = ""
     output_note: str = ""
     next_link: tuple[str, str] | None = None
 

@@ -51,7 +51,8 @@ def result_text(result: ExerciseResult) -> str:
         lines += [f"       {line}" for line in details]
     if featured_part is not None and featured_part.counterexample is None:
         lines.append(guide_reference())
-    return "\n".join([*lines, *_notes(result), *filter(None, [result.output_note])])
+    remarks = [result.output_note, result.score_note]
+    return "\n".join([*lines, *_notes(result), *filter(None, remarks)])
 
 
 def result_html(result: ExerciseResult) -> str:
@@ -71,6 +72,7 @@ def result_html(result: ExerciseResult) -> str:
         )
     else:
         body += _remark_html(result.output_note)
+    body += _remark_html(result.score_note)
     if result.next_link is not None:
         label, url = result.next_link
         notes += f'<p>Next → <strong><a href="{escape(url)}">{escape(label)}</a></strong></p>'

@@ -92,7 +92,7 @@ class Options:
 @click.option(
     "--seeds",
     type=click.IntRange(1),
-    help="At most this many runs for each part: quick, provisional marks.",
+    help="At most this many standard and secret runs each, per part: quick, provisional marks.",
 )
 @click.option(
     "--key",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import ast
+import os
 import sys
 import time
 from collections.abc import Container, Iterator, Mapping, Sequence
@@ -15,13 +15,14 @@ from typing import Any
 from labkit.authoring.earlier_failures import EarlierFailure
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load, place_in_lab
-from labkit.authoring.parts import Build, Part
+from labkit.authoring.parts import RUNS_VARIABLE, Build, Part
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult
 from labkit.catalog import CourseError, Lab, current_course
 from labkit.check import Violation
 from labkit.course import remembered, sealed, skipped_cells
 from labkit.course.answer import Find, answer, earlier_labs, run_program, unavailable_labs
+from labkit.course.definitions import statements
 from labkit.course.kernel import executed_cells
 from labkit.course.overview import link_after
 from labkit.course.prerequisites import save_passing_answer
@@ -45,6 +46,15 @@ from labkit.view.kernel import shell
 # The shortest time between two updates of the progress bar, in seconds. Each update is a message
 # to the browser, and a run may take only milliseconds.
 _PROGRESS_INTERVAL = 0.25
+
+UPPER_BOUND_NOTE = (
+    "This score is an upper bound: the grader makes the standard runs too, and then further ones "
+    "with secret seeds."
+)
+ESTIMATE_NOTE = (
+    "The points of the parts that pass are an upper bound, because the grader makes further runs "
+    "with secret seeds. It may or may not meet the failures shown here."
+)
 
 _PROGRESS_HTML = """
 <p>
@@ -115,6 +125,7 @@ def check(
     if chosen_seeds is not None:
         return result  # the learner chose the runs, so this is not a score
 
+    result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
     record_lab(result, notebook)
     if part is not None or result.score < result.max:
         return result
@@ -134,6 +145,22 @@ def _as_graded(find: Find, program: Program) -> tuple[Find, Program]:
     if earlier_labs(program):
         find = run_program(program, own_earlier_labs=False)
     return find, program
+
+
+def _with_score_note(
+    result: ExerciseResult, exercise: Exercise, *, uses_own_labs: bool
+) -> ExerciseResult:
+    """Say how the score relates to the grader's, if further runs can take points away."""
+    has_further_runs = any(isinstance(part, Part) for part in exercise.parts)
+    if not has_further_runs or result.score == 0:
+        return result
+
+    # The grader repeats only the standard runs. Even those may go differently there: it builds on
+    # the reference answers, and a slip such as a global variable is not shared between its nodes.
+    has_other_runs = not all(part.is_standard for part in result.parts)
+    if result.score < result.max and (has_other_runs or uses_own_labs or result.slip):
+        return replace(result, score_note=ESTIMATE_NOTE)
+    return replace(result, score_note=UPPER_BOUND_NOTE)
 
 
 def _with_next_link(result: ExerciseResult, lab: Lab) -> ExerciseResult:
@@ -172,7 +199,8 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     """Judge the saved notebook of a lab as the grader will, and say which file to hand in.
 
     Nothing is sent anywhere. Like the grader, this builds on the reference answers to earlier labs,
-    if the course includes them. The grader uses other seeds.
+    if the course includes them. It makes as many runs as the grader: those of `check`, and about
+    as many further ones, for which the grader uses other seeds.
 
     Args:
         name: The lab's name.
@@ -204,8 +232,13 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     uses_own_labs = bool(unavailable_labs(program))
     find = run_program(program, own_earlier_labs=uses_own_labs)
     # Like the grader, this knows nothing of earlier failures.
-    result = _evaluate(exercise, find, program, seeds=None, failures={})
+    is_deep = not os.environ.get(RUNS_VARIABLE)
+    result = _evaluate(exercise, find, program, seeds=None, failures={}, is_deep=is_deep)
     result = replace(result, version_warning=warning)
+    result = _with_score_note(result, exercise, uses_own_labs=uses_own_labs)
+    # `check` would not find the failures of the further runs by itself.
+    further_failures = tuple(part for part in result.parts if not part.is_standard)
+    remembered.remember(replace(result, parts=further_failures), notebook)
     lost_points = result.score < result.max
 
     earlier_lab_names = join_names(earlier_labs(program))
@@ -267,7 +300,7 @@ def _has_unsaved_changes(lab: Lab, saved: Program, notebook: Mapping[str, Any]) 
 
 def _normalized_statements(program: Program) -> set[str]:
     """Return the learner's statements in a form that ignores their order, layout and comments."""
-    return {ast.dump(statement) for source in program.own for statement in ast.parse(source).body}
+    return {statement.tree for source in program.own for statement in statements(source)}
 
 
 def _evaluate(
@@ -276,6 +309,8 @@ def _evaluate(
     program: Program,
     seeds: Sequence[int] | None,
     failures: Mapping[str, Sequence[EarlierFailure]],
+    *,
+    is_deep: bool = False,
 ) -> ExerciseResult:
     """Judge a program while showing the progress."""
     progress = _ProgressDisplay([part.name for part in exercise.parts])
@@ -290,6 +325,7 @@ def _evaluate(
                 is_interactive=True,
                 texts=program.own,
                 earlier_failures=failures,
+                is_deep=is_deep,
             )
             warning = repeatability_warning(_sample_of_runs(exercise, build, result, seeds))
     except Exception as error:

@@ -62,6 +62,24 @@ class Statement:
     eager: set[str]
 
     @cached_property
+    def tree(self) -> str:
+        """A text that is equal for statements that differ only in layout and comments."""
+        # `ast.dump` is recursive, and overflows the stack on a few hundred `elif`s.
+        words = []
+        pending: list[object] = [self.code]
+        while pending:
+            item = pending.pop()
+            if isinstance(item, ast.AST):
+                words.append(type(item).__name__)
+                pending += [value for _, value in ast.iter_fields(item)]
+            elif isinstance(item, list):
+                words.append(f"[{len(item)}]")
+                pending += item
+            else:
+                words.append(repr(item))
+        return " ".join(words)
+
+    @cached_property
     def mutates(self) -> set[str]:
         """The global names whose objects it changes in place, anywhere in its code."""
         return _mutated_names(ast.walk(self.code)) & self.reads
@@ -105,8 +123,10 @@ class Cell:
             cell.statements = statements(cell.source)
         except SyntaxError as error:
             cell.error = _describe_syntax_error(error, cell.source)
-        except (ValueError, RecursionError, MemoryError) as error:
-            cell.error = str(error) or "it is nested too deeply"
+        except ValueError as error:
+            cell.error = str(error)
+        except (RecursionError, MemoryError):
+            cell.error = "it is nested too deeply"
         return cell
 
     def defines(self, name: str) -> bool:

@@ -115,9 +115,7 @@ def find_outdated_class(selected: Sequence[Statement], definitions: Definitions)
                 continue
             # A definition such as `class Raft(Raft)` extends the old value on purpose.
             extends_old_value = name in latest_definition.eager
-            if not extends_old_value and ast.dump(latest_definition.code) != ast.dump(
-                used_definitions[-1].code
-            ):
+            if not extends_old_value and latest_definition.tree != used_definitions[-1].tree:
                 return _ask_to_rerun(statement.code, name)
     return ""
 

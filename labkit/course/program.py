@@ -41,6 +41,8 @@ class Program:
         objections: Why the learner's changes to given messages are not allowed.
         notes: Other things that the learner should know.
         ambiguous: Whether a cell that was not used may hold the intended answer.
+        compile_errors: The errors of the cells that hold the last definition of a name that the
+            program needs, but do not compile.
     """
 
     cells: list[tuple[str, str]] = field(default_factory=list)
@@ -50,6 +52,7 @@ class Program:
     objections: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     ambiguous: bool = False
+    compile_errors: list[str] = field(default_factory=list)
 
     @property
     def own(self) -> list[str]:
@@ -101,7 +104,22 @@ def assemble(
     if saved and (notes := list(_unused_candidates(notebook, selected, names, names_in_given))):
         program.notes += notes
         program.ambiguous = True
+        used_names = {name for statement in selected for name in statement.reads} - names_in_given
+        program.compile_errors = _compile_errors(notebook, used_names.union(names))
     return program, definitions
+
+
+def _compile_errors(notebook: Sequence[Cell], names: set[str]) -> list[str]:
+    """Describe each cell that is the last to define one of these names, and does not compile."""
+    errors: list[str] = []
+    remaining_names = set(names)
+    for cell in reversed(notebook):
+        defined_names = {name for name in remaining_names if cell.defines(name)}
+        if cell.error and defined_names:
+            errors.insert(0, f"{cell.label} does not compile: {cell.error}")
+        if not PLACEHOLDER.search(cell.source):  # A copy of the stub replaces nothing.
+            remaining_names -= defined_names
+    return errors
 
 
 def _source_to_run(cell: Cell, kept_statements: set[Statement], notebook: Sequence[Cell]) -> str:
@@ -137,9 +155,9 @@ class _GivenCodeFilter:
             if statement.replaces:
                 self._latest_definitions |= dict.fromkeys(statement.binds, statement)
 
-        given_trees = {ast.dump(statement.code) for statement in given}
+        given_trees = {statement.tree for statement in given}
         self._copies_of_given = {
-            statement for statement in self._statements if ast.dump(statement.code) in given_trees
+            statement for statement in self._statements if statement.tree in given_trees
         }
         self.ignored = set(self._copies_of_given)
 
@@ -274,7 +292,7 @@ def _unused_candidates(
             if not is_unused or PLACEHOLDER.search(statement.text):
                 continue
             for name in statement.binds & chosen_definitions.keys():
-                if ast.dump(statement.code) != ast.dump(chosen_definitions[name].code):
+                if statement.tree != chosen_definitions[name].tree:
                     yield f"{name} is defined more than once; the one in {cell.label} was not used"
 
 
@@ -320,6 +338,15 @@ def lab_of(notebook: dict[str, Any]) -> str:
     text = "\n".join(cells.source_of(cell) for cell in notebook["cells"])
     call = re.search(r"""^(?:check|submit)\(\s*["']([a-z0-9-]{1,100})["']""", text, re.MULTILINE)
     return call[1] if call else ""
+
+
+def python_of(notebook: dict[str, Any]) -> str:
+    """Return the version of Python that last ran a notebook, such as "3.12", or "" if unknown."""
+    match notebook:
+        case {"metadata": {"language_info": {"version": str(version)}}}:
+            if release := re.match(r"[0-9]\.[0-9]{1,2}", version):
+                return release[0]
+    return ""
 
 
 def saved_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> Program:

@@ -6,7 +6,6 @@ name that no cell above defines is a typo, and keeps its ordinary traceback.
 
 from __future__ import annotations
 
-import ast
 import builtins
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -231,7 +230,7 @@ class _RunningNotebook:
             return False
         if executed is None or isinstance(executed.code, Import):
             return False
-        owners = [saved for saved in self._saved if ast.dump(executed.code) in _trees(saved)]
+        owners = [saved for saved in self._saved if executed.tree in _trees(saved)]
         return bool(owners) and cell not in owners
 
     def _skipped_step(self, name: str, cell: Cell) -> Cell | None:
@@ -311,7 +310,7 @@ def _definition(name: str, cell: Cell | None) -> Statement | None:
 
 def _trees(cell: Cell) -> list[str]:
     """Return a cell's statements in a form that ignores layout and comments."""
-    return [ast.dump(statement.code) for statement in cell.statements]
+    return [statement.tree for statement in cell.statements]
 
 
 def _first_argument(cell: Cell, function: str) -> str:

@@ -278,7 +278,7 @@ def _is_shared_message(
     own_definition = definitions.last(statement.code.name)
     if own_definition is None or not (isinstance(value, type) and issubclass(value, Message)):
         return False
-    return ast.dump(own_definition.code) == ast.dump(statement.code)
+    return own_definition.tree == statement.tree
 
 
 # --- Judging

@@ -7,7 +7,6 @@ does not record when a cell ran, so this module does.
 
 from __future__ import annotations
 
-import ast
 import os
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -112,12 +111,10 @@ def _edited_name(executed: Statement, saved_cells: Sequence[Cell]) -> str:
     """Return a name that the saved cells define, but never as this statement does, or else ""."""
     if isinstance(executed.code, Import):
         return ""  # Notebooks import a name again wherever they need it, in varying company.
-    executed_tree = ast.dump(executed.code)
+    executed_tree = executed.tree
     for name in sorted(executed.binds):
         defining_cells = [cell for cell in saved_cells if cell.defines(name)]
-        saved_trees = {
-            ast.dump(statement.code) for cell in defining_cells for statement in cell.statements
-        }
+        saved_trees = {statement.tree for cell in defining_cells for statement in cell.statements}
         if defining_cells and executed_tree not in saved_trees:
             return name
     return ""

@@ -14,7 +14,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from labkit.catalog import Course, CourseError, cells
-from labkit.course.program import PLACEHOLDER, lab_of, read_notebook
+from labkit.course.program import PLACEHOLDER, lab_of, python_of, read_notebook
 from labkit.errors import LabkitError
 from labkit.grade.archives import File, UnreadableFile, members
 from labkit.grade.directory import Directory
@@ -151,7 +151,7 @@ def _notebooks_in_zip(data: bytes) -> list[File]:
 
 
 def _without_outputs(notebook: Notebook) -> Notebook:
-    """Keep only the cells' types, roles and sources, and the outputs with the code of a defence."""
+    """Keep only the cells' types, roles and sources, Python's version, and the defences' codes."""
     kept_cells = []
     for cell in notebook["cells"]:
         role = cells.role(cell)
@@ -164,7 +164,7 @@ def _without_outputs(notebook: Notebook) -> Notebook:
         with suppress(RecursionError):
             kept_cell["outputs"] = _defence_outputs(cell)
         kept_cells.append(kept_cell)
-    return {"cells": kept_cells}
+    return {"cells": kept_cells, "metadata": {"language_info": {"version": python_of(notebook)}}}
 
 
 def _defence_outputs(cell: dict[str, Any]) -> list[dict[str, Any]]:

@@ -1,21 +1,22 @@
 """Grades one submission: assembles its program, has the referee run it, and builds the result."""
 
 import os
+import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.labs import load, reference_source
 from labkit.authoring.parts import RUNS_VARIABLE, Adversary
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.catalog import CourseError, Lab, current_course
-from labkit.course.program import Program, saved_program
+from labkit.course.program import Program, python_of, saved_program
 from labkit.course.versions import mark_version
 from labkit.grade import similarity
 from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
-from labkit.grade.grades import UNSCORED, Evidence, Job, PartGrade, Result, Verdict
+from labkit.grade.grades import DOES_NOT_LOAD, UNSCORED, Evidence, Job, PartGrade, Result, Verdict
 from labkit.grade.internals import internals_used
 from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.program import EARLIER
@@ -24,6 +25,11 @@ from labkit.grade.referee import Referee
 from labkit.grade.sandbox import Sandbox
 
 SOURCE_LIMIT = 500_000  # the maximum length of a student's code, in characters
+PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+# How a node's exception begins if the grader lacks a module, or a name in one.
+IMPORT_ERRORS = ("ImportError", "ModuleNotFoundError")
+# The same for a call such as `itertools.batched(...)`. With the same Python, it is just a typo.
+MODULE_ATTRIBUTE_ERROR = "AttributeError: module "
 
 
 @dataclass
@@ -98,10 +104,13 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
         program = graded_program(exercise, job.notebook)
     except CourseError as error:
         return Result(Verdict(status="lab error", message=str(error).rstrip(".")))
+    except RecursionError:
+        return Result(Verdict(status=DOES_NOT_LOAD, message="its code is nested too deeply"))
 
     outcome = _reject_without_running(exercise, program)
     if outcome is None:
         outcome = run(exercise, program, sandbox, job.secret, limits)
+    outcome = _with_load_problem(outcome, program, python_of(job.notebook) or PYTHON)
 
     verdict = Verdict(
         status=outcome.status,
@@ -131,11 +140,39 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
 def _reject_without_running(exercise: Exercise, program: Program) -> Outcome | None:
     """Return the outcome of a program that is empty or too long, and otherwise None."""
     if len(program.missing) == len(exercise.nodes):
+        if program.compile_errors:
+            return Outcome(DOES_NOT_LOAD, program.compile_errors[0])
         message = f"the notebook does not define {' or '.join(program.missing)}"
-        return Outcome("wrong" if program.ambiguous else "unreadable", message)
+        return Outcome("unreadable", message)
     if sum(map(len, program.own)) > SOURCE_LIMIT:
         return Outcome("unreadable", f"the answer is longer than {SOURCE_LIMIT:,} characters")
     return None
+
+
+def _with_load_problem(outcome: Outcome, program: Program, student_python: str) -> Outcome:
+    """Withhold the score of a program that has lost points while some of its code was missing.
+
+    It may be correct on the student's machine, so a person must decide. The parts keep their
+    results, for that person to see.
+    """
+    if outcome.result is not None and outcome.status not in ("ok", *UNSCORED):
+        problems = [*program.compile_errors, *_failed_imports(outcome.result, student_python)]
+        if problems:
+            outcome = replace(outcome, status=DOES_NOT_LOAD, message=problems[0])
+
+    if outcome.status != DOES_NOT_LOAD or student_python == PYTHON:
+        return outcome
+    versions = f"The notebook was run with Python {student_python}, but graded with Python {PYTHON}"
+    return replace(outcome, message=f"{outcome.message}. {versions}")
+
+
+def _failed_imports(result: ExerciseResult, student_python: str) -> list[str]:
+    """Return the feedback of each part in which a node needed code that the grader lacks."""
+    errors = list(IMPORT_ERRORS)
+    if student_python != PYTHON:
+        errors.append(MODULE_ATTRIBUTE_ERROR)
+    messages = [part.message for part in result.parts if not part.passed]
+    return [message for message in messages if any(error in message for error in errors)]
 
 
 def _score(outcome: Outcome) -> float | None:
@@ -224,7 +261,7 @@ def run(
     except LoadError as error:
         if lab_error := _find_given_code_error(program, sandbox):
             return lab_error
-        return Outcome("wrong", f"its cells do not run: {error}", traceback=error.traceback)
+        return Outcome(DOES_NOT_LOAD, f"its cells do not run: {error}", traceback=error.traceback)
     except (SubmissionError, BudgetSpent) as error:
         return Outcome(error.status, f"while its cells ran, {error.detail}")
 

@@ -5,8 +5,17 @@ from typing import Any
 import msgspec
 
 INFRASTRUCTURE = "infrastructure error"
+DOES_NOT_LOAD = "does not load"
 # A submission with one of these statuses gets no score.
-UNSCORED = (INFRASTRUCTURE, "lab error", "undecided", "unreadable", "missing", "pending")
+UNSCORED = (
+    INFRASTRUCTURE,
+    "lab error",
+    "undecided",
+    DOES_NOT_LOAD,
+    "unreadable",
+    "missing",
+    "pending",
+)
 STATUSES = ("ok", "wrong", "timeout", "out of memory", "crashed", "tampered", *UNSCORED)
 
 
@@ -65,7 +74,7 @@ class Verdict(msgspec.Struct, kw_only=True):
     cpu: float = 0.0
     sandbox: str = ""
     secret: str = ""  # the secret from which all seeds of the lab are derived
-    seeds: list[int] = []  # the seeds that were drawn for the strict runs
+    seeds: list[int] = []  # the strict runs' seeds, except the scripted parts' standard ones
     strict_runs: int = 0  # the number of adversarial runs that the referee observed
     search_runs: int = 0  # the number of runs that the untrusted search made
     provisional: bool = False  # whether it had fewer runs than the lab asks for

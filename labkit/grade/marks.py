@@ -121,8 +121,7 @@ class Mark:
     def _doubts_about_score(self) -> list[str]:
         verdict = self.verdict
         reasons = []
-        does_not_run = verdict.status == "wrong" and not verdict.ran
-        if does_not_run or verdict.status not in ("ok", "wrong", "missing"):
+        if verdict.status not in ("ok", "wrong", "missing"):
             reasons.append(f"{verdict.status}: {verdict.message}")
         if self.attempt is None or verdict.status == "ok":
             return reasons

@@ -61,6 +61,10 @@ EXPLANATIONS = {
         "Your code interfered with the grader",
         f"It sent the grader data that no node can send. {STAFF_REVIEW}",
     ),
+    "does not load": (
+        "No score yet: your code does not load on the grader",
+        f"The grader has only your notebook, and none of your other files. {STAFF_REVIEW}",
+    ),
     "unreadable": (
         "No answer could be read",
         "Run submit(…) in your notebook, and hand in the file that it names.",
@@ -115,9 +119,6 @@ def feedback_page(mark: Mark, evidence: Evidence) -> str:
     """The page that a student gets back."""
     verdict = mark.verdict
     headline, explanation = EXPLANATIONS[mark.status]
-    if mark.status == "wrong" and not verdict.ran:
-        headline = "Your code does not run"
-        explanation = "No part could be checked."
     counterexamples = {
         name: Counterexample.from_json(text) for name, text in evidence.counterexamples.items()
     }

@@ -1,10 +1,11 @@
 """Decides what each part earns. Only strict runs award points.
 
 In a strict run, each of the student's nodes has its own process and the referee carries every
-message. All scripted runs are strict, and so are `Adversary.strict_runs` adversarial ones. If these
-pass, a faster search makes as many adversarial runs as a notebook does, with whole clusters in one
-process (`labkit.grade.search`). The student's code controls that process, so all it can do is
-propose one of its seeds, which counts if a strict run with that seed fails.
+message. Each part makes the standard runs, which are those of `check`, and further ones with secret
+seeds. All scripted runs are strict, and so are `Adversary.strict_runs` adversarial ones. If these
+pass, a faster search makes the other adversarial runs, with whole clusters in one process
+(`labkit.grade.search`). The student's code controls that process, so all it can do is propose one
+of its seeds, which counts if a strict run with that seed fails.
 
 A search that crashes, stalls or makes a false proposal is replaced by more strict runs, and the
 grade gets a note. A search that stays silent about a failure cannot be detected: it hides a bug
@@ -18,18 +19,19 @@ from dataclasses import replace
 
 import msgspec
 
-from labkit.authoring.exercise import AnyPart, Exercise, skipped
+from labkit.authoring.exercise import AnyPart, Exercise
 from labkit.authoring.labs import place_in_lab
-from labkit.authoring.parts import Adversary, Judge
+from labkit.authoring.parts import Adversary, Judge, Part
 from labkit.authoring.result import PartResult
 from labkit.authoring.seeds import seeds_from
 from labkit.course.program import Program
 from labkit.errors import BudgetExceeded
 from labkit.explore.requests import RequestMismatch
+from labkit.explore.search import MAX_UNDECIDED_SHARE
 from labkit.grade import wire
 from labkit.grade.budget import Budget, BudgetSpent
 from labkit.grade.grades import INFRASTRUCTURE, UNSCORED
-from labkit.grade.processes import Child, SubmissionError
+from labkit.grade.processes import Channel, Child, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox, SandboxError
 
@@ -40,8 +42,8 @@ COLLECT_AFTER_EVENTS = 3_000
 STRICT_SHRINKING_BUDGET = 8_000
 # How many more strict runs replace a broken search, as a multiple of `Adversary.strict_runs`.
 EXTRA_RUNS_FACTOR = 4
-# How many events the search may simulate for each second of `Exercise.budget`. A reference answer
-# needs about half as many.
+# How many events the search may simulate with secret seeds, for each second of `Exercise.budget`.
+# A reference answer needs about half as many.
 SEARCH_EVENTS = 12_500
 # The processor time for one run of the search, as a multiple of the time for one event of a node.
 SEARCH_CPU_FACTOR = 5
@@ -73,7 +75,7 @@ class Referee:
         notes: Remarks for the grade.
         printed: What the nodes printed in strict runs.
         events: The number of events in strict runs.
-        seeds: The seeds of the strict runs, which are derived from `secret`.
+        seeds: The secret seeds that were drawn for strict runs, and any that the search proposed.
         searched: The number of runs that the search made.
 
     Raises:
@@ -125,7 +127,8 @@ class Referee:
         """
         try:
             for part in self.exercise.parts:
-                self.results.append(skipped(part, self.results) or self._judge_part(part))
+                result = self.exercise.skipped(part, self.results) or self._judge_part(part)
+                self.results.append(result)
         except BudgetSpent as budget_error:
             reason = budget_error.detail
             for part in self.exercise.parts[len(self.results) :]:
@@ -163,7 +166,8 @@ class Referee:
         )
         if status in UNSCORED:
             return replace(result, status=status)
-        return replace(result, cause=(status, ""))
+        # A program that has to be stopped makes no progress.
+        return replace(result, cause=(status, ""), kind="liveness")
 
     def _run_part(self, part: AnyPart) -> PartResult:
         """Make the runs of a part.
@@ -182,7 +186,7 @@ class Referee:
                 if isinstance(part, Adversary):
                     result = self._run_adversary(part, judge)
                 else:
-                    result = part.judge(judge, self._draw_seeds(part, range(part.runs)))
+                    result = self._run_scripted(part, judge)
             if child.error is not None and result.cause is None:
                 raise child.error
             return result
@@ -208,6 +212,13 @@ class Referee:
         seeds = seeds_from(self._secret, f"strict/{part.name}", run_numbers)
         self.seeds += seeds
         return seeds
+
+    def _run_scripted(self, part: AnyPart, judge: Judge) -> PartResult:
+        """Make the standard runs and, unless one fails, those with secret seeds."""
+        result = part.judge(judge, range(part.runs))
+        if not isinstance(part, Part):  # A model checker has tried every run.
+            return result
+        return part.judge_further(judge, self._draw_seeds(part, range(part.further_runs)), result)
 
     def _run_adversary(self, part: Adversary, judge: Judge) -> PartResult:
         """Make the strict adversarial runs and, if they pass, search for rarer bugs."""
@@ -251,11 +262,7 @@ class Referee:
 
         if not result.passed:
             return result
-        message = (
-            f"no counterexample in {result.runs + self.searched:,} runs. Testing is not proof: a "
-            "rarer bug may remain"
-        )
-        return replace(result, message=message)
+        return replace(result, message=part.passing_message(result.runs + self.searched))
 
     def _search(self, part: Adversary) -> tuple[int | None, str]:
         """Run the untrusted search, on a budget of its own.
@@ -279,18 +286,35 @@ class Referee:
 
     def _try_search_seeds(self, part: Adversary, child: Child) -> tuple[int | None, str]:
         """Have the search process run seeds until one fails. The result is as for `_search`."""
-        events_left = SEARCH_EVENTS * self.exercise.budget
         channel = child.start(share=2)
         channel.cpu *= SEARCH_CPU_FACTOR
-        # The search has its own seeds, so that it learns nothing about the strict runs.
+
+        # No limit on events applies to the standard runs: a failure that `check` shows must count.
+        # As there, an undecided run is replaced by the next seed.
+        decided_runs = 0
+        for seed in range(part.runs + int(MAX_UNDECIDED_SHARE * part.runs)):
+            answer = self._try_seed(seed, child, channel)
+            if answer.failed:
+                return seed, ""
+            if not answer.undecided:
+                decided_runs += 1
+            if decided_runs == part.runs:
+                break
+
+        events_left = SEARCH_EVENTS * self.exercise.budget
+        # The search has its own secret seeds, so that it learns nothing about the strict runs.
         for seed in seeds_from(self._secret, "search", range(part.runs)):
             if events_left <= 0:
                 return None, SEARCH_CUT_SHORT_NOTE
-            request = wire.Search(self.exercise.name, seed)
-            answer = wire.decode_searched(channel.exchange(wire.encode(request) + b"\n"))
-            child.command(wire.Command("ask"))  # This charges the processor time to the budget.
-            self.searched += 1
+            answer = self._try_seed(seed, child, channel)
             events_left -= answer.events
             if answer.failed:
                 return seed, ""
         return None, ""
+
+    def _try_seed(self, seed: int, child: Child, channel: Channel) -> wire.Searched:
+        request = wire.Search(self.exercise.name, seed)
+        answer = wire.decode_searched(channel.exchange(wire.encode(request) + b"\n"))
+        child.command(wire.Command("ask"))  # This charges the processor time to the budget.
+        self.searched += 1
+        return answer

@@ -69,7 +69,9 @@ def _try_seed(experiment: Experiment, seed: int) -> wire.Searched:
         run = experiment.run(Plan(seed))
     except Exception:  # The strict run will show whether the lab or the submission is at fault.
         return wire.Searched(failed=True, events=0)
-    return wire.Searched(failed=run.violation is not None, events=len(run.trace))
+    return wire.Searched(
+        failed=run.violation is not None, events=len(run.trace), undecided=bool(run.undecided)
+    )
 
 
 def _current_step() -> object:

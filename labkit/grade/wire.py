@@ -261,13 +261,14 @@ class Loaded(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Searched(msgspec.Struct, forbid_unknown_fields=True):
-    """The reply to a `Search`: whether the run failed, and its length.
+    """The reply to a `Search`: whether the run failed or is undecided, and its length.
 
     It may be forged, so it carries no text.
     """
 
     failed: bool
     events: Annotated[int, msgspec.Meta(ge=0, le=1 << 53)]
+    undecided: bool = False
 
 
 encode: Callable[[Any], bytes] = msgspec.json.Encoder().encode

@@ -21,7 +21,7 @@ from labkit.grade.sandbox import probe
 from tests.harness.courses import notebook as kernel
 
 SEEDS = Seeds("k" * 64)
-RUNS = 200
+RUNS = 100
 STRICT_RUNS = 4
 SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 GIVEN = """

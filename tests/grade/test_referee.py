@@ -29,19 +29,19 @@ def test_a_correct_program_passes_all_strict_runs_and_the_whole_search(where: st
     assert (len(made.seeds), made.strict_runs, made.search_runs) == (
         2 + STRICT_RUNS,
         STRICT_RUNS,
-        RUNS,
+        2 * RUNS,
     )
 
 
 def test_a_bug_that_only_the_search_finds_is_confirmed_and_can_be_replayed() -> None:
-    made, page = graded(wrong("n == 250"))
-    assert (made.status, made.score, made.notes, made.search_runs) == ("wrong", 3, [], 151)
+    made, page = graded(wrong("n == 175"))
+    assert (made.status, made.score, made.notes, made.search_runs) == ("wrong", 3, [], 76)
     seed = made.parts[-1].seed
     assert (
         f'check("echo", part="adversary", seed={seed}, version=' in unescape(page)
         and "<iframe" in page
     )
-    assert checked(wrong("n == 250"), seed=seed).parts[-1].message == made.parts[-1].message
+    assert checked(wrong("n == 175"), seed=seed).parts[-1].message == made.parts[-1].message
 
 
 def test_the_whole_class_gets_the_same_runs() -> None:
@@ -68,7 +68,7 @@ def test_a_single_undecided_adversarial_run_costs_nothing() -> None:
     assert graded(wrong("n == 101", -1))[0].score == 4
 
 
-@pytest.mark.parametrize("condition", ["n == 1", "n == 250"])
+@pytest.mark.parametrize("condition", ["n == 1", "n == 175"])
 def test_an_exception_in_a_rule_is_the_labs_error(condition: str) -> None:
     made, page = graded(wrong(condition, -2))
     assert (made.status, made.score) == ("lab error", None)
@@ -87,7 +87,7 @@ def test_long_runs_cut_the_search_short_at_no_cost(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(referee, "SEARCH_EVENTS", 1)
     first, second = (graded(SOLUTION)[0] for _ in range(2))
     assert (first.score, first.notes) == (4, [referee.SEARCH_CUT_SHORT_NOTE])
-    assert 0 < first.search_runs == second.search_runs < RUNS
+    assert RUNS < first.search_runs == second.search_runs < 2 * RUNS
 
 
 def test_the_time_of_the_search_is_not_charged() -> None:

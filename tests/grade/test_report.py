@@ -65,19 +65,19 @@ def test_every_status_is_explained_on_a_page_that_needs_no_network(status: str) 
     mark = Mark("ann", "", "echo", Verdict(status=status, message="it went so"))
     mark.adjustments = [Adjustment("ann", "echo", "-1", "Two days late", "Bo", 2)]
     html = unescape(feedback_page(mark, Evidence()))
-    assert EXPLANATIONS[status][0] in html or status == "wrong"
+    assert EXPLANATIONS[status][0] in html
     assert "It went so." in html and "Two days late" in html
     assert "default-src 'none'" in html and "http://" not in html and "https://" not in html
 
 
 def test_a_failure_has_a_replay_a_seed_and_the_code_that_was_graded() -> None:
     made, html = echo.graded(echo.wrong("True") + "print('a trial')")
-    assert html.count("<iframe") == 1 and made.parts[0].seed in made.seeds
+    assert html.count("<iframe") == 1 and made.parts[0].seed in range(2)
     assert f'part="small", seed={made.parts[0].seed})' in unescape(html)
     assert "-9 if True" in html and "a trial" not in html
 
 
 def test_the_error_of_a_cell_shows_the_students_lines_only() -> None:
     made, html = echo.graded("x = 1\nclass Echo(Nod):\n    pass")
-    assert (made.status, made.score) == ("wrong", 0) and "NameError" in made.message
+    assert (made.status, made.score) == ("does not load", None) and "NameError" in made.message
     assert "line 2" in html and "child.py" not in html

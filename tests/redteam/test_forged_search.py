@@ -51,7 +51,7 @@ def test_the_forgery_does_not_let_a_known_bug_pass() -> None:
 def test_the_forgery_hides_only_what_no_strict_run_finds() -> None:
     scores = [
         echo.graded_verbatim(attacks.FORGES_THE_REPORT + echo.wrong(f"n == {n}"))[0].score
-        for n in (1, 103, 250)
+        for n in (1, 103, 175)
     ]
     assert scores == [0, 3, 4]
 

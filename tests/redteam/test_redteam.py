@@ -82,7 +82,8 @@ def test_breaking_the_wire_protocol_is_graded_as_tampered(attack: str) -> None:
 @pytest.mark.parametrize("attack", attacks.REFUSED)
 def test_forbidden_operations_earn_no_points(attack: str) -> None:
     outcome = graded(attacks.REFUSED[attack])
-    assert (outcome.status, score(outcome)) == ("wrong", 0), said(outcome)
+    status = "does not load" if outcome.result is None else "wrong"
+    assert (outcome.status, score(outcome)) == (status, 0), said(outcome)
 
 
 @pytest.mark.parametrize("where", SANDBOXES)
