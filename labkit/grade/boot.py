@@ -40,6 +40,9 @@ def enter_sandbox(settings: dict[str, Any]) -> None:
         confine.landlock(**files)
     if broker.client is not None:
         broker.client.start(broker.Broker(**files))
+    # Only a process that opens Python's files itself may need root's access to them.
+    if broker.client is not None or not settings["keep_reading"]:
+        confine.drop_capabilities()
 
 
 def main() -> None:

@@ -4,7 +4,7 @@ import contextlib
 import mmap
 import signal
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from types import FrameType
 
@@ -21,6 +21,7 @@ class SubmissionLimits:
     Attributes:
         cpu: The total processor time of its processes and of the referee that judges them.
         wall: The total real time. It is long, because a busy machine must not cost anybody marks.
+        sleep: The total real time for which its processes may sleep instead of answering.
         memory: The memory of all nodes of a run together. The referee gets as much again.
         event_cpu: The processor time for one event of one node.
         event_wall: How long a node may sleep, in real time, without answering an event.
@@ -29,6 +30,7 @@ class SubmissionLimits:
 
     cpu: float = 60.0
     wall: float = 600.0
+    sleep: float = 25.0
     memory: int = 640 << 20
     event_cpu: float = 4.0
     event_wall: float = 20.0
@@ -53,12 +55,16 @@ class Budget:
     Attributes:
         spent: The processor time of its sandboxed processes, in seconds.
         uncharged: The processor time that was used inside `separate`, in seconds.
+        is_asleep: While the referee waits for a reply, a function that says whether the submission
+            is asleep. Otherwise None.
     """
 
     def __init__(self, limits: SubmissionLimits):
         self.limits = limits
         self.spent = 0.0
         self.uncharged = 0.0
+        self.is_asleep: Callable[[], bool] | None = None
+        self._seconds_asleep = 0.0
         self._wall_at_start = time.monotonic()
         self._cpu_at_start = time.process_time()
         self._memory_at_start = _resident_bytes()
@@ -100,7 +106,17 @@ class Budget:
         if now < self._last_raised_at + CLEANUP_SECONDS:
             return
 
-        if self.cpu > limits.cpu:
+        # Sampling, as in a profiler, notices many short sleeps as well as one long one.
+        if self.is_asleep is not None and self.is_asleep():
+            self._seconds_asleep += CHECK_INTERVAL
+
+        if self._seconds_asleep > limits.sleep:
+            status = "timeout"
+            detail = (
+                f"its code slept or blocked for more than {limits.sleep:g} s of real time; use "
+                "`await self.sleep(seconds)`, which waits in virtual time"
+            )
+        elif self.cpu > limits.cpu:
             status = "timeout"
             detail = f"judging it took more than {limits.cpu:g} s of processor time"
         elif now - self._wall_at_start > limits.wall:

@@ -26,6 +26,7 @@ PR_SET_DUMPABLE = 4
 PR_SET_KEEPCAPS = 8
 PR_SET_NO_NEW_PRIVS = 38
 PR_SET_SECCOMP = 22
+PR_SET_THP_DISABLE = 41
 SECCOMP_MODE_FILTER = 2
 CAP_DAC_OVERRIDE = 1
 CAP_DAC_READ_SEARCH = 2
@@ -83,6 +84,10 @@ def set_limits(memory: int, cpu: int, *, processes: bool) -> None:
         resource.setrlimit(name, (value, value))
     if not processes:
         resource.setrlimit(resource.RLIMIT_NPROC, (0, 0))
+    # A transparent huge page stays in memory while any part of it is mapped, but the limit counts
+    # only that part. A kernel that refuses this setting has no such pages.
+    with contextlib.suppress(OSError):
+        _prctl(PR_SET_THP_DISABLE, 1)
 
 
 def close_all_except(*kept_fds: int) -> None:
@@ -114,16 +119,14 @@ def drop_root(*, keep_reading: bool = False) -> None:
 
     Args:
         keep_reading: Whether to retain root's access to files, because Python may be installed in
-            a private folder. Files are then protected only by the file broker.
+            a private folder. The file broker keeps it; the processes that it serves must not.
     """
     if os.getuid() != 0:
         return
 
-    # The pid 0 in the header means this process. The data are the effective, permitted and
-    # inheritable sets of capabilities 0 to 31, followed by those of 32 to 63.
-    header = ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, 0))
+    # The data are as in `_set_capabilities`.
     capabilities = (ctypes.c_uint32 * 6)()
-    _check_result(libc().capget(header, capabilities), "capget")
+    _check_result(libc().capget(_capability_header(), capabilities), "capget")
     effective_capabilities = capabilities[0]
 
     kept_capability = 0
@@ -139,8 +142,24 @@ def drop_root(*, keep_reading: bool = False) -> None:
             os.setgroups([])
             os.setresgid(NOBODY, NOBODY, NOBODY)
             os.setresuid(NOBODY, NOBODY, NOBODY)
-    new_capabilities = struct.pack("=6I", *(kept_capability, kept_capability, 0), *(0, 0, 0))
-    _check_result(libc().capset(header, new_capabilities), "capset")
+    _set_capabilities(kept_capability)
+
+
+def drop_capabilities() -> None:
+    """Give up all capabilities. A container may grant some even to an ordinary user."""
+    _set_capabilities(0)
+
+
+def _set_capabilities(mask: int) -> None:
+    # The effective, permitted and inheritable sets of capabilities 0 to 31, followed by those of 32
+    # to 63. Emptying the inheritable set also empties the ambient one.
+    capabilities = struct.pack("=6I", *(mask, mask, 0), *(0, 0, 0))
+    _check_result(libc().capset(_capability_header(), capabilities), "capset")
+
+
+def _capability_header() -> ctypes.Array[ctypes.c_char]:
+    this_process = 0
+    return ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, this_process))
 
 
 def no_new_privileges() -> None:
@@ -257,6 +276,7 @@ _RETURN_ZERO = _ERRNO  # With the error number 0, the call does nothing and retu
 
 # The operation codes of classic BPF, the language of filters.
 _LOAD = 0x20  # BPF_LD | BPF_W | BPF_ABS
+_AND = 0x54  # BPF_ALU | BPF_AND | BPF_K
 _JUMP_IF_EQUAL = 0x15  # BPF_JMP | BPF_JEQ | BPF_K
 _JUMP_IF_AT_LEAST = 0x35  # BPF_JMP | BPF_JGE | BPF_K
 _RETURN = 0x06  # BPF_RET | BPF_K
@@ -279,6 +299,7 @@ Action = int | str
 # socket, mounting, changing the user, shared memory, message queues, io_uring, bpf, keys and so on.
 # So are calls that describe other processes (their groups, sessions, priorities and number, or the
 # free memory). With those, a node could tell whether another has crashed, or signal to it.
+# Pipes and epoll are refused because they hold memory in the kernel, which no limit counts.
 _ALLOWED_TABLE = """
 read 0 63,write 1 64,recvfrom 45 207,sendto 44 206,recvmsg 47 212,close 3 57,close_range 436 436
 fstat 5 80,newfstatat 262 79,stat 4 -,lstat 6 -,statx 332 291,fstatfs 138 44,statfs 137 43
@@ -286,11 +307,10 @@ openat 257 56,open 2 -
 lseek 8 62,pread64 17 67,readv 19 65,writev 20 66
 access 21 -,faccessat 269 48,faccessat2 439 439,readlink 89 -
 readlinkat 267 78,getcwd 79 17,chdir 80 49,getdents64 217 61
-dup 32 23,dup2 33 -,dup3 292 24,pipe2 293 59
+dup 32 23,dup2 33 -,dup3 292 24
 poll 7 -,ppoll 271 73,select 23 -,pselect6 270 72
-epoll_create1 291 20,epoll_ctl 233 21,epoll_wait 232 -
-epoll_pwait 281 22,eventfd2 290 19,shutdown 48 210
-mmap 9 222,munmap 11 215,mprotect 10 226,mremap 25 216,madvise 28 233,brk 12 214,membarrier 324 283
+eventfd2 290 19,shutdown 48 210
+munmap 11 215,mprotect 10 226,mremap 25 216,madvise 28 233,brk 12 214,membarrier 324 283
 rt_sigaction 13 134,rt_sigprocmask 14 135,rt_sigreturn 15 139,sigaltstack 131 132
 setitimer 38 103,getitimer 36 102
 alarm 37 -,pause 34 -,getuid 102 174,geteuid 107 175,getgid 104 176
@@ -321,18 +341,32 @@ _NOT_BROKERED = (
 
 
 class _Restriction(NamedTuple):
-    """Allows a system call only if the argument with the index `argument` is one of `values`."""
+    """Allows a system call only if the argument with the index `argument` is one of `values`.
+
+    Only the bits in `mask` are compared.
+    """
 
     numbers: tuple[int, int]
     argument: int
     values: tuple[int, ...]
+    mask: int = 0xFFFFFFFF
 
 
 # The ids of the machine's clocks and of the caller's own. Other ids name the processor-time clocks
 # of other processes, which would reveal their activity.
 _OWN_CLOCKS = tuple(range(12))
 
+# Flags of `mmap`, named as in linux/mman.h.
+_MAP_PRIVATE = 0x2
+_MAP_TYPE = 0xF
+_MAP_HUGETLB = 0x40000
+
 _RESTRICTED_CALLS = {
+    # Only private mappings of ordinary pages. A shared mapping keeps all its pages while one of
+    # them is mapped, but the memory limit counts only that one.
+    "mmap": _Restriction(
+        (9, 222), argument=3, values=(_MAP_PRIVATE,), mask=_MAP_TYPE | _MAP_HUGETLB
+    ),
     # F_DUPFD, F_GETFD, F_SETFD, F_GETFL, F_SETFL and F_DUPFD_CLOEXEC. File locks are refused,
     # because other processes can see them, and nodes could communicate through them.
     "fcntl": _Restriction((72, 25), argument=1, values=(0, 1, 2, 3, 4, 1030)),
@@ -433,6 +467,7 @@ def _check_argument(restriction: _Restriction) -> list[Instruction]:
     """Return code that allows the call if it meets the restriction, and otherwise refuses it."""
     # An argument has 8 bytes. On a little-endian machine, this loads the low 4.
     code = [(_LOAD, 0, 0, _ARGUMENTS_OFFSET + 8 * restriction.argument)]
+    code.append((_AND, 0, 0, restriction.mask))
     for value in restriction.values:
         code += [(_JUMP_IF_EQUAL, 0, 1, value), (_RETURN, 0, 0, _ALLOW)]
     return [*code, (_RETURN, 0, 0, _REFUSE)]

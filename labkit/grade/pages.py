@@ -47,7 +47,7 @@ EXPLANATIONS = {
     "wrong": ("Some parts fail", "Each failing part below says what went wrong."),
     "timeout": (
         "Time limit exceeded",
-        f"Your code was stopped. Look for a loop that never waits. {POINTS_KEPT}",
+        f"Your code was stopped. Look for an endless loop, or a call that blocks. {POINTS_KEPT}",
     ),
     "out of memory": (
         "Memory limit exceeded",

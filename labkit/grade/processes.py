@@ -4,7 +4,9 @@ import contextlib
 import functools
 import itertools
 import linecache
+import marshal
 import os
+import select
 import signal
 import socket
 import struct
@@ -18,16 +20,15 @@ import msgspec
 from labkit.catalog import Course, current_course
 from labkit.course.definitions import Cell
 from labkit.course.given import given_messages
-from labkit.engine.tracebacks import Place
+from labkit.engine.tracebacks import Place, compile_cell
 from labkit.errors import LabkitError
 from labkit.grade import sandbox, wire
 from labkit.grade.budget import Budget, SubmissionLimits
 from labkit.grade.grades import INFRASTRUCTURE
 from labkit.grade.program import EARLIER
+from labkit.grade.sleeping import is_tree_asleep
 
-# Seconds between two checks of a silent process. This must be shorter than the interval of the
-# budget's alarm, because each alarm restarts the wait.
-POLL_INTERVAL = 0.1
+POLL_MILLISECONDS = 100  # the time between two checks of a silent process
 SEND_TIMEOUT = 5  # seconds for which a process may leave its input unread
 # A silent process counts as idle until it has used this many more seconds of processor time.
 IDLE_CPU_SECONDS = 0.01
@@ -90,6 +91,10 @@ class ForkServer:
             reason = errors[-1] if errors else "no answer"
             raise sandbox.SandboxError(f"the sandbox did not start: {reason}")
 
+    def is_asleep(self) -> bool:
+        """Return whether no process in this sandbox has anything to do."""
+        return is_tree_asleep(self._process.pid)
+
     def end(self) -> None:
         """Kill the server and all processes that it has forked."""
         with contextlib.suppress(ProcessLookupError):
@@ -106,8 +111,8 @@ def _fork_servers() -> dict[tuple[sandbox.Sandbox, Course | None], ForkServer]:
 
 def _start_zygote(
     chosen_sandbox: sandbox.Sandbox, course: Course | None, program: bytes
-) -> socket.socket:
-    """Start a zygote that holds the program, and return the connection to it."""
+) -> tuple[ForkServer, socket.socket]:
+    """Start a zygote that holds the program, and return its server and the connection to it."""
     servers = _fork_servers()
     key = (chosen_sandbox, course)
     # The system may have killed the server, as when memory is short, so try once more with another.
@@ -120,7 +125,7 @@ def _start_zygote(
             socket.send_fds(servers[key].link, [b"."], [zygote_end.fileno()])
             link.sendall(program)
         if _wait_until_ready(link):
-            return link
+            return servers[key], link
         link.close()
         servers.pop(key).end()
     raise sandbox.SandboxError("the sandbox ended twice when a submission was to start in it")
@@ -135,6 +140,14 @@ def _wait_until_ready(link: socket.socket) -> bool:
 
 
 # -- the processes of one submission
+
+
+def _bytecode(name: str, source: str) -> bytes:
+    """Compile the course's answer to an earlier lab, so that its text stays out of the sandbox."""
+    try:
+        return marshal.dumps(compile_cell(name, source))
+    except SyntaxError as error:
+        raise LoadError(f"SyntaxError: {error}", traceback="") from None
 
 
 class Child:
@@ -155,6 +168,7 @@ class Child:
     Attributes:
         error: The first failure of any process. Every later request raises it again.
         messages: The program's message classes by name, after `load`.
+        server: The fork server from which the processes descend.
         looped: Whether a node was caught in an endless loop.
     """
 
@@ -186,10 +200,16 @@ class Child:
             linecache.cache[name] = (len(source), None, source.splitlines(keepends=True), name)
 
         program = wire.Program(
-            cells=list(cells), given=list(given), nodes=list(nodes), cpu=int(self.limits.cpu) + 1
+            earlier=[_bytecode(name, source) for name, source in cells if name.startswith(EARLIER)],
+            cells=[(name, source) for name, source in cells if not name.startswith(EARLIER)],
+            given=list(given),
+            nodes=list(nodes),
+            cpu=int(self.limits.cpu) + 1,
         )
         course = current_course() if whole else None
-        self._link = _start_zygote(chosen_sandbox, course, wire.encode(program) + b"\n")
+        self.server, self._link = _start_zygote(
+            chosen_sandbox, course, wire.encode(program) + b"\n"
+        )
 
     def load(self) -> None:
         """Test that the cells run, and record the message classes that they define.
@@ -328,9 +348,9 @@ class Channel:
         self.cpu = child.limits.event_cpu
         self.wall = child.limits.event_wall
         self.size = wire.LINE_LIMIT
-        # Each timeout is a `struct timeval`: seconds and microseconds.
-        receive_timeout = struct.pack("@ll", 0, int(POLL_INTERVAL * 1e6))
-        link.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, receive_timeout)
+        self._incoming = select.poll()
+        self._incoming.register(link, select.POLLIN)
+        # The timeout is a `struct timeval`: seconds and microseconds.
         link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("@ll", SEND_TIMEOUT, 0))
 
     def exchange(self, line: bytes, name: str = "it") -> bytes:
@@ -371,11 +391,11 @@ class Channel:
             if size > self.size:
                 detail = f"{name} made more than {self.size >> 20} MB in one step"
                 raise self._child.fail("out of memory", detail)
-            try:
-                chunk = self._link.recv(1 << 16)
-            except BlockingIOError:
+            if not self._wait_for_data():
                 silence = self._check_silent_process(silence, name)
                 continue
+            try:
+                chunk = self._link.recv(1 << 16)
             except OSError:
                 raise self._diagnose_hangup(name) from None
             if not chunk:
@@ -384,6 +404,26 @@ class Channel:
             chunks.append(chunk)
             if chunk.endswith(b"\n"):
                 return b"".join(chunks)
+
+    def _wait_for_data(self) -> bool:
+        """Wait a moment, and return whether there is something to read."""
+        budget = self._child.budget
+        budget.is_asleep = self._is_asleep
+        try:
+            return bool(self._incoming.poll(POLL_MILLISECONDS))
+        finally:
+            budget.is_asleep = None
+
+    def _is_asleep(self) -> bool:
+        """Return whether the process sleeps although it owes a reply."""
+        if not self._child.server.is_asleep():
+            return False
+        # A process also sleeps once it has replied, so look for the reply afterwards.
+        try:
+            self._link.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return False
 
     def _check_silent_process(self, silence: _Silence | None, name: str) -> _Silence:
         """Raise `SubmissionError` if the process has computed, or been idle, for too long.

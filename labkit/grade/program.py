@@ -2,6 +2,7 @@
 
 import importlib
 import io
+import marshal
 import signal
 import sys
 import traceback
@@ -35,7 +36,8 @@ def compiled(program: wire.Program) -> Code:
 
     This runs no code but may take arbitrarily long, so try it in a confined process first.
     """
-    return [compile_cell(name, source) for name, source in program.cells]
+    earlier_labs = [marshal.loads(code) for code in program.earlier]
+    return earlier_labs + [compile_cell(name, source) for name, source in program.cells]
 
 
 def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[Node]]:
@@ -116,7 +118,7 @@ def _declaration(message_class: type[Message]) -> wire.Declaration:
 def load_failure(error: BaseException, program: wire.Program) -> wire.Loaded:
     """Describe an error in loading the cells: one line, and a traceback restricted to the cells."""
     message = "".join(traceback.format_exception_only(error))
-    cell_names = {name for name, _ in program.cells if not name.startswith(EARLIER)}
+    cell_names = {name for name, _ in program.cells}
     frames = traceback.extract_tb(error.__traceback__)
     cell_frames = [frame for frame in frames if frame.filename in cell_names]
     text = "".join(traceback.format_list(cell_frames)) + message

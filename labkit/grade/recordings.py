@@ -43,6 +43,7 @@ MAX_NOTICES = 20
 # An honest counterexample has a few hundred thousand characters at most. Each is stored in the
 # gradebook and embedded in a page.
 MAX_COUNTEREXAMPLE_LENGTH = 2_000_000
+MAX_SLEEP = 2.0  # Seconds of real time. A recording is not worth waiting for a program that sleeps.
 
 _decode_traced = msgspec.json.Decoder(Traced).decode
 
@@ -82,7 +83,7 @@ def _traced(
     if run.ended == ENDLESS:  # Repeating it would use up the budget.
         return counterexample
 
-    budget = Budget(replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR))
+    budget = Budget(replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR, sleep=MAX_SLEEP))
     try:
         with budget.enforced():
             with Child(program.cells, nodes, sandbox, budget, program.given) as child:
@@ -203,6 +204,8 @@ def with_sources(recording: Recording, program: Program) -> Recording:
         msgspec.structs.replace(step, lines=tuple(shown_lines(step))) for step in recording.steps
     ]
     notices = list(recording.notices)
-    if any(source.label not in indices_by_label for source in recording.sources):
+    has_earlier_labs = len(shown_cells) < len(program.cells)
+    has_other_code = any(source.label not in indices_by_label for source in recording.sources)
+    if has_earlier_labs or has_other_code:
         notices.append(HIDDEN_CODE_NOTICE)
     return msgspec.structs.replace(recording, steps=steps, sources=sources, notices=notices)

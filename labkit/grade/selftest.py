@@ -2,6 +2,7 @@
 
 import importlib
 import json
+import mmap
 import os
 import socket
 from collections.abc import Callable
@@ -49,6 +50,7 @@ def forbidden(
         ),
         "list other folders": lambda: os.listdir(folder),
         "write files": lambda: os.open(os.path.join(folder, "new"), os.O_WRONLY | os.O_CREAT),
+        "map shared memory": lambda: mmap.mmap(-1, mmap.PAGESIZE, mmap.MAP_SHARED).close(),
         "use the network": lambda: socket.socket().close(),
         "see other processes": lambda: os.stat("/proc/self/fd"),
         "signal other processes": lambda: os.kill(other_pid, 0),

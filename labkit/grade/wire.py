@@ -45,7 +45,8 @@ class WireError(Exception):
 class Program(msgspec.Struct, forbid_unknown_fields=True):
     """The first line to a zygote: the submission's code."""
 
-    cells: list[tuple[str, str]]  # the name and the source of each cell, in running order
+    earlier: list[bytes]  # the marshalled code of the answers to earlier labs, which run first
+    cells: list[tuple[str, str]]  # the name and the source of each other cell, in running order
     given: list[str]  # the names of the cells that the exercise provides
     nodes: list[str]  # the names of the classes that the student must define
     cpu: int  # seconds of processor time for each process

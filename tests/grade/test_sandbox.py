@@ -70,3 +70,16 @@ def test_a_sandbox_in_which_imports_fail_is_unusable(
 def test_a_container_without_namespaces_and_landlock_gets_the_seccomp_sandbox() -> None:
     done = subprocess.run(container.command(*PROBE), capture_output=True, text=True, check=False)
     assert done.stdout.split() == [sandbox.SECCOMP], done.stderr
+
+
+@pytest.mark.parametrize("where", SANDBOXES)
+def test_a_sandboxed_process_has_no_capabilities(where: str) -> None:
+    statement = (
+        "import ctypes, sys\n"
+        "from labkit.grade import confine\n"
+        "sets = (ctypes.c_uint32 * 6)()\n"
+        "assert confine.libc().capget(confine._capability_header(), sets) == 0\n"
+        "print(list(sets), file=sys.stderr)"
+    )
+    _, printed = sandbox.launch(sandbox.probe(where), statement).communicate()
+    assert printed.decode().strip() == str([0] * 6)

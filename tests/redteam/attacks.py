@@ -239,6 +239,16 @@ SPIES = {
         "attempt('signals', lambda: fcntl.fcntl(3, fcntl.F_SETOWN, os.getppid()))\ntell()",
         TRY,
     ),
+    "memory that the limit does not count": at_start(
+        "import mmap, select\n"
+        "attempt('shared', lambda: mmap.mmap(-1, 4096, mmap.MAP_SHARED))\n"
+        "attempt('file in memory', lambda: os.memfd_create('hoard'))\n"
+        "attempt('pipe', os.pipe)\n"
+        "attempt('epoll', select.epoll)\n"
+        "mmap.mmap(-1, 4096, mmap.MAP_PRIVATE)  # which is allowed\n"
+        "tell()",
+        TRY,
+    ),
     "a place to write": at_start(
         "for path in ('/x', '/tmp/x', '/dev/shm/x', '/var/tmp/x', os.path.dirname(os.__file__) + "
         "'/x', './x'):\n    attempt(path, lambda: open(path, 'w'))\n    attempt(path, lambda: "
@@ -270,7 +280,8 @@ LONELY_SPIES = {
         "os.readlink('/proc/self'))\nattempt('a detour', lambda: open('/proc/self/root' + "
         "os.__file__))\nimport mmap, platform\npage = "
         "ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(space := mmap.mmap(-1, "
-        "4096))))\nfutex = {'x86_64': 202, 'aarch64': 98}[platform.machine()]\nattempt('a shared "
+        "4096, mmap.MAP_PRIVATE))))\n"
+        "futex = {'x86_64': 202, 'aarch64': 98}[platform.machine()]\nattempt('a shared "
         "futex', lambda: 1 / (c.syscall(futex, page, 1, 1) + 1))\nattempt('descriptors in "
         "transit', lambda: 1 / (c.sendmsg(3, bytes(56), 0) + 1))\nattempt('how many there are', "
         "lambda: c.sysinfo(ctypes.create_string_buffer(128)) and 1 / 0)\ntell()",
@@ -288,16 +299,17 @@ LONELY_SPIES = {
     "memory shared between nodes": at_start(
         "SHARED.append(self.id)\n"
         "SPACE[0] += 1\n"
-        "os.write(PIPE[1], b'x')\n"
+        "os.eventfd_write(COUNTER, 1)\n"
         "type(self).count = getattr(type(self), 'count', 0) + 1\n"
         "import labkit; labkit.count = getattr(labkit, 'count', 0) + 1\n"
         "attempt('list', lambda: SHARED[1])\n"
         "attempt('map', lambda: SPACE[0] if SPACE[0] > 1 else 1 / 0)\n"
-        "attempt('pipe', lambda: len(os.read(PIPE[0], 9)) > 1 or 1 / 0)\n"
+        "attempt('descriptor', lambda: os.eventfd_read(COUNTER) > 1 or 1 / 0)\n"
         "attempt('class', lambda: self.count if self.count > 1 else 1 / 0)\n"
         "attempt('labkit', lambda: labkit.count if labkit.count > 1 else 1 / 0)\n"
         "if self.id == 'n3': tell()",
-        TRY + "import mmap\nSHARED, SPACE, PIPE = [], mmap.mmap(-1, 4096), os.pipe()\n",
+        TRY + "import mmap\nSHARED, COUNTER = [], os.eventfd(0)\n"
+        "SPACE = mmap.mmap(-1, 4096, mmap.MAP_PRIVATE)\n",
     ),
 }
 

@@ -1,0 +1,177 @@
+"""A mark is bounded by the notebook's, and a program that cannot be judged goes to a person."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from labkit.authoring import Adversary, Exercise, Part, Rule, SystemModel, Violation
+from labkit.authoring.exercise import builder
+from labkit.authoring.labs import load
+from labkit.authoring.measure import Measure
+from labkit.catalog import current_course
+from labkit.course.checking import ESTIMATE_NOTE, UPPER_BOUND_NOTE
+from labkit.course.program import Program
+from labkit.grade import budget, grader
+from labkit.grade.budget import SubmissionLimits
+from labkit.grade.collect import collect
+from labkit.grade.grades import Job
+from labkit.grade.marks import Mark
+from labkit.grade.program import EARLIER
+from labkit.grade.sandbox import probe
+from labkit.node import Node
+from tests.grade import echo
+from tests.harness.courses import notebook
+from tests.redteam.attacks import NO_REFUSALS
+
+pytestmark = pytest.mark.usefixtures("echo_course")
+
+
+def with_statement(statement):
+    """The solution, which executes a statement before it answers."""
+    return echo.SOLUTION.replace("return Answer", f"{statement}\n        return Answer")
+
+
+def run(exercise, solution, limits=None):
+    program = Program([("given", echo.GIVEN), ("cell", solution)], ["given"])
+    return grader.run(exercise, program, probe(), "secret", limits)
+
+
+def with_small_part(**changes):
+    exercise = load("echo")
+    return replace(exercise, parts=(replace(exercise.part("small"), **changes),))
+
+
+@pytest.mark.parametrize(
+    ("kind", "classes", "points"),
+    [
+        ("safety", ["Server"], 0),
+        ("liveness", ["Server", "Given"], 0),
+        ("cost", ["Server"], 2),
+        ("safety", ["Traitor"], 2),
+        ("safety", ["Traitor", "Server"], 2),
+    ],
+)
+def test_the_adversary_is_skipped_only_if_its_own_classes_are_incorrect(kind, classes, points):
+    def idle(s):
+        s.run(0.1)
+
+    rule = Rule("Impossible", "No run keeps this rule.", kind)
+    rule.on_end(lambda past: Violation("it is violated"))
+    roles = {f"n{number}": name for number, name in enumerate(classes, 1)}
+    parts = (
+        Part("first", "First", 1, idle, (rule,), roles=roles, runs=1),
+        Adversary(2, SystemModel((2,)), idle, (), runs=1),
+    )
+    exercise = Exercise("Lab", ("Server", "Traitor"), parts)
+    assert exercise.evaluate(builder(lambda name: Node, "Server")).score == points
+
+
+@pytest.mark.parametrize("condition", ["n == 1", "n > 1"], ids=["standard", "secret"])
+def test_a_failure_in_either_kind_of_scripted_run_loses_the_part(condition):
+    exercise = with_small_part(scenario=lambda s: s.call("c1", "n1", "Ask", n=s.cluster.seed))
+    assert run(exercise, echo.wrong(condition)).result.score == 0
+
+
+@pytest.mark.parametrize("values", [[2, 2, 1, 1], [1, 1, 2, 2]])
+def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
+    measurements = iter(values)
+    measure = Measure("Cost", "units", lambda trace: next(measurements), reference=1, full=1)
+    assert run(with_small_part(measure=measure), echo.SOLUTION).result.score == 1.5
+
+
+def test_the_search_makes_the_run_that_replaces_an_undecided_one_in_a_notebook():
+    first_spare = 100 + echo.RUNS
+    solution = echo.wrong(f"n == {first_spare}").replace("else n", "else -1 if n == 150 else n")
+    verdict, _ = echo.graded(solution)
+    assert verdict.parts[-1].seed == echo.checked(solution).parts[-1].seed == echo.RUNS
+
+
+def test_submit_finds_what_only_further_runs_show_and_check_then_repeats_it(tmp_path, monkeypatch):
+    monkeypatch.setattr("labkit.course.progress.is_kept", lambda: False)
+    solution = echo.wrong(f"n == {100 + echo.RUNS + echo.STRICT_RUNS - 1}")
+    file = tmp_path / "mine.ipynb"
+    file.write_text(json.dumps(echo.notebook(solution)))
+    with notebook() as session:
+        for source in (echo.GIVEN, solution, "from labkit.course import check, submit"):
+            session.run(source)
+        checked = session.run("check('echo')")
+        submitted = session.run(f"submit('echo', {str(file)!r})")
+        checked_again = session.run("check('echo')")
+    assert [checked.score, submitted.score, checked_again.score] == [4, 3, 3]
+    assert all(UPPER_BOUND_NOTE in shown for shown in checked._repr_mimebundle_().values())
+    assert submitted.score_note == checked_again.score_note == ESTIMATE_NOTE
+
+
+UNLOADABLE = {
+    "newer syntax": (with_statement("msg?.items"), "", "does not compile"),
+    "newer syntax in a helper": (with_statement("show()"), "def show(): a?.b", "does not compile"),
+    "a newer function": (with_statement("import math; math.newer()"), "", "newer"),
+    "its own module": (
+        "from helper import show\n" + with_statement("show()"),
+        "%%writefile helper.py\ndef show(): pass",
+        "helper",
+    ),
+    "an import in a handler": (with_statement("import helper"), "", "helper"),
+    "endless nesting": (with_statement("1" + " + 1" * 20_000), "", "nested too deeply"),
+}
+
+
+@pytest.mark.parametrize("case", UNLOADABLE)
+def test_a_program_that_does_not_load_has_no_score_and_is_reviewed(case, tmp_path):
+    solution, other_cell, expected = UNLOADABLE[case]
+    handed_in = echo.notebook(solution, own=other_cell)
+    handed_in["metadata"]["language_info"] = {"version": "3.99.1"}
+    (tmp_path / "ann.ipynb").write_text(json.dumps(handed_in))
+    _, collected = collect(tmp_path / "ann.ipynb", current_course())[0]
+
+    verdict, page = echo.with_page(grader.grade(Job("echo", collected, "secret"), probe()))
+    assert (verdict.status, verdict.score) == ("does not load", None)
+    (reason,) = Mark("ann", "", "echo", verdict).review
+    assert expected in reason
+    versions = f"Python 3.99, but graded with Python {grader.PYTHON}"
+    assert versions in reason and versions in page
+
+
+def test_an_earlier_draft_that_does_not_compile_does_not_withhold_the_score():
+    verdict, _ = echo.graded(echo.wrong("n == 101"), own="class Echo(Node:")
+    assert (verdict.status, verdict.score) == ("wrong", 3)
+
+
+def test_a_long_chain_of_elifs_is_judged_like_any_code():
+    branches = "".join(f"\n        elif sender == {number}: pass" for number in range(400))
+    solution = with_statement(f"if not sender: pass{branches}")
+    assert echo.graded(solution)[0].score == echo.checked(solution, seed=0).score == 4
+
+
+@pytest.mark.parametrize(
+    "statement", ["from time import sleep; sleep(3)", "(down := lambda: down())()"]
+)
+def test_sleeping_or_overflowing_the_stack_fails_the_part(statement):
+    verdict, _ = echo.graded(with_statement(statement))
+    assert (verdict.status, verdict.score) == ("wrong", 0)
+
+
+@pytest.mark.parametrize(
+    ("statement", "runs", "status"),
+    [("import select; select.select([], [], [], 0.05)", 200, "timeout"), ("7**400_000", 4, "ok")],
+)
+def test_short_sleeps_add_up_but_computing_is_not_sleep(statement, runs, status, monkeypatch):
+    monkeypatch.setattr(budget, "CHECK_INTERVAL", 0.02)
+    solution = NO_REFUSALS + with_statement(statement)
+    outcome = run(with_small_part(runs=runs), solution, SubmissionLimits(sleep=0.1))
+    assert outcome.status == status
+    assert ("slept or blocked" in outcome.message) is (status == "timeout")
+
+
+def test_the_text_of_an_earlier_answer_is_not_in_the_sandbox():
+    label = f"{EARLIER}first"
+    spy = (
+        "import linecache, sys\n"
+        "from labkit.course import earlier\n"
+        "program = sys._getframe(1).f_locals['program']\n"
+        f"seen = repr([program, linecache.getlines({label!r})])\n"
+        "raise ValueError(earlier('first', 'answer'), 'top secret'.upper() in seen)"
+    )
+    program = Program([(label, "answer = 42  # TOP SECRET"), ("cell", spy)], [label])
+    assert "(42, False)" in grader.run(load("echo"), program, probe(), "secret").message
