@@ -125,7 +125,8 @@ def check(
     if chosen_seeds is not None:
         return result  # the learner chose the runs, so this is not a score
 
-    result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
+    if part is None:
+        result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
     record_lab(result, notebook)
     if part is not None or result.score < result.max:
         return result
