@@ -79,6 +79,9 @@ _VERDICT_TEMPLATE = """
 """
 
 _ADVICE = "Work back from the violation to the first step that does not do what you meant."
+_ADVICE_WITH_CODE = (
+    "Click a step to see its code. Work back to the first one that does not do what you meant."
+)
 
 # More evidence would push the next thing to do off the screen. The replay lists the rest.
 MAX_SHOWN_EVIDENCE = 6
@@ -186,7 +189,7 @@ def story_html(
         evidence=evidence_html(counterexample),
         remarks=[with_code(remark) for remark in all_remarks],
         folded_hints=folded_hints,
-        advice=_ADVICE,
+        advice=_ADVICE_WITH_CODE if _shows_code(counterexample) else _ADVICE,
         tips=[with_code(tip) for tip in (_debugging_tip(counterexample), after_edit) if tip],
         guide=guide_html(),
         replay=replay_html(counterexample),
@@ -220,6 +223,10 @@ def _debugger(counterexample: Counterexample) -> dict[str, Any]:
     return document
 
 
+def _shows_code(counterexample: Counterexample) -> bool:
+    return any("path" in step for step in _debugger(counterexample).get("steps", []))
+
+
 def _facts(counterexample: Counterexample) -> list[_Fact]:
     """Return the most telling evidence, in the order in which it happened."""
     nodes = counterexample.picture["nodes"]
@@ -234,7 +241,7 @@ def _debugging_tip(counterexample: Counterexample) -> str:
         return ""
     tip = "`debug()` opens this run as a live cluster."
     # It names no step, because a learner would take that step for the faulty one.
-    if any("path" in step for step in _debugger(counterexample).get("steps", [])):
+    if _shows_code(counterexample):
         tip += " `debug(step=N)` stops in the code of any step N."
     if not hasattr(sys.modules["__main__"], "debug"):
         tip += " Import it from `labkit.debugger`."

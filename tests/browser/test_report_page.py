@@ -55,3 +55,15 @@ def test_a_new_report_scrolls_into_view_and_a_saved_one_does_not(page, report, p
     page.set_content(NOTEBOOK.format(prompt=prompt, report=report))
     distance = page.locator(".jp-WindowedPanel-outer").evaluate("element => element.scrollTop")
     assert (distance > 0) is scrolls
+
+
+def test_clicking_a_listed_step_brings_its_code_into_view(page: Page, report) -> None:
+    page.set_viewport_size({"width": 1000, "height": 600})
+    page.set_content(f'<!DOCTYPE html><div style="height:130px"></div>{report}')
+    player = page.frame_locator("iframe")
+    first_line = player.locator(".lk-ran").first
+    first_line.wait_for()
+    expect(first_line).not_to_be_in_viewport()
+
+    player.locator(".lk-step-row").first.click()
+    expect(first_line).to_be_in_viewport()

@@ -29,6 +29,14 @@ function fitFrame({ data, source }) {
 }
 
 /** @param {MessageEvent} event */
+function revealCode({ data, source }) {
+  if (data?.labkit !== "reveal-code") return;
+  for (const iframe of document.querySelectorAll("iframe")) {
+    if (iframe.contentWindow === source) iframe.scrollIntoView({ block: "nearest" });
+  }
+}
+
+/** @param {MessageEvent} event */
 function keepPreference({ data, source }) {
   // If this page may not store anything either, it would otherwise ask itself for ever.
   if (source === globalThis.self) return;
@@ -80,6 +88,7 @@ function noteRequest({ data, source }) {
 if (!Reflect.has(globalThis, INSTALLED)) {
   Reflect.set(globalThis, INSTALLED, true);
   globalThis.addEventListener("message", fitFrame);
+  globalThis.addEventListener("message", revealCode);
   globalThis.addEventListener("message", keepPreference);
   globalThis.addEventListener("message", noteRequest);
   // A replay may have asked before anyone listened.

@@ -100,6 +100,16 @@ export class Debugger {
   }
 
   /**
+   * Select a step, and ask the page around the replay to show its code (see host.js). Below a
+   * verdict, a laptop's screen has room only for the list and the picture.
+   * @param {Step} step
+   */
+  selectAndReveal(step) {
+    this.select(step);
+    globalThis.parent.postMessage({ labkit: "reveal-code" }, "*");
+  }
+
+  /**
    * Select the nearest of some steps in a direction.
    * @param {Direction} direction
    * @param {Step[]} [steps] By default, those of the node that is followed, or else all.

@@ -45,8 +45,9 @@ export class StepList {
       kind: "lk-plain",
       onclick: () => this._showAgain(() => this._showKeySteps()),
     });
+    const keptCount = record.steps.length;
     this.allButton = button({
-      text: `All ${record.steps.length}`,
+      text: keptCount < record.total ? `${keptCount} of ${record.total}` : `All ${keptCount}`,
       title: "Every step that was kept",
       kind: "lk-plain",
       onclick: () => this._showAgain(() => this._showMatches()),
@@ -214,7 +215,7 @@ export class StepList {
         class: classes("lk-step-row", (step.kind === "fault" || step.error) && "lk-step-fault"),
         title: `${step.node} ${step.text}\n${reason ?? ""}`,
         "data-step": step.number,
-        onclick: () => this.owner.select(step),
+        onclick: () => this.owner.selectAndReveal(step),
       },
       html("i", {}, step.number),
       html("span", {}, html("b", {}, step.node), " ", withoutMiddle(step.text ?? "")),
