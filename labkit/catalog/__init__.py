@@ -4,7 +4,7 @@ This package is the library's only knowledge of how a course is laid out. It nev
 lab.
 """
 
-from labkit.catalog.course import Course, CourseError, Lab, Unit, read_course
+from labkit.catalog.course import Course, CourseError, Lab, Plan, Unit, read_course
 from labkit.catalog.importer import (
     current_course,
     find_course,
@@ -18,6 +18,7 @@ __all__ = [
     "Course",
     "CourseError",
     "Lab",
+    "Plan",
     "Unit",
     "current_course",
     "find_course",

@@ -19,6 +19,9 @@ FILE = "course.toml"
 HIDDEN_SOLUTIONS = ".solutions"
 # The folder, beside those of the labs, in which `check` keeps the learner's code that has passed.
 PASSED = "passed"
+# What a learner chooses instead of a plan.
+WHOLE_COURSE = "all"
+WHOLE_COURSE_TITLE = "The whole course"
 VALID_NAME = re.compile(r"[a-z][a-z0-9]*(-[a-z0-9]+)*")  # for units and labs, as in "my-lab-2"
 
 
@@ -431,7 +434,12 @@ def _read_plans(
     for position, entry in enumerate(entries, start=1):
         table = _validate_table(entry, _PlanTable, f"plan {entry.get('name', position)!r}")
         _check_name("plan", table.name, taken=plans)
-        plans[table.name] = _read_plan(table, units, labs)
+        plan = _read_plan(table, units, labs)
+        if plan.name == WHOLE_COURSE:
+            raise ValueError(f"the name {WHOLE_COURSE!r} means the whole course. Rename that plan.")
+        if plan.title in (WHOLE_COURSE_TITLE, *(other.title for other in plans.values())):
+            raise ValueError(f"the title of the plan {plan.name!r} is taken. Choose another one.")
+        plans[plan.name] = plan
     return tuple(plans.values())
 
 

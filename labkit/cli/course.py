@@ -6,6 +6,7 @@ from pathlib import Path
 import click
 
 from labkit.catalog import current_course, stock_folder
+from labkit.catalog.schedule import describe_workload
 from labkit.cli.options import course_option, reporting_errors
 from labkit.course import handout, scaffold
 from labkit.course.generated import Changes
@@ -29,19 +30,28 @@ def course() -> None:
 @click.option(
     "--stock", is_flag=True, help="Copy the course that comes with labkit, with its solutions."
 )
+@click.option(
+    "--plan",
+    metavar="NAME",
+    help="Teach only this plan of the copied course, such as survey or build-a-store.",
+)
 @reporting_errors()
-def new_course(folder: Path, source: Path | None, stock: bool) -> None:
+def new_course(folder: Path, source: Path | None, stock: bool, plan: str | None) -> None:
     """Start a course in DIR: an empty one, or a copy of an existing one.
 
     No existing file is overwritten.
     """
     if stock and source:
         raise LabkitError("--stock and --from each name a course to copy: give one of them")
-    created_course = scaffold.new_course(folder, stock_folder() if stock else source)
+    if plan is not None and not (stock or source):
+        raise LabkitError("--plan chooses from a course that is copied: add --stock or --from")
+    created_course = scaffold.new_course(folder, stock_folder() if stock else source, plan)
     click.echo(
         f"Created {created_course.file} with {len(created_course.units)} units and "
         f"{len(created_course.labs)} labs."
     )
+    if created_course.entries:
+        click.echo(f"It takes {describe_workload(created_course)}.")
     click.echo(f"Next, in {folder}: `labkit lab new NAME` adds a lab.")
 
 

@@ -13,10 +13,13 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from labkit.authoring.labs import load
-from labkit.catalog import Course, CourseError, Lab, Unit, cells, current_course
-from labkit.course import progress
+from labkit.catalog import Course, CourseError, Lab, Plan, Unit, cells, current_course
+from labkit.catalog.course import WHOLE_COURSE_TITLE
+from labkit.catalog.schedule import format_hours, weeks_of
+from labkit.course import plans, progress
 from labkit.course.progress import Answer, DefenceState, PartScore, PassedStep, ReachedGoal, Record
 from labkit.display import Card, markup
+from labkit.view.kernel import main_loop
 
 _STYLE = """
 .labkit-overview{font:14px/1.45 system-ui,sans-serif;max-width:62rem}
@@ -32,9 +35,10 @@ _STYLE = """
 .labkit-overview[class] table tbody tr.current{background:#0072b21f}
 .labkit-overview .done{color:#007a59;font-weight:600}
 body:is([data-jp-theme-light="false"],.vscode-dark) .labkit-overview .done{color:#3fcfa5}
-.labkit-overview summary{cursor:pointer}
+.labkit-overview[class] table tbody tr.week{background:#8882}
 .labkit-overview small{font-size:12.5px;opacity:.8}
 """
+# JupyterLab drops the style sheet until the notebook is trusted, so titles are aligned inline too.
 _OVERVIEW_HTML = """
 <div class="labkit-overview">
   <style>{{ style|safe }}</style>
@@ -46,44 +50,50 @@ _OVERVIEW_HTML = """
   </div>
   <p>
     <progress value="{{ completed }}" max="{{ statuses|length }}" aria-label="Completed"></progress>
-    {{ totals }}
+    &nbsp;{{ totals }}
   </p>
-  {% for name, stops in paths.items() %}
-    <details>
-      <summary>
-        A shorter path, “{{ name }}”: {{ stops|selectattr("complete")|list|length }} \
-of {{ stops|length }} units and labs complete
-      </summary>
-      <ol>
-        {% for stop in stops %}
-          <li><a href="{{ url(stop) }}">{{ stop.label }}</a>{{ " ✓" if stop.complete }}</li>
-        {% endfor %}
-      </ol>
-    </details>
-  {% endfor %}
   <table>
-    <thead><tr><th>Unit</th><th>Title</th><th>Progress</th></tr></thead>
+    <thead>
+      <tr><th>Unit</th><th style="text-align:left">Title</th><th>Hours</th><th>Progress</th></tr>
+    </thead>
     <tbody>
-      {% for status in statuses %}
-        <tr class="{{ 'lab' if status.is_lab }} {{ 'current' if status is sameas upcoming }}">
-          {% if status.is_lab %}
-            <td></td>
-            <td>Lab: <a href="{{ url(status) }}">{{ status.title }}</a></td>
-          {% else %}
-            <td>{{ status.entry.number }}</td>
-            <td>
-              <strong><a href="{{ url(status) }}">{{ status.title }}</a></strong><br>
-              <small>{{ status.entry.question }}</small>
-            </td>
-          {% endif %}
-          <td class="{{ 'done' if status.complete }}">
-            {% if status.updated %}
-              {{ status.summary }}
-            {% else %}
-              <small>{{ status.summary }}</small>
-            {% endif %}
-          </td>
+      {% for week in weeks %}
+        <tr class="week">
+          <th colspan="2" style="text-align:left">Week {{ week.number }}</th>
+          <th>{{ hours(week.hours) }}</th><td></td>
         </tr>
+        {% for entry in week.entries if entry in status_of %}
+          {% set status = status_of[entry] %}
+          <tr class="{{ 'lab' if status.is_lab }} {{ 'current' if status is sameas upcoming }}">
+            {% if status.is_lab %}
+              <td></td>
+              <td style="text-align:left">
+                Lab: <a href="{{ url(status) }}">{{ status.title }}</a>
+                {{ ", continued" if week.number > entry.week }}
+              </td>
+            {% else %}
+              <td>{{ entry.number }}</td>
+              <td style="text-align:left">
+                <strong><a href="{{ url(status) }}">{{ status.title }}</a></strong><br>
+                <small>{{ entry.question }}</small>
+              </td>
+            {% endif %}
+            <td>
+              {% if entry.hours and entry.weeks|length > 1 %}
+                {{ hours(entry.hours / entry.weeks|length) }} of {{ hours(entry.hours) }}
+              {% else %}
+                {{ hours(entry.hours) }}
+              {% endif %}
+            </td>
+            <td class="{{ 'done' if status.complete }}">
+              {% if status.updated %}
+                {{ status.summary }}
+              {% else %}
+                <small>{{ status.summary }}</small>
+              {% endif %}
+            </td>
+          </tr>
+        {% endfor %}
       {% endfor %}
     </tbody>
   </table>
@@ -93,6 +103,9 @@ of {{ stops|length }} units and labs complete
 LEGEND = (
     "A unit is complete when you have passed its tasks or, if it has none, made its predictions. "
     "A lab shows the points from the latest check of each part."
+)
+NOTE_ON_PLANS = (
+    "The links at the end of a notebook follow the whole course, so return here for your next step."
 )
 
 
@@ -145,45 +158,72 @@ class Status:
         return f"✓ {counts}" if self.complete else counts
 
 
-def overview(path: str | None = None) -> Card:
-    """Show the units and labs of the course, the learner's progress in each, and what comes next.
+def overview(plan: str | None = None) -> Card | None:
+    """Show the units and labs by week, the learner's progress in each, and what comes next.
+
+    If the course has plans, a notebook also gets buttons to choose one. The choice is remembered.
 
     Args:
-        path: Show only this path through the course, as named in `course.toml`.
+        plan: Choose the plan with this name, or the whole course with "all".
+
+    Returns:
+        The map, or None if it has been displayed together with the buttons.
 
     Raises:
-        CourseError: The notebook is not inside a course, or there is no such path.
+        CourseError: The notebook is not inside a course, or there is no such plan.
     """
     course = current_course()
+    if plan is not None and (warning := plans.choose_plan(course, plan)):
+        print(warning)
+
+    loop = main_loop()
+    if loop is None or not course.plans:
+        return _learners_map(course)
+    plans.PlanChooser(course, lambda: _learners_map(course), loop)
+    return None
+
+
+def _learners_map(course: Course) -> Card:
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal)
-    entries = _entries_on_path(course, path)
-    notebooks = {entry: content for entry in entries if (content := _read(entry))}
-    return course_map(course, notebooks, Path.cwd(), records, path)
+    notebooks = {entry: content for entry in course.entries if (content := _read(entry))}
+    return _draw_map(course, notebooks, Path.cwd(), records, plans.chosen_plan(course))
 
 
-def course_map(
-    course: Course,
-    notebooks: Mapping[Unit | Lab, bytes],
-    folder: Path,
-    records: Sequence[Record] = (),
-    path: str | None = None,
-) -> Card:
-    """Draw the map of a course.
+def course_map(course: Course, notebooks: Mapping[Unit | Lab, bytes], folder: Path) -> Card:
+    """Draw the map of a course as it is handed out, before the start notebook has been run.
 
     Args:
         course: The course.
         notebooks: The content of each learner's notebook that has been handed out.
         folder: The folder to which links are relative.
-        records: The learner's progress.
-        path: The only path to show, if any.
-
-    Raises:
-        CourseError: There is no such path.
     """
-    entries = _entries_on_path(course, path)
-    statuses = [
-        _status(entry, notebooks[entry], records) for entry in entries if entry in notebooks
-    ]
+    card = _draw_map(course, notebooks, folder, records=(), plan=None)
+    if not course.plans:
+        return card
+    choices = plans.describe_plans(course, "Run this cell to choose a plan.")
+    return Card(choices + card.html, card.text)
+
+
+def _draw_map(
+    course: Course,
+    notebooks: Mapping[Unit | Lab, bytes],
+    folder: Path,
+    records: Sequence[Record],
+    plan: Plan | None,
+) -> Card:
+    """Draw the weeks of a plan, or of the whole course, with a learner's progress."""
+    followed_course = course.following(plan) if plan else course
+    status_of = {}
+    future_entries = []
+    for entry in _working_order(followed_course):
+        # The course's own entry has the week in which it is handed out, whatever the plan says.
+        listed_entry = course.lab(entry.name) if isinstance(entry, Lab) else course.unit(entry.name)
+        if listed_entry in notebooks:
+            status_of[entry] = _status(entry, notebooks[listed_entry], records)
+        else:
+            future_entries.append(listed_entry)
+
+    statuses = list(status_of.values())
     if not statuses:
         empty_notice = "This folder has no units or labs yet."
         return Card(f"<p>{empty_notice}</p>", empty_notice)
@@ -191,8 +231,12 @@ def course_map(
     upcoming = _next_to_work_on(statuses)
     prompt = _prompt(upcoming, statuses)
     totals = _totals(statuses)
-    future_entries = [entry for entry in entries if entry not in notebooks]
+    if course.plans:
+        totals = f"{plan.title if plan else WHOLE_COURSE_TITLE}: {totals}"
     notes = f"{LEGEND} {_note_on_future(future_entries)}".strip()
+    if plan:
+        notes += f" {NOTE_ON_PLANS}"
+    weeks = [week for week in weeks_of(followed_course) if status_of.keys() & week.entries]
     html = markup(
         _OVERVIEW_HTML,
         style=" ".join(_STYLE.split()),
@@ -202,7 +246,9 @@ def course_map(
         totals=totals,
         statuses=statuses,
         notes=notes,
-        paths=_shorter_paths(course, statuses) if path is None else {},
+        weeks=weeks,
+        status_of=status_of,
+        hours=format_hours,
         url=lambda status: _url(status.entry, folder),
     )
 
@@ -213,8 +259,14 @@ def course_map(
 
 def link_after(lab: Lab) -> tuple[str, str] | None:
     """Return the label and the address of what follows a lab, if it has been handed out."""
-    entries = _entries_on_path(current_course(), None)
-    for entry in entries[entries.index(lab) + 1 :]:
+    course = current_course()
+    plan = plans.chosen_plan(course)
+    if plan and any(planned_lab.name == lab.name for planned_lab in plan.labs):
+        course = course.following(plan)
+
+    entries = _working_order(course)
+    position = entries.index(course.lab(lab.name))
+    for entry in entries[position + 1 :]:
         if notebook := _read(entry):
             return Status(entry, _title(entry, notebook), counts={}).label, _url(entry, Path.cwd())
     return None
@@ -254,19 +306,9 @@ def _load_records(*kinds: type[Record]) -> list[Record]:
     return [record for kind in kinds for record in progress.load_all(kind)]
 
 
-def _entries_on_path(course: Course, path: str | None) -> list[Unit | Lab]:
-    """List the units and labs on a path, or all of them for None, with each lab after its unit."""
-    if path is not None:
-        course = course.following(course.plan(path))
-    return list(course.reading_order)
-
-
-def _shorter_paths(course: Course, statuses: Sequence[Status]) -> dict[str, list[Status]]:
-    paths = {}
-    for plan in course.plans:
-        notebooks = {entry.notebook for entry in course.following(plan).entries}
-        paths[plan.title] = [status for status in statuses if status.entry.notebook in notebooks]
-    return paths
+def _working_order(course: Course) -> list[Unit | Lab]:
+    """List the units and labs by the week in which they begin."""
+    return sorted(course.reading_order, key=lambda entry: entry.week)
 
 
 def _url(entry: Unit | Lab, folder: Path) -> str:

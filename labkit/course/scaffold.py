@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import json
+import tomllib
 from collections.abc import Iterable
 from pathlib import Path
 
-from labkit.catalog import Course, CourseError, Lab, read_course, use_course
+import tomlkit
+
+from labkit.catalog import Course, CourseError, Lab, Plan, Unit, read_course, use_course
 from labkit.catalog.course import FILE, public_files, source_files
 from labkit.course import generated, handout, release
 from labkit.course.handout import included_files
@@ -17,25 +20,31 @@ LAB_NAME_PLACEHOLDER = b"LAB_NAME"
 GITIGNORE = f"{handout.KEY}\nbuild/\ngrades/\nlabkit-work/\n"
 
 
-def new_course(folder: Path, source: Path | None = None) -> Course:
+def new_course(folder: Path, source: Path | None = None, plan: str | None = None) -> Course:
     """Create a course and make it the current one.
 
     Args:
         folder: The new course's folder.
         source: A course to copy, with its solutions but without learners' work. By default the new
             course is empty.
+        plan: The name of one of that course's plans. The copy then lists only its units and labs,
+            in its weeks. The others' sources are copied too, so that they can be listed again.
 
     Raises:
-        CourseError: A file exists already, or `source` is not a complete course. Nothing has been
-            written then.
+        CourseError: A file exists already, or `source` is not a complete course or has no such
+            plan. Nothing has been written then.
     """
     folder = folder.resolve()
+    planned_file = None
     if source is None:
         quoted_title = json.dumps(folder.name, ensure_ascii=False).encode()
         template = (TEMPLATE / "empty-course.toml").read_bytes()
         files = {FILE: template.replace(b'"TITLE"', quoted_title)}
     else:
-        files = _files_to_copy(use_course(source))
+        source_course = use_course(source)
+        if plan is not None:
+            planned_file = _course_file_for(source_course, source_course.plan(plan))
+        files = _files_to_copy(source_course)
 
     _refuse_existing(folder / name for name in files)
     _create_files({folder / name: content for name, content in files.items()})
@@ -44,7 +53,38 @@ def new_course(folder: Path, source: Path | None = None) -> Course:
 
     course = use_course(folder)
     release.release(course)
+    if planned_file is not None:
+        # Adopting a plan is an edit of course.toml like any other.
+        course.file.write_text(planned_file, encoding="utf-8")
+        course = use_course(folder)
+        release.release(course)
     return course
+
+
+def _course_file_for(course: Course, plan: Plan) -> str:
+    """Return a `course.toml` that has a plan as its only schedule."""
+    document = tomllib.loads(course.file.read_text(encoding="utf-8-sig"))
+    del document["plans"]
+    for key, entries in (("units", plan.units), ("labs", plan.labs)):
+        tables_by_name = {table["name"]: table for table in document.pop(key, [])}
+        for entry in entries:
+            table = tables_by_name[entry.name]
+            table.pop("duration", None)
+            # A lab follows its unit by default, so that the two can be moved with one edit.
+            if isinstance(entry, Unit) or entry.week != _week_of_unit(entry, plan):
+                table["week"] = entry.week
+            else:
+                table.pop("week", None)
+            if len(entry.weeks) > 1:
+                table["duration"] = len(entry.weeks)
+            document.setdefault(key, []).append(table)
+
+    heading = f"# The course: its units and labs, in order. It began as the plan {plan.name!r}.\n"
+    return heading + tomlkit.dumps(document)
+
+
+def _week_of_unit(lab: Lab, plan: Plan) -> int | None:
+    return next((unit.week for unit in plan.units if unit.name == lab.unit), None)
 
 
 def _files_to_copy(course: Course) -> generated.Files:

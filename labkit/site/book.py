@@ -19,7 +19,7 @@ import nbformat
 
 from labkit import Cluster
 from labkit.authoring.labs import load
-from labkit.catalog import Course, CourseError, Lab, Unit, stock_folder
+from labkit.catalog import Course, CourseError, Lab, Unit, schedule, stock_folder
 from labkit.course.release import START
 from labkit.protocols.raft.nodes.log import RaftLog
 from labkit.protocols.sessions import Put
@@ -136,6 +136,8 @@ def _front_pages(
         "guides": guides,
         "url": workbench_url,
         "start": START,
+        "schedule": schedule,
+        "page_of": {page.entry.package: page for page in pages},
         "points": {lab: lab.points or load(lab.name).max for lab in labs},
         "units": {page.entry.number: page for page in pages if isinstance(page.entry, Unit)},
     }

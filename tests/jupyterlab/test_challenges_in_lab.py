@@ -73,7 +73,7 @@ def test_three_challenges_are_met_with_the_mouse_and_counted_on_the_start_page(l
     assert "believe that they lead" in json.dumps(json.loads(saved)["cells"][0]["outputs"][-1])
 
     run_instead(page, "from labkit.course import overview\noverview()")
-    expect(page.get_by_text("1 of 1 challenges")).to_have_count(3)
+    expect(page.locator(".labkit-questions").get_by_text("1 of 1 challenges")).to_have_count(3)
 
 
 def tab_to(page: Page, target: Locator, *, backwards: bool = False) -> Locator:

@@ -21,6 +21,24 @@ def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(
 
 
 @pytest.mark.slow
+def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -> None:
+    page = lab.open(COURSE.root / "notebooks" / "00-start.ipynb", width=1366, height=768)
+    course_map = page.locator(".labkit-questions .labkit-overview")
+    lab.run_all(page)
+    page.get_by_role("button", name="Build a store").click()
+    expect(course_map).to_contain_text("Build a store:")
+    expect(course_map.locator(".week")).to_have_count(13)
+    # JupyterLab opens a link itself only if it has given the link a command.
+    expect(course_map.locator(".next a[data-commandlinker-command]")).to_be_visible()
+
+    lab.run_all(page)
+    lab.wait_idle(page)
+    expect(course_map).to_contain_text("Build a store:")
+    page.get_by_role("button", name="The whole course").click()
+    expect(course_map).to_contain_text("The whole course:")
+
+
+@pytest.mark.slow
 def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
     """The original nest_asyncio lost the cells queued behind such a cell."""
     drive = "import asyncio, nest_asyncio2\nnest_asyncio2.apply()\nasyncio.run(asyncio.sleep(0.3))"

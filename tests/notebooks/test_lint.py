@@ -78,7 +78,7 @@ def test_the_learners_copies_have_no_outputs(path: Path) -> None:
             assert (cell.outputs, cell.execution_count) == ([], None), f"cell {cell.id}"
 
 
-def test_the_start_page_links_to_every_notebook_and_path_before_it_is_run() -> None:
+def test_the_start_page_links_to_every_notebook_and_names_the_plans_before_it_is_run() -> None:
     (output,) = (
         output for cell in read(REPOSITORY / START).cells for output in cell.get("outputs", [])
     )
@@ -88,4 +88,4 @@ def test_the_start_page_links_to_every_notebook_and_path_before_it_is_run() -> N
         (REPOSITORY / "notebooks" / link).resolve() for link in re.findall(r'href="(.*?)"', html)
     }
     assert links == {entry.notebook for entry in course.entries}
-    assert html.count("<details>") == len(course.plans)
+    assert all(plan.title in html for plan in course.plans)

@@ -174,11 +174,10 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     lite.page.locator("#labkit-buttons input").set_input_files(tmp_path / "work.zip")
     expect(lite.page.get_by_text(re.compile(r"Imported \d+ files"))).to_be_visible()
     assert "YOUR CODE HERE" not in lite.source("chatterbox")
-    progress = lite.run("opening", "from labkit.course import overview\noverview()")
-    assert (
-        "✓ 2 of 2 tasks, 1 of 2 predictions, 1 of 1 challenges" in progress
-        and "✓ 10 of 10 points" in progress
-    )
+    lite.run("opening", "from labkit.course import overview\noverview()")
+    progress = lite.page.locator(".labkit-overview").first
+    expect(progress).to_contain_text("✓ 2 of 2 tasks, 1 of 2 predictions, 1 of 1 challenges")
+    expect(progress).to_contain_text("✓ 10 of 10 points")
 
 
 def complete_the_unit(lite: Workbench) -> None:

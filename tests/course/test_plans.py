@@ -1,0 +1,102 @@
+"""Plans: reading them, their hours, and choosing one as a learner or as an instructor."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from labkit.catalog import Course, CourseError, Plan, read_course
+from labkit.catalog.schedule import describe_workload, weeks_of
+from labkit.course import overview
+from labkit.course.overview import link_after
+from labkit.course.plans import choose_plan, chosen_plan
+from tests.harness.courses import labkit
+from tests.harness.suites import COURSE
+
+ENTRIES = """
+units = [{name = "a", hours = 0.5}, {name = "b", needs = ["a"]}]
+labs = [{name = "x", unit = "a", hours = 6}, {name = "y", builds_on = ["x"]}]
+"""
+
+every_stock_plan = pytest.mark.parametrize("plan", COURSE.plans, ids=lambda plan: plan.name)
+
+
+def planned(weeks: str) -> Course:
+    course = read_course(Path(), f'{ENTRIES}[[plans]]\nname = "p"\nweeks = [{weeks}]')
+    return course.following(course.plan("p"))
+
+
+def timetable(course: Course) -> list[tuple[str, range]]:
+    return [(entry.package, entry.weeks) for entry in course.entries]
+
+
+@pytest.mark.parametrize(
+    ("weeks", "problem"),
+    [
+        ('{units = ["c"]}', "week 1 of the plan 'p' has the unit 'c', which the course does not"),
+        ('{units = ["b", "a"]}', "the unit 'b', which needs the unit 'a'"),
+        ('{labs = ["x"]}, {units = ["a"]}', "the lab 'x', which needs the unit 'a'"),
+        ('{labs = ["y"]}', "the lab 'y', which needs the lab 'x'"),
+        ('{units = ["a"], labs = ["x"]}, {}, {labs = ["x"]}', "already in week 1"),
+        ('{unit = ["a"]}', "unknown key 'unit'"),
+    ],
+)
+def test_a_plan_that_cannot_be_followed_is_refused(weeks: str, problem: str) -> None:
+    with pytest.raises(CourseError, match=problem):
+        planned(weeks)
+
+
+def test_the_hours_of_a_long_lab_are_spread_over_its_weeks() -> None:
+    course = planned('{units = ["a"], labs = ["x"]}, {labs = ["x"]}')
+    assert describe_workload(course) == "2 weeks, about 6.5 hours, at most 3.5 in a week"
+
+
+def test_no_total_is_claimed_if_an_estimate_is_missing() -> None:
+    assert describe_workload(planned('{units = ["a", "b"]}')) == "1 week"
+
+
+@every_stock_plan
+def test_a_stock_plan_has_thirteen_weeks_of_at_most_six_hours(plan: Plan) -> None:
+    weeks = weeks_of(COURSE.following(plan))
+    assert [week.number for week in weeks] == list(range(1, 14))
+    assert all(2 <= week.hours <= 6 for week in weeks)
+
+
+def test_the_weeks_of_the_whole_course_are_balanced() -> None:
+    assert all(3 <= week.hours <= 7.5 for week in weeks_of(COURSE))
+
+
+def test_a_learners_plan_is_remembered_and_decides_what_follows_a_lab() -> None:
+    overview("build-a-store")
+    with pytest.raises(CourseError, match="Did you mean 'survey'"):
+        overview("Survey")
+    assert "sockets.ipynb" not in overview().html
+    assert link_after(COURSE.lab("rpc"))[1].endswith("is-anybody-there.ipynb")
+
+    overview("all")
+    assert link_after(COURSE.lab("rpc"))[1].endswith("sockets.ipynb")
+
+
+def test_a_learner_whose_plan_was_removed_follows_the_whole_course() -> None:
+    choose_plan(COURSE, "survey")
+    assert chosen_plan(replace(COURSE, plans=())) is None
+
+
+@pytest.mark.parametrize("options", [["--stock", "--plan", "tour"], ["--plan", "survey"]])
+def test_an_unknown_plan_creates_nothing(options: list[str], tmp_path: Path) -> None:
+    assert labkit("course", "new", tmp_path / "new", *options).exit_code == 2
+    assert not (tmp_path / "new").exists()
+
+
+@pytest.mark.slow
+@every_stock_plan
+def test_a_course_made_from_a_plan_can_be_handed_out(plan: Plan, tmp_path: Path) -> None:
+    result = labkit("course", "new", tmp_path / "new", "--stock", "--plan", plan.name)
+    assert result.exit_code == 0, result.output
+    course = read_course(tmp_path / "new")
+    assert timetable(course) == timetable(COURSE.following(plan))
+    numbers = sorted(int(path.name[:2]) for path in course.root.glob("notebooks/*.ipynb"))
+    assert numbers == list(range(len(plan.units) + 1))
+
+    result = labkit("release", "--course", course.root, "--handout", tmp_path / "out")
+    assert result.exit_code == 0, result.output
