@@ -90,7 +90,7 @@ HOSTILE_PATHS = r"""
 .git/hooks/post-commit docs/.git/config .progress/a.json .labkit/state.json .labkit-release.json
 .vscode/tasks.json Backups/a backups./a exercises/passed/rpc.py COURSE.toml Exercises/a
 course.toml/a jupyter_server_config.py jupyter_lab_config.json sitecustomize.py labkit/__init__.py
-json.py click.py labkit.bat notebooks/runpy.py exercises/rpc/ipykernel_launcher.py
+json.py socks.py labkit.bat notebooks/runpy.py exercises/rpc/ipykernel_launcher.py
 exercises/rpc/__pycache__/checks.pyc venv/lib/site-packages/a.py node_modules/a/cli.js
 """
 
@@ -135,7 +135,7 @@ def test_links_are_never_followed(folder: Path, tmp_path: Path) -> None:
 
 def test_an_update_runs_none_of_the_handouts_code(folder: Path, tmp_path: Path) -> None:
     code = f"open({str(tmp_path / 'ran')!r}, 'w')".encode()
-    scripts = (CHECKS, "exercises/__init__.py", "exercises/rpc/captions.py")
+    scripts = (CHECKS, "exercises/rpc/__init__.py", "exercises/rpc/captions.py")
     source = copy(handout(extra=dict.fromkeys(scripts, code)), tmp_path / "source")
     assert start(folder, "--from", source).exit_code == 0
     assert not (tmp_path / "ran").exists()

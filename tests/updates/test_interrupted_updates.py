@@ -36,6 +36,7 @@ def fork(action, is_fatal=lambda: False) -> int:
             os.kill(os.getpid(), signal.SIGKILL)
 
     try:
+        os.fsync = lambda descriptor: None  # slow, and makes no difference to a killed process
         sys.addaudithook(audit)
         action()
         os._exit(0)

@@ -1,11 +1,8 @@
 """Decides whether a handout is complete, and safe to write into a student's folder."""
 
 import re
-import sys
-import sysconfig
 import unicodedata
 from collections.abc import Collection
-from importlib.machinery import PathFinder
 from pathlib import Path, PurePosixPath
 
 import labkit
@@ -143,17 +140,11 @@ def _could_run_at_start(path: PurePosixPath) -> bool:
         module = module.parent
     if _LOADED_NAME.fullmatch(module.name):
         return True
-    # A module in the working directory is imported instead of an installed one. The start page's
-    # kernel works in notebooks/, and JupyterLab itself often in the top folder.
-    if module.parent == PurePosixPath("notebooks"):
-        return module.name != "support"
-    return len(module.parts) == 1 and _is_installed(module.name)
-
-
-def _is_installed(module: str) -> bool:
-    if module == "labkit" or module in sys.stdlib_module_names:
-        return True
-    return PathFinder.find_spec(module, [sysconfig.get_path("purelib")]) is not None
+    # A module in the working directory can stand in for any that a library tries to import. The
+    # start page's kernel works in notebooks/, and JupyterLab itself often in the top folder.
+    if path.is_relative_to("notebooks"):
+        return not path.is_relative_to("notebooks/support")
+    return len(module.parts) <= 1
 
 
 def _folded(path: str) -> str:
