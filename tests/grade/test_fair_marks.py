@@ -54,7 +54,7 @@ def with_small_part(**changes):
 )
 def test_the_adversary_is_skipped_only_if_its_own_classes_are_incorrect(kind, classes, points):
     def idle(s):
-        s.run(0.1)
+        s.cluster.run(0.1)
 
     rule = Rule("Impossible", "No run keeps this rule.", kind)
     rule.on_end(lambda past: Violation("it is violated"))
