@@ -131,6 +131,21 @@ def test_a_narrator_draws_a_crashed_node_from_its_disk():
     assert [item["text"] for item in crashed["items"]] == ["stored"]
 
 
+@pytest.mark.parametrize(("first_on_disk", "tentative"), [("a", ["b"]), ("stale", ["stale", "b"])])
+def test_a_crash_does_not_make_a_committed_entry_tentative(first_on_disk, tentative):
+    class Follower(Node):
+        def start(self):
+            self.log = [[1, "a"], [1, "b"]]
+            self.commit_index = 1
+            self.disk["log"] = [[1, first_on_disk], [1, "b"]]
+
+    cluster = Cluster(Follower, size=1)
+    cluster.run(0.1)
+    cluster.crash("n1")
+    [log] = elements_after(story(cluster.trace)["drawings"], len(cluster.trace))["n1"]
+    assert [item["text"] for item in log["items"] if item.get("tentative")] == tentative
+
+
 def test_a_long_log_shows_its_last_entries_and_counts_the_others():
     log = [{"term": 1, "command": {"key": "x", "value": value}} for value in range(100)]
     records = log_records(log, committed=99)

@@ -324,6 +324,11 @@ class LogNarrator(Narrator):
         "copies",
     )
 
+    def __init__(self, run: RunState):
+        super().__init__(run)
+        # For each node, the entries that it knew to be committed when it was last running.
+        self._committed_entries: dict[str, list[Any]] = {}
+
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return (
             super().knows(node, attributes)
@@ -341,10 +346,16 @@ class LogNarrator(Narrator):
         log = self.get(node, "log", state)
         if not isinstance(log, list) or _is_compacted_on_disk(log):
             return []
+        if node not in self.run.state:
+            # A crash erases the commit index, but what was committed stays committed.
+            committed = common_prefix_length(log, self._committed_entries.get(node, []))
+            return [log_records(log, committed)]
+
         committed = self._commit_index(node, state) or 0
         discarded = self.get(node, "discarded", state)
         if isinstance(discarded, int):
-            committed -= discarded
+            committed = max(0, committed - discarded)
+        self._committed_entries[node] = log[:committed]
         return [log_records(log, committed)]
 
     def _discarded_count(self, node: str) -> int:
