@@ -139,3 +139,13 @@ def test_an_explanation_is_not_repeated_word_for_word():
     ]
     explanations = [say(caption.get("why", ())) for caption in crashes]
     assert explanations == ["Whatever was in memory is lost.", ""]
+
+
+def test_a_fault_right_after_the_boot_follows_no_gap():
+    cluster = Cluster(Node, size=2)
+    cluster.run(0)
+    cluster.crash("n1")
+    cluster.run(1.0)
+    assert cluster.faults[0].time > 0
+    first_caption = story(cluster.trace)["captions"][0]
+    assert say(first_caption["words"]) == "n1 crashes."

@@ -343,7 +343,9 @@ class Pacing:
         """Return the captions after the final ones, up to `end`: the open one, and a gap."""
         start = self._final_until
         if self._open_caption is None:
-            return [self._gap_caption(start, end)] if start < end else []
+            # A fault right after the boot has the smallest time above 0, which leaves no gap.
+            has_gap = start < end and end >= EPSILON
+            return [self._gap_caption(start, end)] if has_gap else []
 
         open_end = min(max(self._open_until, self._earliest_start()), end)
         negligible_gap = max(
