@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.course.challenge_game import Game
-from labkit.view.director import Focus
+from labkit.view.director import Focus, Records
 from tests.harness.challenge_page import show_without_jupyter
 from tests.harness.challenges import COUNTING
 
@@ -43,6 +43,20 @@ def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
     view.expect_stop("Shown to you")
     expect(view.box.locator(".lk-remark")).to_have_count(0)
     assert not game.was_reached
+
+
+def test_the_nodes_stay_where_they_are_while_records_fill_their_capacity(page: Page):
+    def draw(node, state):
+        pings = ["a long record"] * (1 + state.get("count", 0))
+        return [Records(pings, title="pings", stacked=True, capacity=6)]
+
+    view = show_without_jupyter(page, Game(replace(COUNTING, focus=Focus(draw=draw), speed=10)))
+    ring = view.node("n2").locator(".lk-ring")
+    place = ring.bounding_box()
+    view.play()
+    view.expect_stop("Your move")
+    view.on_node("n1", "Crash")
+    assert ring.bounding_box() == pytest.approx(place, abs=3)
 
 
 def test_a_line_drawn_between_the_nodes_splits_them(page: Page):

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slow
 
 CUT_NAMES = """() => {
   const timeline = document.querySelector('.lk-timeline').getBoundingClientRect();
-  return [...document.querySelectorAll('.lk-chapter:not([data-cut]) b')].filter(name => {
+  return [...document.querySelectorAll('.lk-chapter:not([data-cut]) > *')].filter(name => {
     const text = name.getBoundingClientRect(), block = name.parentElement.getBoundingClientRect();
     return text.left < timeline.left || text.right > Math.min(timeline.right, block.right) ||
       text.bottom > block.bottom;
@@ -49,4 +49,8 @@ def test_a_long_title_and_the_names_of_chapters_are_never_cut(page: Page, tmp_pa
         drawn(page)
         assert page.evaluate(CUT_NAMES) == []
         expect(page.locator(".lk-current b")).to_be_visible()
-    assert page.locator(".lk-chapter[data-cut]").count() > 0
+    signs = page.locator(".lk-chapter[data-cut]").evaluate_all(
+        "blocks => blocks.map(block => getComputedStyle(block, '::after').content)"
+    )
+    assert signs
+    assert all("‹" in sign or "›" in sign for sign in signs)

@@ -150,6 +150,12 @@ def test_log_entries_below_a_node_are_dashed_until_committed(raft: Page):
     expect(raft.locator("[data-panel=n1] .lk-records .lk-block-sure")).to_have_text("x=7")
 
 
+def test_a_chapter_shows_the_time_of_the_event_that_it_names(raft: Page):
+    seek_to(raft, "x = 7 is committed")
+    seconds = float(raft.inner_text(".lk-clock").split()[0])
+    expect(raft.locator(".lk-current small")).to_have_text(f"{seconds:.2f} s")
+
+
 def test_clicking_a_chapter_seeks_to_it(raft: Page):
     raft.locator(".lk-chapter", has_text="x = 7 is committed").click()
     expect(raft.locator(".lk-words")).to_contain_text("asks n4 to store x = 7")

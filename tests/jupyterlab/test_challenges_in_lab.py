@@ -110,3 +110,7 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
         view.press("Start again")
     expect(explanation).to_contain_text("vote twice")
     expect(view.box).to_be_in_viewport(ratio=1)
+    view.button("Hint").press("Enter")
+    expect(view.box.locator(".lk-notes p:visible")).to_contain_text("Count the votes")
+    view.button("Hint").press("Enter")
+    expect(explanation).to_be_visible()

@@ -87,6 +87,7 @@ def _records_data(records: Records) -> ElementData:
         "items": [_record_data(item) for item in items[-MAX_RECORDS:]],
         "count": records.earlier + len(items),
         "stacked": bool(records.stacked),
+        "slots": _optional_number(records.capacity, "Records.capacity"),
     }
 
 

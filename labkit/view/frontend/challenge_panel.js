@@ -34,6 +34,8 @@ export class ChallengePanel {
   /** These identify the goal and the messages for which the panel was last drawn. */
   _goal = -1;
   _messagesKey = "";
+  /** Why the goal is impossible, once the learner has been told. */
+  _reason = "";
 
   /** @param {ChallengeSession} session */
   constructor(session) {
@@ -99,12 +101,17 @@ export class ChallengePanel {
   /** @param {boolean} isShown */
   _showHint(isShown) {
     this.hint.hidden = !isShown;
+    // A laptop's screen has room for only one of the two.
+    this.explanation.hidden = isShown || !this._reason;
     setAttribute(this.hintButton, "aria-expanded", isShown);
   }
 
   /** @param {ChallengeNotes} notes */
   setNotes({ explanation, notice }) {
-    this.explanation.hidden = !explanation;
+    if (explanation !== this._reason) {
+      this._reason = explanation;
+      this._showHint(false);
+    }
     setChildren(this.explanation, html("b", {}, "This goal is impossible. "), explanation);
     this.notice.hidden = !notice;
     setText(this.notice, notice);

@@ -193,7 +193,8 @@ function grownDemand(demand, element, isLive) {
   if (kind === "records") texts = itemsOf(element).map(recordText);
   if (kind === "gauge") texts = [gaugeText(element)];
 
-  const mayGrow = kind === "queue" ? !element.slots : kind === "records" && !element.stacked;
+  const isGrid = kind === "queue" || (kind === "records" && !element.stacked);
+  const mayGrow = isGrid && !element.slots;
   if (isLive && mayGrow) {
     const minimum = MIN_LIVE_COUNTS[kind];
     count = Math.max(minimum, 2 ** Math.ceil(Math.log2(count)));

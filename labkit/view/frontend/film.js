@@ -224,6 +224,7 @@ export class Film {
           first: index,
           last: index,
           name: caption.chapter ?? caption.words,
+          at: eventTime(caption),
           from: caption.from,
           to: caption.to,
           start: this._starts[index],
@@ -231,7 +232,10 @@ export class Film {
         });
       }
       const chapter = chapters.at(-1);
-      if (caption.title && eventTime(caption) <= time) chapter.name = caption.title;
+      if (caption.title && eventTime(caption) <= time) {
+        chapter.name = caption.title;
+        chapter.at = eventTime(caption);
+      }
       chapter.last = index;
       chapter.to = caption.to;
       chapter.seconds += this._durationOf(index);

@@ -484,7 +484,7 @@ export class Player extends Playback {
 
   _resize() {
     this.frame.resize();
-    this.timeline.hideCutNames();
+    this.timeline.replaceCutNames();
     this.refresh();
   }
 

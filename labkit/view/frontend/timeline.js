@@ -19,6 +19,8 @@ const SCROLL_ANCHOR = 0.4;
 const MAX_ONE_LINE_LENGTH = 16;
 /** A longer description of a violation would take up much of the timeline. */
 const MAX_VIOLATION_LENGTH = 60;
+/** If fewer pixels of a chapter are in sight, there is room for an arrow but not for a word. */
+const MIN_WIDTH_FOR_WORD = 68;
 
 export class Timeline {
   /** @type {Chapter[]} The chapters that are shown. */
@@ -50,7 +52,7 @@ export class Timeline {
         role: "slider",
         "aria-label": "Time",
         "aria-valuemin": 0,
-        onscroll: () => this.hideCutNames(),
+        onscroll: () => this.replaceCutNames(),
       },
       this.flags,
       this.track,
@@ -92,7 +94,7 @@ export class Timeline {
     const namesKey = `${currentIndex} ${this.track.textContent}`;
     if (namesKey !== this._namesKey) {
       this._namesKey = namesKey;
-      this.hideCutNames();
+      this.replaceCutNames();
     }
 
     const chapter = this._chapters[currentIndex];
@@ -151,13 +153,20 @@ export class Timeline {
     this.element.scrollTo({ left, behavior: "instant" });
   }
 
-  /** Hide the names of the chapters that an edge of the timeline would cut. */
-  hideCutNames() {
-    const { left, right } = this.element.getBoundingClientRect();
+  /** Where an edge of the timeline would cut a chapter's name, show that the timeline goes on. */
+  replaceCutNames() {
+    const edges = this.element.getBoundingClientRect();
     const blocks = [...this.track.children];
-    const nameBoxes = blocks.map((block) => block.firstElementChild.getBoundingClientRect());
-    for (const [index, box] of nameBoxes.entries()) {
-      blocks[index].toggleAttribute("data-cut", box.left < left || box.right > right);
+    // All blocks are measured before any changes, so that the browser lays them out only once.
+    const cuts = blocks.map((block) => findCut(block, edges));
+    for (const [index, cut] of cuts.entries()) {
+      const block = blocks[index];
+      if (cut) {
+        setAttribute(block, "data-cut", cut.side);
+        setAttribute(block, "data-sign", cut.sign);
+      } else {
+        block.removeAttribute("data-cut");
+      }
     }
   }
 
@@ -191,7 +200,7 @@ export class Timeline {
     const firstCaption = this.film.captions[chapter.first];
     const name = formatPhrase(chapter.name).replace(/\.$/, "");
     let heading = name;
-    let subheading = formatSeconds(chapter.from, 2);
+    let subheading = formatSeconds(chapter.at, 2);
     const fitsViolation = this._namesViolation && name.length <= MAX_VIOLATION_LENGTH;
     if (firstCaption.kind === "violation" && !fitsViolation) heading = "Violation";
     const isOrdinary = !["fault", "violation"].includes(firstCaption.kind);
@@ -202,7 +211,7 @@ export class Timeline {
       subheading = "";
     }
     fillBlock(block, { kind: firstCaption.kind, weight: chapter.seconds, heading, subheading });
-    setAttribute(block, "title", `${name} · ${formatSeconds(chapter.from)}`);
+    setAttribute(block, "title", `${name} · ${formatSeconds(chapter.at)}`);
   }
 
   _listenToPointer() {
@@ -257,6 +266,26 @@ export class Timeline {
     const { left, width } = this._block(index).getBoundingClientRect();
     return this.film.timeAt(start + seconds * clamp((clientX - left) / width, 0, 1));
   }
+}
+
+/**
+ * Return the side on which a block's text would be cut, if any, and the sign to show instead.
+ * @param {Element} block
+ * @param {DOMRect} edges Those of the timeline.
+ */
+function findCut(block, edges) {
+  // Some layouts leave out a line. It then has no rectangle.
+  const lines = [...block.children].flatMap((line) => [...line.getClientRects()]);
+  const box = block.getBoundingClientRect();
+  const widthInSight = Math.min(box.right, edges.right) - Math.max(box.left, edges.left);
+  const fitsWord = widthInSight >= MIN_WIDTH_FOR_WORD;
+  if (lines.some(({ left }) => left < edges.left)) {
+    return { side: "left", sign: fitsWord ? "‹ earlier" : "‹" };
+  }
+  if (lines.some(({ right }) => right > edges.right)) {
+    return { side: "right", sign: fitsWord ? "later ›" : "›" };
+  }
+  return null;
 }
 
 /**

@@ -306,7 +306,7 @@ export interface DrawnElement {
   patience?: number;
   voters?: string[];
   needed?: number;
-  /** The number of a tally's slots, or the capacity of a queue. */
+  /** The number of a tally's slots, or the capacity of a queue or of records. */
   slots?: number;
   value?: number;
   maximum?: number;
@@ -396,6 +396,8 @@ export interface Chapter {
   last: number;
   /** Its heading. */
   name: Phrase;
+  /** When the event happens that its heading names. */
+  at: number;
   /** When it begins. */
   from: number;
   /** When it ends. */

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
@@ -125,16 +126,17 @@ def _count_copies(handle: Any, copies: int) -> Item:
     if copies == 0:
         return Item(f"chunk {handle}: lost", colour="red")
     if copies == 1:
-        return Item(f"chunk {handle}: last copy", colour="amber")
+        return Item(f"chunk {handle}: 1 copy", colour="amber")
     return Item(f"chunk {handle}: {copies} copies")
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node != "master":
-        return [chunks(state["chunks"], title=f"on {node}")]
+        stored = chunks(state["chunks"], title=f"on {node}")
+        return [replace(stored, capacity=len(TEXTS))]
     replicas = sorted(state["replicas"].items())
     counts = [_count_copies(handle, len(servers)) for handle, servers in replicas]
-    return [Records(counts, title="as far as it knows", stacked=True)]
+    return [Records(counts, title="as far as it knows", stacked=True, capacity=len(TEXTS))]
 
 
 def _tag(flight: SendRecord) -> Tag | None:
