@@ -166,7 +166,7 @@ class Counting(Worker):
     def reduce(self, word, values):
         return {}
 """
-CAFE = ("raft-for-the-long-run", "prices")
+CAFE = ("raft-for-the-long-run", "imports", "prices")
 TILL = (*CAFE, "till", "tidy")
 LUCK = (*CAFE, "at-once", "five", "luck")
 TIDY = """

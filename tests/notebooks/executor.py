@@ -36,16 +36,15 @@ QUOTED_ATTRIBUTES = r"""(?:[^>"']|"[^"]*"|'[^']*')*"""
 PLAYER = re.compile(
     rf"<(iframe|script)\b{QUOTED_ATTRIBUTES}>.*?</\1\s*>", re.DOTALL | re.IGNORECASE
 )
-# A replay consists of a style sheet, a poster (a picture and a table) and a player. The group
-# captures the poster, which is the only part that is kept.
+# A replay consists of a style sheet, a poster and a player. The group captures the only part that
+# is kept: the poster, without its last paragraph, which is about the player.
 REPLAY = re.compile(
-    r'<div class="labkit-replay".*?(<div class="labkit-poster">.*?</table>(?:</details>)?)'
+    r'<div class="labkit-replay".*?(<div class="labkit-poster">.*?)'
     r"<p>[^<]*</p></div></div></div>",
     re.DOTALL,
 )
 FIGURE = re.compile(r'<img class="figure"[^>]*>')  # a figure inside a prediction's card
-# An object's address and the id of a live view differ in every execution.
-IDENTITY = re.compile(r'\b0x[0-9a-f]{6,}\b|(?<=data-live=")[0-9a-f]+')
+ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
 
 
 def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> NotebookNode:
@@ -167,7 +166,7 @@ def _comparable(notebook: NotebookNode) -> list[str]:
         lines.append(f"cell {cell.id}")
         if "varies" not in cell.metadata.get("tags", []):
             for output in cell.outputs:
-                lines.extend(IDENTITY.sub("…", line) for line in _text(output).splitlines())
+                lines.extend(ADDRESS.sub("0x…", line) for line in _text(output).splitlines())
     return lines
 
 

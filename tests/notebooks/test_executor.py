@@ -9,6 +9,7 @@ from nbformat import NotebookNode
 
 from labkit import Cluster, Node
 from labkit.view import Replay
+from labkit.view.director import Records
 from tests.notebooks.executor import complaints, differences, execute, main, tidy
 
 POSTER = "<div><svg><title>five nodes</title></svg>{player}</div>"
@@ -48,15 +49,27 @@ def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Pa
     assert main(["--check", str(path)]) == 0
 
 
-def test_only_the_poster_of_a_replay_is_kept() -> None:
-    cluster = Cluster(Node, 3, seed=1)
+@pytest.mark.parametrize(
+    ("options", "ending"),
+    [
+        ({}, "</table></div>"),
+        ({"draw": lambda node, state: [Records(["x=1"])]}, "x=1</li></ul></div>"),
+        ({"outcome": "All is well."}, "All is well.</p></div>"),
+    ],
+)
+def test_only_the_poster_of_a_replay_is_kept(options, ending: str) -> None:
+    class Idle(Node):
+        def start(self) -> None:
+            self.x = 1
+
+    cluster = Cluster(Idle, 3, seed=1)
     cluster.run(1.0)
     sample = notebook("replay")
-    bundle = Replay(cluster.trace)._repr_mimebundle_()
+    bundle = Replay(cluster.trace, **options)._repr_mimebundle_()
     sample.cells[0].outputs = [nbformat.v4.new_output("display_data", data=bundle)]
     (output,) = tidy(sample).cells[0].outputs
     html = output.data["text/html"]
-    assert html.startswith('<div class="labkit-poster">') and html.endswith("</table></div>")
+    assert html.startswith('<div class="labkit-poster">') and html.endswith(ending)
     assert "<img" in html and "3 nodes" in html
     assert not re.search("iframe|script|style>|data-live", html)
 

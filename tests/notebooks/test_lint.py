@@ -66,7 +66,9 @@ def test_a_notebook_holds_no_players_no_widgets_and_no_timings(path: Path) -> No
         for output in cell.get("outputs", []):
             kinds = output.get("data", {})
             assert not any("widget" in kind for kind in kinds), f"cell {cell.id}"
-            assert not PLAYER.search("".join(kinds.get("text/html", ""))), f"cell {cell.id}"
+            html = "".join(kinds.get("text/html", ""))
+            assert not PLAYER.search(html), f"cell {cell.id}"
+            assert 'class="labkit-replay"' not in html, f"cell {cell.id}"
 
 
 @pytest.mark.parametrize(
