@@ -75,7 +75,7 @@ EXPLANATIONS = {
     ),
     "lab error": ("No score yet", f"The lab's own code failed. {STAFF_REVIEW}"),
     "infrastructure error": ("No score yet", "Grading was interrupted, and will be repeated."),
-    "excused": ("You are excused from this lab", "It gets no score."),
+    "excused": ("You are excused from this lab", "You get no score for it."),
     "pending": ("No score yet", "Your notebook has been received."),
 }
 

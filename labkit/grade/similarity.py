@@ -28,10 +28,12 @@ K = 25  # the length of a k-gram, in characters of tokenized code; copydetect's 
 # Two programs are listed if at least this share of fingerprints is common. The stock course's
 # correct programs have at most 0.4 of theirs in common with a reference protocol.
 MIN_SHARE = 0.5
-# Padding lowers a copy's own share, so containing most of a reference counts too. But an honest
+# Padding lowers a copy's own share, so containing most of the original counts too. But an honest
 # answer may contain most of a tiny one, so this many fingerprints (about 30 lines) must be common.
 MIN_PASTED_FINGERPRINTS = 400
 MIN_FINGERPRINTS = 60  # Programs with fewer are alike by chance, and are not compared.
+# The protocols contain every common idiom, so a program needs more to be compared with them.
+MIN_FINGERPRINTS_FOR_PROTOCOLS = 200
 MAX_LENGTH = 50_000  # how many characters of a program are compared
 BLOCK_SIZE = 2048  # fingerprints in one matrix product, which bounds the memory used
 
@@ -114,14 +116,15 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
     if not fingerprints:
         return Similarity(clusters=[], references={})
 
-    originals = {
+    answers = {
         name: _fingerprints(tokens([source])) - handed_out_fingerprints
         for name, source in _reference_answers(lab).items()
     }
-    for name, protocol in _protocol_fingerprints().items():
-        originals[f"labkit's reference protocol {name}"] = protocol - handed_out_fingerprints
     references = {}
     for student, own_fingerprints in fingerprints.items():
+        originals = answers
+        if len(own_fingerprints) >= MIN_FINGERPRINTS_FOR_PROTOCOLS:
+            originals = answers | _protocol_fingerprints()
         if closest := _closest_original(own_fingerprints, originals):
             references[student] = closest
 
@@ -152,9 +155,9 @@ def _protocol_fingerprints() -> dict[str, set[int]]:
     """Return the fingerprints of each reference protocol's nodes, which every student can read."""
     fingerprints: dict[str, set[int]] = {}
     for file in sorted([*PROTOCOLS.glob("*/nodes.py"), *PROTOCOLS.glob("*/nodes/*.py")]):
-        protocol = file.relative_to(PROTOCOLS).parts[0]
+        name = f"labkit's reference protocol {file.relative_to(PROTOCOLS).parts[0]}"
         tokenized_code = tokens([file.read_text(encoding="utf-8")])
-        fingerprints.setdefault(protocol, set()).update(_fingerprints(tokenized_code))
+        fingerprints.setdefault(name, set()).update(_fingerprints(tokenized_code))
     return fingerprints
 
 
@@ -211,7 +214,7 @@ def _clusters(fingerprints: Mapping[str, set[int]]) -> Iterator[SimilarPrograms]
 
 
 def _pairwise_shares(fingerprints: Mapping[str, set[int]]) -> "NDArray[float32]":
-    """Return, for each pair of programs, the share of the shorter one's fingerprints in common.
+    """Return, for each pair of programs, the share of their fingerprints that is common.
 
     Intersecting every pair of sets is slow for a large class. Instead, let M be the 0/1 matrix with
     a row for each student and a column for each fingerprint. Then `M @ M.T` counts the common
@@ -241,5 +244,12 @@ def _pairwise_shares(fingerprints: Mapping[str, set[int]]) -> "NDArray[float32]"
         block[rows[in_block], columns[in_block] - start] = 1
         common_counts += block @ block.T
 
+    # The share is that of the shorter program, so that padding hides no copy. But a barely started
+    # answer is contained in many others, and would join them all into one cluster.
+    sizes = np.where(
+        common_counts >= MIN_PASTED_FINGERPRINTS,
+        np.minimum.outer(fingerprint_counts, fingerprint_counts),
+        np.maximum.outer(fingerprint_counts, fingerprint_counts),
+    )
     # Above the diagonal, each pair of different students occurs once.
-    return np.triu(common_counts / np.minimum.outer(fingerprint_counts, fingerprint_counts), 1)
+    return np.triu(common_counts / sizes, 1)

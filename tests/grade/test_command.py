@@ -109,7 +109,9 @@ def test_grading_regrading_and_adjusting_through_a_term(here: Path) -> None:
     Path("roster.csv").write_text(ROSTER)
     said = grade("in.zip", "--roster", "roster.csv")
     assert [*table("status").values()] == ["ok", "wrong", "lab error", "unreadable", "missing"]
-    assert table("late")["2"] == "late" and "to review (2)" in said and "S5 (5)" in said
+    assert table("late")["2"] == "late" and "S5 (5)" in said
+    assert "to review (5)" in said and "cluster 1: S1 (1); S2 (2); S3 (3)" in said
+    assert "lab error" in table("review")["3"] and "unreadable" in table("review")["4"]
     assert [
         line[-2:] for line in Path("grades/upload/echo-marks.csv").read_text().splitlines()[2:]
     ] == [

@@ -93,6 +93,16 @@ def test_copiers_form_clusters_and_a_declared_group_does_not(tmp_path: Path) -> 
     assert overview.count("Similar code, cluster") == 2 and "cluster 1: 3 submissions" in overview
 
 
+@pytest.mark.slow
+def test_a_short_common_beginning_does_not_join_unrelated_programs() -> None:
+    course = current_course()
+    beginning = similarity.tokens([lab_suite("bully").solution])[:300]
+    programs = {"barely started": beginning}
+    for lab in ("shards", "gossip"):
+        programs[lab] = beginning + similarity.tokens([lab_suite(lab).solution])
+    assert not similarity.compare(course, course.lab("rpc"), programs).clusters
+
+
 def test_a_lab_that_builds_on_an_unreleased_answer_gets_a_warning() -> None:
     course = current_course()
     assert "raft-log" in exposure_warning(course, course.lab("replicated-store"))
