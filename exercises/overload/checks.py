@@ -7,6 +7,7 @@ against clients without a retry budget, so that neither can cover for the other.
 from __future__ import annotations
 
 from functools import partial
+from typing import Any
 
 from labkit.authoring import (
     Adversary,
@@ -20,7 +21,6 @@ from labkit.authoring import (
     SystemModel,
 )
 
-from ..load_balancer.checks import tell
 from . import rules
 from .given import PATIENCE
 from .rules import CROWD, DATABASE, SERVER, amplification, availability, honesty, retries, tiers
@@ -70,6 +70,11 @@ MODEL = SystemModel(
         tiers.statement,
     ),
 )
+
+
+def tell(s: Scenario, to: str, kind: str, **fields: Any) -> None:
+    """Send an operator's instruction to the crowd or the database, which does not reply."""
+    s.invoke(s.idle_client(), to, kind, timeout=0.05, **fields)
 
 
 def phase(s: Scenario, seconds: float, rate: float = NORMAL_RATE) -> None:

@@ -18,8 +18,7 @@ from itertools import pairwise
 from labkit import Trace
 from labkit.authoring import Envelope, Evidence, Past, Rule, Violation, cite
 
-from ..load_balancer.rules import CROWD, latencies, order_number
-
+CROWD = "crowd"
 SERVER = "server"
 DATABASE = "db"
 TIERS = (CROWD, "client", SERVER, DATABASE)
@@ -92,6 +91,27 @@ def phases(past: Past) -> list[tuple[float, float]]:
 def trouble(past: Past) -> tuple[float, float]:
     """Return when the trouble that is measured begins and ends."""
     return phases(past)[-3]
+
+
+def order_number(message: Envelope) -> int | None:
+    """Return a message's field `number`, or None if that cannot be the number of an order."""
+    number = message["number"]
+    return number if type(number) is int else None
+
+
+def latencies(past: Past) -> dict[Envelope, float]:
+    """Return the seconds that each of the crowd's orders took, or infinity if it failed."""
+    first_replies: dict[int | None, Envelope] = {}
+    for message in past.received(CROWD):
+        if message.kind in ("Done", "Failed", "Busy"):
+            first_replies.setdefault(order_number(message), message)
+
+    latency_by_order = dict.fromkeys(past.sent(CROWD, "Order"), math.inf)
+    for order in latency_by_order:
+        reply = first_replies.get(order["number"])
+        if reply is not None and reply.kind == "Done":
+            latency_by_order[order] = (reply.delivered or 0) - order.time
+    return latency_by_order
 
 
 def orders(past: Past, begin: float, end: float) -> list[Order]:

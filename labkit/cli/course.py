@@ -104,41 +104,34 @@ def release(target: Path | None, week: int | None, self_study: bool, check: bool
     """Generate the learners' notebooks from the solved ones in solutions/.
 
     With --handout, also build or update a folder for students, which contains no unreleased answer.
+    It is written only if all of its code loads and all of its links resolve.
 
-    A file that someone has edited since it was generated is never overwritten: it is reported, and
-    the exit status is 1.
+    A generated file that someone has edited is neither overwritten nor ignored: the command names
+    it, and fails.
     """
     if target is None and (week or self_study):
         raise LabkitError("--week and --self-study describe a handout: add --handout DIR")
     source = current_course()
+    if target is not None:
+        handout.check_target(source, target)
+
+    course_status = _report_changes(source.root, release_in_place(source, dry_run=check), check)
     handout_status = 0
     if target is not None:
         changes = handout.write(source, target, week=week, self_study=self_study, dry_run=check)
         for warning in handout.warnings(source, week=week, self_study=self_study):
             click.echo(f"Warning: {warning}", err=True)
         handout_status = _report_changes(target, changes, check)
-    course_status = _report_changes(source.root, release_in_place(source, dry_run=check), check)
     sys.exit(max(handout_status, course_status))
 
 
 def _report_changes(folder: Path, changes: Changes, check: bool) -> int:
     """Print the changes to a folder, or with `check` its stale files. Return the exit status."""
-    for path in changes.conflicts:
-        advice = "Move it elsewhere or delete it, then run this command again"
-        click.echo(
-            f"{folder / path} contains someone's changes, so it was left as it is. {advice}.",
-            err=True,
-        )
     if not check:
         click.echo(
             f"{folder}: {len(changes.written)} files written, {len(changes.removed)} removed"
         )
-        return 1 if changes.conflicts else 0
+        return 0
     for path in (*changes.written, *changes.removed):
         click.echo(f"{folder / path} is out of date: run `labkit release`", err=True)
-    for path in changes.edited:
-        click.echo(
-            f"{folder / path} was edited after it was generated: make the change in solutions/",
-            err=True,
-        )
     return 1 if any(changes) else 0

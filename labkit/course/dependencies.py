@@ -7,6 +7,7 @@ are checked here, when the course is released.
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 from importlib.util import resolve_name
@@ -89,8 +90,8 @@ def _package_of(name: str) -> str | None:
 
 def _imported_names(source: str, package: str) -> Iterator[str]:
     """Yield the absolute name of everything that code imports, even inside a function."""
-    if "import" not in source:
-        return
+    if not re.search(r"from\s*\.\.|exercises|notebooks", source):
+        return  # It can import no other unit or lab, and parsing a whole course takes seconds.
     # Invalid code is reported, with its line, when it is loaded.
     with suppress(SyntaxError, ValueError, ImportError):
         for node in ast.walk(ast.parse(cells.python_only(source))):

@@ -8,17 +8,18 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping
+import tempfile
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from labkit.catalog import CourseError
+from labkit.catalog import CourseError, cells
 from labkit.course.manifest import digest
+from labkit.course.symlinks import refuse_links
 
 Files = dict[str, bytes]  # contents by POSIX path, relative to the course's folder
-# The digest of each file as it was generated. None marks a file that is no longer generated.
-_Digests = dict[str, str | None]
+_LISTED_PROBLEMS = 15  # One cause, such as a missing glossary, can break hundreds of links.
 
 
 class Changes(NamedTuple):
@@ -27,14 +28,10 @@ class Changes(NamedTuple):
     Attributes:
         written: The files that were created or replaced.
         removed: The files that are no longer generated.
-        edited: The files that were changed by hand, and for which no update was due.
-        conflicts: The files that were changed by hand, and so did not get their update.
     """
 
     written: list[str]
     removed: list[str]
-    edited: list[str]
-    conflicts: list[str]
 
 
 def update(
@@ -55,86 +52,144 @@ def update(
         dry_run: Only report the changes, without making them.
 
     Raises:
-        CourseError: The manifest is damaged.
+        CourseError: A file was edited by hand or is a symbolic link, or the manifest is damaged.
+            Nothing has been written then.
         OSError: A file cannot be written.
     """
     digests = _read_manifest(folder / manifest)
     names = {*files, *digests} if prune else set(files)
     names.discard(manifest)
+    refuse_links(folder, (folder / name for name in names))
 
-    changes = Changes(written=[], removed=[], edited=[], conflicts=[])
-    for name in sorted(names):
-        path = folder / name
-        previous_digest = digests.get(name)
-        wanted_digest = digest(files[name]) if name in files else None
-        current_digest = digest(path.read_bytes()) if path.exists() else None
+    changes = _plan_changes(folder, sorted(names), files, digests)
+    if dry_run:
+        return changes
 
-        if current_digest == wanted_digest:
-            digests[name] = wanted_digest
-        elif (
-            current_digest is None or current_digest == previous_digest
-        ):  # nobody's work can be lost
-            digests[name] = wanted_digest
-            affected_names = changes.removed if wanted_digest is None else changes.written
-            affected_names.append(name)
-        elif wanted_digest == previous_digest:
-            changes.edited.append(name)
-        else:
-            changes.conflicts.append(name)
-
-    if not dry_run:
-        _apply_changes(changes, folder, files, folder / manifest, digests)
+    new_digests = {name: value for name, value in digests.items() if name not in names}
+    new_digests |= {name: digest(content) for name, content in files.items()}
+    list_of_digests = json.dumps(new_digests, indent=0, sort_keys=True).encode() + b"\n"
+    _apply_changes(changes, folder, {manifest: list_of_digests, **files}, manifest)
     return changes
 
 
-def _apply_changes(
-    changes: Changes, folder: Path, files: Mapping[str, bytes], manifest: Path, digests: _Digests
-) -> None:
-    if not manifest.exists():
-        # Mark the folder as generated at once, so that an interrupted first run can be resumed.
-        _write_atomically(manifest, files.get(manifest.name, b"{}\n"))
-    for name in changes.written:
-        _write_atomically(folder / name, files[name])
-    for name in changes.removed:
-        _remove_file(folder, name)
+def is_untouched(folder: Path, manifest: str) -> bool:
+    """Return whether the generated files that are in a folder are exactly as they were written."""
+    digests = _read_manifest(folder / manifest)
+    return all(_digest_of(folder / name) in (value, None) for name, value in digests.items())
 
-    if manifest.name in files:
-        _write_atomically(manifest, files[manifest.name])
+
+def refuse(summary: str, problems: Sequence[str]) -> None:
+    """Raise a `CourseError` that lists the problems under a summary, if there are any."""
+    if not problems:
         return
-    remaining_digests = {
-        name: digest for name, digest in sorted(digests.items()) if digest is not None
-    }
-    _write_atomically(manifest, json.dumps(remaining_digests, indent=0).encode() + b"\n")
+    lines = [f"- {problem}" for problem in problems[:_LISTED_PROBLEMS]]
+    if len(problems) > _LISTED_PROBLEMS:
+        lines.append(f"- and {len(problems) - _LISTED_PROBLEMS} more")
+    raise CourseError("\n".join([f"{summary}:", *lines]))
 
 
-def _read_manifest(path: Path) -> _Digests:
+def _plan_changes(
+    folder: Path, names: list[str], files: Mapping[str, bytes], digests: dict[str, str]
+) -> Changes:
+    changes = Changes(written=[], removed=[])
+    edits = []
+    for name in names:
+        path = folder / name
+        wanted_digest = digest(files[name]) if name in files else None
+        current_digest = _digest_of(path)
+        if current_digest == wanted_digest:
+            continue
+
+        is_changed = current_digest not in (None, digests.get(name))
+        if is_changed and not _has_same_cells(path, files.get(name, b"")):
+            edits.append(f"{path} was edited or saved by hand.")
+        elif name in files:
+            changes.written.append(name)
+        else:
+            changes.removed.append(name)
+
+    refuse(
+        "a release would lose changes to generated files. Make the changes that you want in the "
+        "course's sources, such as solutions/, then delete these files and run the command again",
+        edits,
+    )
+    return changes
+
+
+def _digest_of(path: Path) -> str | None:
+    return digest(path.read_bytes()) if path.exists() else None
+
+
+def _has_same_cells(path: Path, wanted: bytes) -> bool:
+    """Return whether a file is the wanted notebook, apart from what running it has added."""
+    try:
+        return _authored_cells(path.read_bytes()) == _authored_cells(wanted)
+    except (ValueError, LookupError, TypeError, AttributeError):
+        return False
+
+
+def _authored_cells(notebook: bytes) -> list[tuple[Any, ...]]:
+    authored_cells = []
+    for cell in json.loads(notebook)["cells"]:
+        # Running the last cell appends an empty one.
+        if source := cells.source_of(cell):
+            tags = cell["metadata"].get("tags", [])
+            authored_cells.append((cell["cell_type"], source, cells.role(cell), tags))
+    return authored_cells
+
+
+def _apply_changes(changes: Changes, folder: Path, files: Files, manifest: str) -> None:
+    """Write all files as drafts before replacing any, so that a full disk changes nothing."""
+    folder.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=folder, prefix=".labkit-drafts-") as drafts_folder:
+        drafts = {}
+        for position, name in enumerate([*changes.written, manifest]):
+            drafts[name] = Path(drafts_folder, str(position))
+            drafts[name].write_bytes(files[name])
+
+        # An interrupted run can be repeated. A first one marks the folder as generated at once,
+        # and a later one keeps the old digests until no file has them any more.
+        is_first_run = not (folder / manifest).exists()
+        if is_first_run:
+            os.replace(drafts[manifest], folder / manifest)
+        for name in changes.written:
+            (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        for name in changes.written:
+            os.replace(drafts[name], folder / name)
+        for name in changes.removed:
+            _remove_file(folder, name)
+        if not is_first_run:
+            os.replace(drafts[manifest], folder / manifest)
+
+
+def _read_manifest(path: Path) -> dict[str, str]:
+    """Return the digest of each file as it was generated."""
+    refuse_links(path.parent, [path])
     if not path.exists():
         return {}
-    folder = path.parent.resolve()
     with suppress(ValueError, TypeError):
-        digests = dict(json.loads(path.read_bytes()))
-        digests = digests.get("files", digests)  # a handout's manifest has further fields
+        fields = dict(json.loads(path.read_bytes()))
+        digests = dict(fields.get("files", fields))  # a handout's manifest has further fields
         # An update may delete the listed files, so none may lie outside the folder.
-        if all((folder / name).resolve().is_relative_to(folder) for name in digests):
+        if not any(Path(name).anchor or ".." in Path(name).parts for name in digests):
             return digests
     raise CourseError(
         f"{path}, the list of generated files, is corrupt. Replace its contents with {{}}."
     )
 
 
-def _write_atomically(path: Path, content: bytes) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    draft = path.with_name(f".{path.name}.new")
-    draft.write_bytes(content)
-    os.replace(draft, path)
-
-
 def _remove_file(folder: Path, name: str) -> None:
     """Remove a file, its compiled copies, and the folders that become empty."""
     path = folder / name
-    for file in (path, *path.parent.glob(f"__pycache__/{path.stem}.*.pyc")):
-        file.unlink()
-    for relative_parent in Path(name).parents[:-1]:  # the last one is the target folder itself
-        parent = folder / relative_parent
+    path.unlink()
+    parents = [folder / parent for parent in Path(name).parents[:-1]]  # without `folder` itself
+
+    cache = path.parent / "__pycache__"
+    if cache.is_dir() and not cache.is_symlink():
+        for compiled_file in cache.glob(f"{path.stem}.*.pyc"):
+            compiled_file.unlink()
+        parents.insert(0, cache)
+
+    for parent in parents:
         if not any(parent.iterdir()):
             parent.rmdir()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import labkit
@@ -10,14 +10,22 @@ from labkit.catalog import Course, CourseError, Lab, Unit, cells
 from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
 from labkit.catalog.stock import PACKAGED
 from labkit.course import progress
-from labkit.course.generated import Changes, Files, update
+from labkit.course.generated import Changes, Files, refuse, update
 from labkit.course.manifest import MANIFEST, Manifest, notebook_paths, read_manifest, with_manifest
-from labkit.course.release import START, generated_files, released_answer, start_notebook
+from labkit.course.release import (
+    FOLDERS,
+    check_releasable,
+    generated_files,
+    released_answer,
+    start_notebook,
+)
+from labkit.course.symlinks import refuse_links, refuse_links_in
 from labkit.course.text import CourseText, is_due
+from labkit.course.updates.state import STATE
+from labkit.course.verification import verify
 from labkit.course.versions import lab_version
 
 KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
-FOLDERS = ("solutions", "exercises", "notebooks")
 # `include` in course.toml must not name these folders, which hold answers or learners' work.
 PRIVATE = (*FOLDERS, HIDDEN_SOLUTIONS, progress.FOLDER)
 
@@ -76,10 +84,9 @@ def write(
     week: int | None = None,
     self_study: bool = False,
     hide_answers: bool = False,
-    extra: Files | None = None,
     dry_run: bool = False,
 ) -> Changes:
-    """Build or update a handout of the current course.
+    """Build a handout of the current course, verify it, and write or update its folder.
 
     Args:
         course: The current course.
@@ -87,14 +94,14 @@ def write(
         week: Leave out the units and labs of later weeks.
         self_study: Include every answer that a later lab builds on, even if it is not released.
         hide_answers: Put the answers into a hidden folder.
-        extra: Further files, by their relative paths.
         dry_run: Only report the changes, without making them.
 
     Raises:
-        CourseError: `target` holds other files, or a secret would be revealed. Nothing has been
-            written then.
+        CourseError: The handout would be broken or reveal a secret, a generated file was edited,
+            or `target` holds other files. Nothing has been written then.
     """
-    _check_target(course, target.resolve())
+    check_target(course, target)
+    check_releasable(course)
 
     files = build(
         course,
@@ -103,14 +110,22 @@ def write(
         hide_answers=hide_answers,
         previous=read_manifest(target),
     )
-    files |= extra or {}
-    changes = update(target, files, MANIFEST, dry_run=dry_run)
-    if START in changes.conflicts and start_notebook(course, {}):
-        changes.conflicts.remove(START)  # Running it updates its map, so nothing is missed.
-    # Any other file in the handout's solutions/ may give an answer away, so report it too.
-    solutions = {path.relative_to(target).as_posix() for path in source_files(target / "solutions")}
-    changes.conflicts.extend(sorted(solutions - {*files, *changes.removed, *changes.conflicts}))
+    changes = update(target, files, MANIFEST, dry_run=True)
+    _refuse_stray_answers(target, {*files, *changes.removed})
+    verify(files)
+    if not dry_run:
+        update(target, files, MANIFEST)
     return changes
+
+
+def _refuse_stray_answers(target: Path, known_names: set[str]) -> None:
+    refuse_links_in(target, ["solutions"])
+    stray_files = [
+        str(path)
+        for path in source_files(target / "solutions")
+        if path.relative_to(target).as_posix() not in known_names
+    ]
+    refuse("the handout holds files that may give an answer away. Remove them", stray_files)
 
 
 def warnings(course: Course, *, week: int | None = None, self_study: bool = False) -> Iterator[str]:
@@ -144,6 +159,7 @@ def included_files(course: Course) -> list[Path]:
                 f"{course.file}: `include` cannot name {entry!r}. List only paths inside the "
                 f"course's folder and outside {', '.join(PRIVATE)}."
             )
+        refuse_links_in(course.root, [entry])
         path = course.root / entry
         if not path.exists():
             raise CourseError(
@@ -203,14 +219,13 @@ def _files_of(course: Course, owner: Unit | Lab, week: int | None) -> Files:
     return files | generated_files(course, owner, week)
 
 
-def _read_public_files(course: Course, paths: Iterable[Path]) -> Files:
+def _read_public_files(course: Course, paths: list[Path]) -> Files:
     """Read files for the handout, and raise `CourseError` for one that holds a solution."""
-    solutions = (course.root / "solutions").resolve()
+    refuse_links(course.root, paths)
     files: Files = {}
     for path in paths:
         content = path.read_bytes()
-        has_marker = path.suffix in (".py", ".ipynb") and cells.BEGIN.encode() in content
-        if has_marker or path.resolve().is_relative_to(solutions):
+        if path.suffix in (".py", ".ipynb") and cells.BEGIN.encode() in content:
             raise CourseError(
                 f"{path} would be handed out, but it contains a solution. Keep it in solutions/ "
                 "only."
@@ -231,8 +246,9 @@ def _refuse_revealing_answer(course: Course, lab: Lab, answers: list[Lab]) -> No
         )
 
 
-def _check_target(course: Course, target: Path) -> None:
+def check_target(course: Course, target: Path) -> None:
     """Raise `CourseError` unless `target` is a separate folder that is empty or a handout."""
+    target = target.resolve()
     own_folders = [course.root / name for name in (*FOLDERS, *course.include)]
     is_inside_course = any(target.is_relative_to(folder) for folder in own_folders)
     if is_inside_course or course.root.is_relative_to(target):
@@ -241,6 +257,11 @@ def _check_target(course: Course, target: Path) -> None:
             "handout."
         )
 
+    if (target / STATE).exists():
+        raise CourseError(
+            f"{target} is a student's folder, which `labkit start` updates. Choose another folder "
+            "for the handout."
+        )
     if not target.exists() or (target / MANIFEST).exists():
         return
     is_empty = target.is_dir() and all(path.name.startswith(".") for path in target.iterdir())

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import json
 import os
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -350,10 +349,7 @@ def _status(entry: Unit | Lab, notebook: bytes, all_records: Sequence[Record]) -
 
 def _title(entry: Unit | Lab, notebook: bytes) -> str:
     """Return the first heading of the entry's notebook, or else the entry's name."""
-    markdown = "\n".join(_cell_sources(notebook, "markdown"))
-    heading = re.search(r"^# +(?:Lab: *)?(.+)", markdown, re.MULTILINE)
-    title = heading[1].strip().replace("`", "") if heading else entry.name
-    return title[:1].upper() + title[1:]
+    return cells.title(_cell_sources(notebook, "markdown"), default=entry.name)
 
 
 def _unit_counts(notebook: bytes, records: Sequence[Record]) -> dict[str, Count]:

@@ -24,6 +24,10 @@ from labkit.course.given import given_messages, given_names, given_source
 from labkit.course.kernel import INPUT_HISTORY, executed_cells, is_notebook
 
 
+class NotPassedError(CourseError):
+    """An earlier lab's code is needed, but the lab is neither passed nor released."""
+
+
 def earlier(lab: str, *names: str) -> Any:
     """Get classes or other objects from an earlier lab.
 
@@ -56,7 +60,7 @@ def earlier(lab: str, *names: str) -> Any:
             "build on yours."
         )
     else:
-        raise CourseError(advice_to_pass(earlier_lab))
+        raise NotPassedError(advice_to_pass(earlier_lab))
 
     if missing_names := [name for name in names if name not in vars(module)]:
         raise CourseError(f"the lab {lab!r} does not define {' or '.join(missing_names)}")

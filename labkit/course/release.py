@@ -13,29 +13,54 @@ from typing import Any
 
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
-from labkit.course.generated import Changes, Files, update
+from labkit.course.dependencies import order_problems
+from labkit.course.generated import Changes, Files, is_untouched, refuse, update
 from labkit.course.imports import GRADED_MODULES, imported_modules
 from labkit.course.overview import course_map
 from labkit.course.prerequisites import labs_used_by
 from labkit.course.steps import find_step
+from labkit.course.symlinks import refuse_links_in
 from labkit.course.text import START, CourseText, moved
 from labkit.course.walkthrough import for_learners
 from labkit.engine.course_modules import is_provided_module
 
 MANIFEST = ".labkit-release.json"
+FOLDERS = ("solutions", "exercises", "notebooks")
 
 
 def release(course: Course, dry_run: bool = False) -> Changes:
     """Update the generated files of the current course in place.
 
     Raises:
-        CourseError: A solved notebook is unusable.
+        CourseError: A solved notebook is unusable, something comes before its prerequisite, or a
+            generated file was edited.
     """
+    check_sources(course)
+
+    # A lab's checks may import its given code, so that must be current before they are loaded.
     files: Files = {}
+    for lab in course.labs:
+        files |= _as_files(course, _given_file(lab))
+    given_changes = update(course.root, files, MANIFEST, prune=False, dry_run=dry_run)
+
     for owner in course.entries:
         files |= generated_files(course, owner)
     files |= start_notebook(course, files)
-    return update(course.root, files, MANIFEST, dry_run=dry_run)
+    changes = update(course.root, files, MANIFEST, dry_run=dry_run)
+    return changes._replace(written=sorted({*given_changes.written, *changes.written}))
+
+
+def check_releasable(course: Course) -> None:
+    """Raise `CourseError` as `check_sources` does, or if a generated file was edited."""
+    check_sources(course)
+    if not is_untouched(course.root, MANIFEST):
+        release(course, dry_run=True)  # tells an edited notebook from one that was only run
+
+
+def check_sources(course: Course) -> None:
+    """Raise `CourseError` if the course has a symbolic link, or its order is impossible."""
+    refuse_links_in(course.root, [course.file.name, *FOLDERS])
+    refuse(f"{course.file} cannot be taught as it is listed", list(order_problems(course)))
 
 
 def start_notebook(course: Course, files: Files) -> Files:
@@ -75,6 +100,10 @@ def generated_files(course: Course, owner: Unit | Lab, week: int | None = None) 
         texts = _lab_files(owner, solved)
     else:
         texts = _unit_files(owner, solved)
+    return _as_files(course, texts)
+
+
+def _as_files(course: Course, texts: dict[Path, str]) -> Files:
     return {path.relative_to(course.root).as_posix(): text.encode() for path, text in texts.items()}
 
 
@@ -100,9 +129,13 @@ def _fill_in_text(text: CourseText, owner: Unit | Lab, solved: Any) -> None:
 
 def _lab_files(lab: Lab, solved: Any) -> dict[Path, str]:
     notebook = cells.for_students(solved, lab.solved)
-    given, _ = cells.sources(solved)
+    return {**_given_file(lab), lab.notebook: _serialize(notebook)}
+
+
+def _given_file(lab: Lab) -> dict[Path, str]:
+    given, _ = cells.read_sources(lab.solved)
     header = f'"""The given cells of {lab.notebook.name}. `labkit release` generates this file."""'
-    return {lab.folder / "given.py": f"{header}\n\n{given}\n", lab.notebook: _serialize(notebook)}
+    return {lab.folder / "given.py": f"{header}\n\n{given}\n"}
 
 
 def _unit_files(unit: Unit, solved: Any) -> dict[Path, str]:

@@ -10,9 +10,10 @@ from pathlib import Path
 import tomlkit
 
 from labkit.catalog import Course, CourseError, Lab, Plan, Unit, read_course, use_course
-from labkit.catalog.course import FILE, public_files, source_files
+from labkit.catalog.course import FILE, PASSED, source_files
 from labkit.course import generated, handout, release
 from labkit.course.handout import included_files
+from labkit.course.symlinks import refuse_links
 
 TEMPLATE = Path(__file__).parent / "template"
 LAB_NAME_PLACEHOLDER = b"LAB_NAME"
@@ -46,6 +47,8 @@ def new_course(folder: Path, source: Path | None = None, plan: str | None = None
             planned_file = _course_file_for(source_course, source_course.plan(plan))
         files = _files_to_copy(source_course)
 
+    written_names = [*files, ".gitignore", release.MANIFEST, release.START]
+    refuse_links(folder, (folder / name for name in written_names))
     _refuse_existing(folder / name for name in files)
     _create_files({folder / name: content for name, content in files.items()})
     if not (folder / ".gitignore").exists():
@@ -88,13 +91,22 @@ def _week_of_unit(lab: Lab, plan: Plan) -> int | None:
 
 
 def _files_to_copy(course: Course) -> generated.Files:
+    release.check_sources(course)
     paths = [course.file, *included_files(course), *source_files(course.root / "solutions")]
-    paths += [path for owner in course.entries for path in public_files(owner)]
+    paths += _code_files(course.root)
     files = {path.relative_to(course.root).as_posix(): path.read_bytes() for path in paths}
     for owner in course.entries:
         files |= release.generated_files(course, owner)
     handout.refuse_key(course, files)
     return files
+
+
+def _code_files(root: Path) -> list[Path]:
+    """List the authors' files of all units and labs, so that dropped ones can be put back too."""
+    paths = [*source_files(root / "exercises"), *source_files(root / "notebooks" / "support")]
+    generated_patterns = ("*.ipynb", "exercises/*/given.py", "support/*/sealed.json")
+    paths = [path for path in paths if not any(map(path.match, generated_patterns))]
+    return [path for path in paths if not path.is_relative_to(root / "exercises" / PASSED)]
 
 
 def new_lab(course: Course, name: str, unit: str | None = None) -> Lab:
@@ -122,6 +134,7 @@ def new_lab(course: Course, name: str, unit: str | None = None) -> Lab:
     # Parse the extended course.toml before changing it, so that an invalid entry leaves no trace.
     extended_course = read_course(course.root, course.file.read_text(encoding="utf-8-sig") + entry)
     lab = extended_course.lab(name)
+    refuse_links(course.root, [course.file, lab.folder, lab.solved])
     _refuse_existing([lab.folder, lab.solved.parent])
 
     _create_files(_files_from_template(lab))

@@ -25,10 +25,9 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
     assert labkit("release").exit_code == 0 and "3 replicas" in lab.notebook.read_text()
 
     replace_in(lab.notebook, "# YOUR CODE HERE", "mine = 1")
-    assert labkit("release").exit_code == 0, "nothing needs to be updated"
     replace_in(lab.solved, "3 replicas", "Some replicas")
     result = labkit("release")
-    assert result.exit_code == 1 and "first.ipynb contains someone's changes" in result.output
+    assert result.exit_code == 2 and "first.ipynb was edited" in result.output
     assert "mine = 1" in lab.notebook.read_text()
     lab.notebook.unlink()
     assert labkit("release").exit_code == 0 and "Some replicas" in lab.notebook.read_text()
@@ -99,22 +98,21 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
     lab = course.lab("first")
     out = tmp_path / "out"
     for name in (
-        "first.ipynb",
         "first-Copy1.ipynb",
         ".ipynb_checkpoints/first.ipynb",
         "../passed/first.py",
     ):
         (lab.folder / name).parent.mkdir(exist_ok=True)
         shutil.copy(lab.solved, lab.folder / name)
-    labkit("release", "--handout", out)
+    assert labkit("release", "--handout", out).exit_code == 0
     assert not any(b"self.broadcast(" in content for content in snapshot(out).values())
 
-    (lab.folder / "link.py").symlink_to(lab.solved.parent / "correct" / "periodic.py")
+    (lab.folder / "draft.py").write_text(f"{cells.BEGIN}\nanswer = 1\n{cells.END}\n")
     assert (
-        "link.py would be handed out, but it contains a solution"
+        "draft.py would be handed out, but it contains a solution"
         in labkit("release", "--handout", out).output
     )
-    (lab.folder / "link.py").unlink()
+    (lab.folder / "draft.py").unlink()
     replace_in(course.file, "include = []", 'include = ["./solutions/first"]')
     assert "`include` cannot name" in labkit("release", "--handout", out).output
 
