@@ -52,25 +52,34 @@ def start(arguments: tuple[str, ...], source: str | None, force: bool, no_lab: b
         if source and not is_url(source):
             source = str(Path(source).expanduser().absolute())
 
-        was_interrupted = updates.undo_interrupted_update(folder)
-        if was_interrupted:
-            click.echo("The last update was interrupted, and has been undone.")
-        is_new = not (folder / FILE).exists()
-        if is_new and was_interrupted and not source:
-            raise CourseError(f"{folder} has no course yet. Repeat the command that created it.")
-
-        usual_source = updates.remembered_source(folder)
-        if is_new:
-            _update(folder, source or usual_source or self_study.default_source(folder), force)
-        elif source and (no_lab or source != usual_source):
-            _update(folder, source, force)
-        else:
-            _update_if_possible(folder, usual_source, force)
+        _prepare(folder, source, force=force, no_lab=no_lab)
         read_course(folder)  # raises if the folder is unusable
 
     if not no_lab:
         click.echo(f"Opening JupyterLab in {folder}. To stop it, press Ctrl-C twice.")
         _open_lab(folder, lab_options)
+
+
+def _prepare(folder: Path, source: str | None, *, force: bool, no_lab: bool) -> None:
+    if folder.is_file():
+        raise CourseError(
+            f"{folder} is a file. For a handout, write `labkit start DIR --from ZIP`."
+        )
+    was_interrupted = updates.undo_interrupted_update(folder)
+    if was_interrupted:
+        click.echo("The last update was interrupted, and has been undone.")
+    is_new = not (folder / FILE).exists()
+    if is_new and was_interrupted and not source:
+        raise CourseError(f"{folder} has no course yet. Repeat the command that created it.")
+
+    usual_source = updates.remembered_source(folder)
+    if is_new:
+        _update(folder, source or usual_source or self_study.default_source(folder), force)
+    elif source and (no_lab or source != usual_source):
+        # A script or a new source needs to know of a failure. A repeated command opens offline.
+        _update(folder, source, force)
+    else:
+        _update_if_possible(folder, usual_source, force)
 
 
 def _update(folder: Path, source: str, force: bool) -> None:
@@ -88,7 +97,7 @@ def _update(folder: Path, source: str, force: bool) -> None:
     except (LabkitError, OSError) as error:
         raise CourseError(
             f"Could not get the course from {origin}\n{_explain(error)}\n"
-            f"Nothing in {folder} was changed."
+            f"The attempt has changed nothing in {folder}."
         ) from None
 
     if report.is_first:
@@ -112,7 +121,10 @@ def _update_if_possible(folder: Path, source: str, force: bool) -> None:
         click.echo(str(error), err=True)
         click.echo("You can work with what you have. To use another handout, add --from.", err=True)
         with suppress(LabkitError, OSError):  # as in a read-only folder; the next start tries again
-            _print_report(updates.repair(folder))
+            report = updates.repair(folder)
+            if report.lines():
+                click.echo("Updated your notebooks from the handout that you already have:")
+                _print_report(report)
 
 
 def _explain(error: Exception) -> str:

@@ -60,12 +60,13 @@ def test_a_second_start_updates_the_copy_and_keeps_the_learners_work(
     copy = source / "labkit-work"
     replace_in(copy / NOTEBOOK, "# YOUR CODE HERE", "mine = 1")
     (copy / "notes.txt").write_text("my notes")
-    (source / CHECKS).write_text((source / CHECKS).read_text() + "# corrected\n")
+    (source / CHECKS).write_text((source / CHECKS).read_text() + "LIMIT = 2  # corrected\n")
     for lab in read_course(source).labs:
         lab.solved.write_text(lab.solved.read_text().replace("largest number", "greatest number"))
     monkeypatch.chdir(copy / "exercises")
     result = start()
     assert result.exit_code == 0 and "Changed: lab first, lab second." in result.output
+    assert "run `check` again in: lab first" in result.output
     assert "mine = 1" in (copy / NOTEBOOK).read_text()
     assert "greatest number" in (copy / NOTEBOOK).read_text()
     assert (copy / "notes.txt").read_text() == "my notes"

@@ -91,6 +91,12 @@ def test_a_conflict_leaves_the_answer_runnable_and_adds_a_note(answer, stub, mer
     assert merged == [TEXT, GIVEN, answer, NOTE]
 
 
+def test_a_note_shows_what_the_course_has_changed() -> None:
+    original, students, courses = (notebook(given=f"LIMIT = {limit}") for limit in (1, 2, 3))
+    merged = merge_notebook(original, students, courses)
+    assert "\n-LIMIT = 1\n+LIMIT = 3\n" in texts_of(merged.notebook)[1]
+
+
 def test_both_versions_of_a_conflicting_paragraph_are_shown(merge) -> None:
     merged = merge(ORIGINAL | {"text": f"{TEXT} Why?"}, ORIGINAL | {"text": NEW_TEXT})
     assert merged[:3] == [NEW_TEXT, NOTE, f"{TEXT} Why?"]

@@ -6,6 +6,7 @@ changes cannot be combined, the student's cell stays as it is, and a note shows 
 
 from collections import Counter
 from dataclasses import dataclass, field
+from difflib import unified_diff
 from itertools import count
 from typing import NamedTuple
 
@@ -15,7 +16,7 @@ from labkit.course.updates.notebooks import Cell, Notebook, align, defined_names
 NOTE_TITLE = "Course update"
 _BOTH_CHANGED = (
     "The cell above is as you left it, because it could not be combined with the course's new "
-    "version. Take what you need from that version, and then delete this note:"
+    "version. Take what you need from the following, and then delete this note."
 )
 _WOULD_HIDE_ANSWER = (
     "The course now has the following cell here. Running it would replace code of yours, so it is "
@@ -122,7 +123,8 @@ class _Merger:
             return [merged]
         if students["cell_type"] == courses["cell_type"] == "markdown":
             return [courses, self._note(_TEXT_REPLACED), _without_id(students)]
-        return [kept, self._note(f"{_BOTH_CHANGED}\n\n{_quoted(courses)}")]
+        change = _quoted_diff(original, courses) if self._knows_original else _quoted(courses)
+        return [kept, self._note(f"{_BOTH_CHANGED}\n\n{change}")]
 
     def _merge_text(self, original: Cell, students: Cell, courses: Cell) -> str | None:
         if not self._knows_original or students["cell_type"] != courses["cell_type"]:
@@ -187,6 +189,14 @@ def _quoted(cell: Cell) -> str:
     if cell["cell_type"] != "code":
         return text_of(cell)
     return f"````python\n{text_of(cell)}\n````"
+
+
+def _quoted_diff(original: Cell, courses: Cell) -> str:
+    diff = unified_diff(text_of(original).split("\n"), text_of(courses).split("\n"), lineterm="")
+    hunks = list(diff)[2:]  # The first two lines would name the files.
+    lines = ["..." if line.startswith("@@") else line for line in hunks]
+    legend = "The course has removed the lines marked `-`, and added those marked `+`:"
+    return "\n".join([legend, "", "````diff", *lines, "````"])
 
 
 def _without_id(cell: Cell) -> Cell:

@@ -15,7 +15,8 @@ class UpdateReport:
         is_first: Whether the folder had no course before. Nothing is listed as new then.
         added: The new units and labs.
         changed: Those whose notebook or code the course has changed.
-        removed: Those that are no longer in the handout.
+        rescored: The labs whose checks, given code or points have changed.
+        removed: The units and labs that are no longer in the handout.
         answers: The labs whose answers have been released.
         other_files: The paths of the other files that the course has added, changed or removed.
         notices: Sentences about what has happened to the student's own work.
@@ -26,6 +27,7 @@ class UpdateReport:
     is_first: bool = False
     added: list[str] = field(default_factory=list)
     changed: list[str] = field(default_factory=list)
+    rescored: list[str] = field(default_factory=list)
     removed: list[str] = field(default_factory=list)
     answers: list[str] = field(default_factory=list)
     other_files: list[str] = field(default_factory=list)
@@ -38,6 +40,7 @@ class UpdateReport:
         sections = {
             "New": self.added,
             "Changed": self.changed,
+            "Your score may change, so run `check` again in": self.rescored,
             "No longer in the handout": self.removed,
             "Answers released in solutions/": self.answers,
             "Other files updated": self.other_files,
@@ -56,6 +59,9 @@ class UpdateReport:
         """Fill in how two handouts differ. `course` is that of the new one, with relative paths."""
         self.added = [name for name in new.notebooks if name not in old.notebooks]
         self.removed = [name for name in old.notebooks if name not in new.notebooks]
+        for name, version in new.labs.items():
+            if old.labs.get(name, version) != version:
+                self.rescored.append(f"lab:{name}")
         changed_paths = {path for path, _ in old.files.items() ^ new.files.items()}
         folder_of = {entry.notebook.as_posix(): entry.folder.as_posix() for entry in course.entries}
 

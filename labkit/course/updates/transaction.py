@@ -8,9 +8,11 @@ Exchanging the whole folder would take one step, but would leave every shell, ke
 is open in it behind in the old one.
 """
 
+import importlib
 import os
 import shutil
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path, PurePosixPath
@@ -24,7 +26,10 @@ from labkit.course.updates.validation import leads_outside
 
 STAGING = ".labkit/staging"
 JOURNAL = f"{STAGING}/journal.json"
+# Windows can neither lock a folder nor wait for a lock, so there a file's lock is polled.
 LOCK = ".labkit/lock"
+LOCK_POLL_INTERVAL = 0.1  # seconds
+LOCK_TIMEOUT = 120  # seconds; a virus scanner can make the first copy of a course slow
 
 
 class Transaction:
@@ -154,15 +159,10 @@ def locked(folder: Path) -> Iterator[None]:
     if sys.platform == "emscripten":  # A browser has no processes.
         yield
     elif sys.platform == "win32":
-        import msvcrt
-
         _check_destination(folder, LOCK)
         (folder / LOCK).parent.mkdir(exist_ok=True)
         with (folder / LOCK).open("ab") as file:
-            try:
-                msvcrt.locking(file.fileno(), msvcrt.LK_LOCK, 1)  # gives up after ten seconds
-            except OSError:
-                raise CourseError("Another `labkit start` is updating the folder.") from None
+            _lock_on_windows(file.fileno())
             yield
     else:
         import fcntl
@@ -174,6 +174,17 @@ def locked(folder: Path) -> Iterator[None]:
             yield
         finally:
             os.close(descriptor)
+
+
+def _lock_on_windows(descriptor: int) -> None:
+    msvcrt = importlib.import_module("msvcrt")  # It exists only there.
+    deadline = time.monotonic() + LOCK_TIMEOUT
+    while time.monotonic() < deadline:
+        with suppress(OSError):  # Another process has the lock.
+            msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
+            return
+        time.sleep(LOCK_POLL_INTERVAL)
+    raise CourseError("Another `labkit start` is still updating the folder. Try again later.")
 
 
 def _check_destination(folder: Path, path: str) -> None:

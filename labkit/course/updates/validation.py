@@ -154,7 +154,7 @@ def _folded(path: str) -> str:
 
 def _check_description(manifest: Manifest) -> None:
     # These texts are printed, and control characters could give commands to the terminal.
-    texts = " ".join([manifest.title, manifest.labkit, *manifest.notebooks])
+    texts = " ".join([manifest.title, manifest.labkit, *manifest.notebooks, *manifest.labs])
     has_control_character = any(unicodedata.category(letter) == "Cc" for letter in texts)
     has_shared_path = len(set(manifest.notebooks.values())) < len(manifest.notebooks)
     if has_control_character or has_shared_path or MANIFEST in manifest.files:
