@@ -72,6 +72,14 @@ def test_an_answer_stays_in_its_method_when_another_is_inserted_below(merge) -> 
     assert merged == [SOLVED + STOP + rest]
 
 
+def test_a_new_line_of_the_stub_never_lands_inside_an_answer(merge) -> None:
+    answer = f"{SOLVED}\n\n        self.done = False"
+    line = "\n        self.ready()"
+    tail = "\n\n    def last(self): ..."
+    merged = merge({"task": answer + tail}, {"task": STUB + line + tail}, {"task": STUB + tail})
+    assert merged == [answer + line + tail]
+
+
 def test_fields_that_both_added_to_a_given_message_are_combined(merge) -> None:
     students = ORIGINAL | {"given": f"{GIVEN}\n    mine: int = 0"}
     merged = merge(students, ORIGINAL | {"given": f"{GIVEN}\n    term: int"})
@@ -83,8 +91,9 @@ def test_fields_that_both_added_to_a_given_message_are_combined(merge) -> None:
     [
         (SOLVED.replace("At boot", "Mine"), STUB.replace("At boot", "New")),
         (SOLVED + STOP.replace(GAP, ANSWER), STUB + STOP),
+        (SOLVED, f"{STUB}\n        # Then:\n{GAP}"),
     ],
-    ids=["the same line", "the same new method"],
+    ids=["the same line", "the same new method", "a second gap"],
 )
 def test_a_conflict_leaves_the_answer_runnable_and_adds_a_note(answer, stub, merge) -> None:
     merged = merge(ORIGINAL | {"task": answer}, ORIGINAL | {"task": stub})

@@ -8,6 +8,7 @@ import ast
 import re
 import warnings
 from collections import Counter
+from collections.abc import Iterator
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
@@ -59,7 +60,13 @@ def merge_code(original: str, students: str, courses: str) -> str | None:
 
 
 def _edits(original: list[str], changed: list[str]) -> list[_Edit]:
-    matcher = SequenceMatcher(a=_comparable(original), b=_comparable(changed), autojunk=False)
+    # If blank lines could match on their own, they would cut an answer into separate edits.
+    matcher = SequenceMatcher(
+        isjunk=lambda line: not line,
+        a=_comparable(original),
+        b=_comparable(changed),
+        autojunk=False,
+    )
     return [
         _Edit(start, end, changed[changed_start:changed_end])
         for operation, start, end, changed_start, changed_end in matcher.get_opcodes()
@@ -67,19 +74,30 @@ def _edits(original: list[str], changed: list[str]) -> list[_Edit]:
     ]
 
 
-def _comparable(lines: list[str]) -> list[tuple[str, str]]:
-    """Pair each placeholder with its function's name.
+def _comparable(lines: list[str]) -> list[str]:
+    """Label each placeholder with its function, and with the number of gaps in that function.
 
-    All placeholders look alike. If a diff confused two, an answer would move to another function.
+    All placeholders look alike, and if a diff confused two, an answer would move to the wrong gap.
+    With these labels, a further gap in a function that the student has completed is a conflict.
     """
+    owned_lines = list(_with_functions(lines))
+    gap_counts = Counter(function for function, line in owned_lines if cells.COMMENT in line)
     keys = []
+    for function, line in owned_lines:
+        if line.strip() in _PLACEHOLDER_LINES:
+            keys.append(f"{line} in {function} with {gap_counts[function]} gaps")
+        else:
+            keys.append(line.rstrip())
+    return keys
+
+
+def _with_functions(lines: list[str]) -> Iterator[tuple[str, str]]:
+    """Yield the name of the last definition so far, and the line, for each line."""
     function = ""
     for line in lines:
         if definition := _DEFINITION.match(line):
             function = definition[1]
-        owner = function if line.strip() in _PLACEHOLDER_LINES else ""
-        keys.append((owner, line.rstrip()))
-    return keys
+        yield function, line
 
 
 def _indentation(lines: list[str]) -> int:
