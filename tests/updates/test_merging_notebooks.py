@@ -92,8 +92,9 @@ def test_fields_that_both_added_to_a_given_message_are_combined(merge) -> None:
         (SOLVED.replace("At boot", "Mine"), STUB.replace("At boot", "New")),
         (SOLVED + STOP.replace(GAP, ANSWER), STUB + STOP),
         (SOLVED, f"{STUB}\n        # Then:\n{GAP}"),
+        (f"{STUB}\n{ANSWER}", f"{STUB}\n        self.ready()"),
     ],
-    ids=["the same line", "the same new method", "a second gap"],
+    ids=["the same line", "the same new method", "a second gap", "the same place"],
 )
 def test_a_conflict_leaves_the_answer_runnable_and_adds_a_note(answer, stub, merge) -> None:
     merged = merge(ORIGINAL | {"task": answer}, ORIGINAL | {"task": stub})

@@ -10,12 +10,14 @@ import warnings
 from collections import Counter
 from collections.abc import Iterator
 from difflib import SequenceMatcher
+from itertools import pairwise
 from typing import NamedTuple
 
 from labkit.catalog import cells
 
 _DEFINITION = re.compile(r"\s*(?:async def|def|class) (\w+)")
 _PLACEHOLDER_LINES = (cells.COMMENT, cells.RAISE, cells.ELLIPSIS)
+_CLASS_BODY_INDENTATION = 4  # Up to here, lines are mostly imports, fields and methods.
 
 
 class _Edit(NamedTuple):
@@ -33,6 +35,8 @@ def merge_lines(original: str, students: str, courses: str) -> str | None:
     edits += [edit for edit in _edits(original_lines, students.split("\n")) if edit not in edits]
     # Of two insertions at one place, the more deeply indented one continues the block above.
     edits.sort(key=lambda edit: (edit.start, edit.end, -_indentation(edit.lines)))
+    if any(_have_unknown_order(first, second) for first, second in pairwise(edits)):
+        return None
 
     merged = []
     position = 0
@@ -57,6 +61,12 @@ def merge_code(original: str, students: str, courses: str) -> str | None:
     if _definitions(merged) - expected_definitions:
         return None
     return merged
+
+
+def _have_unknown_order(first: _Edit, second: _Edit) -> bool:
+    """Return whether both sides insert statements at the same place of a method's body."""
+    is_same_place = first.start == second.end
+    return is_same_place and _indentation(second.lines) > _CLASS_BODY_INDENTATION
 
 
 def _edits(original: list[str], changed: list[str]) -> list[_Edit]:
