@@ -82,9 +82,9 @@ def new_lab(name: str, unit: str | None) -> None:
 @click.option(
     "--handout",
     "target",
-    metavar="DIR",
+    metavar="DIR|ZIP",
     type=click.Path(path_type=Path),
-    help="Build the students' folder.",
+    help="Build the students' handout: a folder, or a file whose name ends in .zip.",
 )
 @click.option(
     "--week",
@@ -103,7 +103,7 @@ def new_lab(name: str, unit: str | None) -> None:
 def release(target: Path | None, week: int | None, self_study: bool, check: bool) -> None:
     """Generate the learners' notebooks from the solved ones in solutions/.
 
-    With --handout, also build or update a folder for students, which contains no unreleased answer.
+    With --handout, also build a folder or a zip for students, which contains no unreleased answer.
     It is written only if all of its code loads and all of its links resolve.
 
     A generated file that someone has edited is neither overwritten nor ignored: the command names

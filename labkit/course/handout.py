@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,7 +12,14 @@ from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
 from labkit.catalog.stock import PACKAGED
 from labkit.course import progress
 from labkit.course.generated import Changes, Files, refuse, update
-from labkit.course.manifest import MANIFEST, Manifest, notebook_paths, read_manifest, with_manifest
+from labkit.course.manifest import (
+    MANIFEST,
+    Manifest,
+    decode_manifest,
+    notebook_paths,
+    read_manifest,
+    with_manifest,
+)
 from labkit.course.release import (
     FOLDERS,
     check_releasable,
@@ -21,7 +29,9 @@ from labkit.course.release import (
 )
 from labkit.course.symlinks import refuse_links, refuse_links_in
 from labkit.course.text import CourseText, is_due
+from labkit.course.updates import pack, unpack
 from labkit.course.updates.state import STATE
+from labkit.course.updates.validation import validate
 from labkit.course.verification import verify
 from labkit.course.versions import lab_version
 
@@ -86,11 +96,11 @@ def write(
     hide_answers: bool = False,
     dry_run: bool = False,
 ) -> Changes:
-    """Build a handout of the current course, verify it, and write or update its folder.
+    """Build a handout of the current course, verify it, and write or update it.
 
     Args:
         course: The current course.
-        target: The handout's folder.
+        target: The handout's folder, or a file whose name ends in `.zip`.
         week: Leave out the units and labs of later weeks.
         self_study: Include every answer that a later lab builds on, even if it is not released.
         hide_answers: Put the answers into a hidden folder.
@@ -102,20 +112,60 @@ def write(
     """
     check_target(course, target)
     check_releasable(course)
+    previous = _read_zip_manifest(target) if _is_zip(target) else read_manifest(target)
 
     files = build(
         course,
         week=week,
         self_study=self_study,
         hide_answers=hide_answers,
-        previous=read_manifest(target),
+        previous=previous,
     )
+    validate(files)  # as each student's `labkit start` will
+    if _is_zip(target):
+        verify(files)
+        return _update_zip(target, files, previous, dry_run=dry_run)
+
     changes = update(target, files, MANIFEST, dry_run=True)
     _refuse_stray_answers(target, {*files, *changes.removed})
     verify(files)
     if not dry_run:
         update(target, files, MANIFEST)
     return changes
+
+
+def _is_zip(target: Path) -> bool:
+    return target.suffix.lower() == ".zip" and not target.is_dir()
+
+
+def _read_zip_manifest(target: Path) -> Manifest | None:
+    """Return the manifest of an earlier zip, and refuse to replace any other file."""
+    refuse_links_in(target.parent, [target.name])
+    if not target.exists():
+        return None
+    try:
+        return decode_manifest(unpack(target.read_bytes())[MANIFEST])
+    except CourseError:
+        raise CourseError(
+            f"{target} exists and is not an intact handout. Delete it, or choose another name."
+        ) from None
+
+
+def _update_zip(target: Path, files: Files, previous: Manifest | None, *, dry_run: bool) -> Changes:
+    manifest = decode_manifest(files[MANIFEST])
+    if manifest == previous:
+        return Changes(written=[], removed=[])
+    if not dry_run:
+        target.parent.mkdir(parents=True, exist_ok=True)
+        # Students may be downloading the zip, so it is replaced in one step.
+        with tempfile.TemporaryDirectory(dir=target.parent, prefix=".labkit-drafts-") as drafts:
+            draft = Path(drafts, target.name)
+            draft.write_bytes(pack(files))
+            draft.replace(target)
+
+    old_digests = previous.files if previous else {}
+    written = [path for path, digest in manifest.files.items() if old_digests.get(path) != digest]
+    return Changes(written=[*written, MANIFEST], removed=sorted(old_digests.keys() - files.keys()))
 
 
 def _refuse_stray_answers(target: Path, known_names: set[str]) -> None:
@@ -247,7 +297,7 @@ def _refuse_revealing_answer(course: Course, lab: Lab, answers: list[Lab]) -> No
 
 
 def check_target(course: Course, target: Path) -> None:
-    """Raise `CourseError` unless `target` is a separate folder that is empty or a handout."""
+    """Raise `CourseError` unless `target` lies apart, and is a zip, a handout or empty."""
     target = target.resolve()
     own_folders = [course.root / name for name in (*FOLDERS, *course.include)]
     is_inside_course = any(target.is_relative_to(folder) for folder in own_folders)
@@ -262,7 +312,7 @@ def check_target(course: Course, target: Path) -> None:
             f"{target} is a student's folder, which `labkit start` updates. Choose another folder "
             "for the handout."
         )
-    if not target.exists() or (target / MANIFEST).exists():
+    if _is_zip(target) or not target.exists() or (target / MANIFEST).exists():
         return
     is_empty = target.is_dir() and all(path.name.startswith(".") for path in target.iterdir())
     if not is_empty:

@@ -16,7 +16,7 @@ from labkit.catalog import read_course
 from labkit.cli import main
 from labkit.course import handout, release, scaffold
 from labkit.course.prerequisites import is_available
-from tests.harness.courses import replace_in
+from tests.harness.courses import labkit, replace_in
 from tests.harness.lab import free_port
 
 NOTEBOOK = "exercises/first/first.ipynb"
@@ -91,6 +91,29 @@ def test_a_copy_still_opens_after_its_source_has_gone(source: Path) -> None:
     (source / "course.toml").unlink()
     before = contents(copy)
     assert start(copy).exit_code == 0 and contents(copy) == before
+
+
+@pytest.mark.slow
+def test_a_released_zip_reaches_a_student_and_replaces_no_other_file(source: Path) -> None:
+    archive = source.parent / "handout.zip"
+    copy = source.parent / "mine"
+    archive.write_text("photos")
+    assert "not an intact handout" in labkit("release", "--handout", archive).output
+    archive.unlink()
+
+    labkit("release", "--handout", archive)
+    assert labkit("release", "--handout", archive, "--check").exit_code == 0
+    assert "Copied the course" in start(copy, "--from", archive).output
+    replace_in(source / "course.toml", "\nreleased = false", "\nreleased = true")
+    labkit("release", "--handout", archive)
+    assert "Answers released in solutions/: lab first." in start(copy).output
+
+
+def test_release_refuses_a_handout_that_students_would_refuse(source: Path) -> None:
+    (source / "sitecustomize.py").touch()
+    replace_in(source / "course.toml", "include = []", 'include = ["sitecustomize.py"]')
+    result = labkit("release", "--handout", source.parent / "handout")
+    assert result.exit_code == 2 and "may not contain 'sitecustomize.py'" in result.output
 
 
 def test_a_folder_with_other_files_is_refused(source: Path) -> None:

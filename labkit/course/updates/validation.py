@@ -37,6 +37,7 @@ _LOADED_NAME = re.compile(
 # Windows looks for programs and libraries in the working directory first.
 _WINDOWS_PROGRAMS = (".exe", ".com", ".bat", ".cmd", ".vbs", ".js", ".wsf", ".dll")
 
+_RENAME_IT = "The instructor must move it or leave it out."
 _GET_IT_AGAIN = "Get it again, or tell your instructor."
 
 
@@ -81,7 +82,7 @@ def check_paths(paths: Collection[str]) -> None:
     spellings: dict[str, str] = {}
     for path in sorted(paths):
         if reason := objection_to(path):
-            raise CourseError(f"A handout may not contain {path!r}, which {reason}.")
+            raise CourseError(f"A handout may not contain {path!r}, which {reason}. {_RENAME_IT}")
         parents = [str(parent) for parent in PurePosixPath(path).parents]
         if any(parent in paths for parent in parents):
             raise CourseError(f"The handout has a file in place of a folder of {path!r}.")
