@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from labkit.catalog import Course, CourseError, cells, import_file, reference_module
+from labkit.course import ipython_startup
 from labkit.course.imports import imported_modules
 from labkit.engine.course_modules import is_course_module
 from labkit.explore.pickling import pack
@@ -26,6 +27,15 @@ def run_python(code: str, folder: Path, stdin: bytes = b"") -> str:
 
 def test_a_process_in_a_labs_folder_imports_the_course(course: Course) -> None:
     code = "import labkit.course, exercises.first.checks as checks; print(checks.exercise.title)"
+    assert "The largest number" in run_python(code, course.lab("first").folder)
+
+
+def test_a_restarted_kernel_imports_the_course_before_labkit(course: Course) -> None:
+    code = (
+        "import runpy, IPython; IPython.InteractiveShell.instance()\n"
+        f"runpy.run_path({ipython_startup.__file__!r}, run_name='__main__')\n"
+        "import exercises.first.checks as checks; print(checks.exercise.title)"
+    )
     assert "The largest number" in run_python(code, course.lab("first").folder)
 
 

@@ -1,5 +1,7 @@
 """JupyterLab as a learner meets it: it opens the first unit, and runs every cell under Run All."""
 
+import shutil
+
 import pytest
 from playwright.sync_api import expect
 
@@ -22,20 +24,25 @@ def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(
 
 @pytest.mark.slow
 def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -> None:
-    page = lab.open(COURSE.root / "notebooks" / "00-start.ipynb", width=1366, height=768)
+    root = lab.root / "planned"
+    (root / "notebooks").mkdir(parents=True)
+    for file in (COURSE.file, COURSE.units[0].notebook):
+        shutil.copy(file, root / file.relative_to(COURSE.root))
+    setup = "from labkit.catalog import use_course\nuse_course('planned');"
+    page = lab.open(lab.write("start.ipynb", setup, "from labkit.course import *\noverview()"))
     course_map = page.locator(".labkit-questions .labkit-overview")
     lab.run_all(page)
     page.get_by_role("button", name="Build a store").click()
     expect(course_map).to_contain_text("Build a store:")
-    expect(course_map.locator(".week")).to_have_count(13)
-    # JupyterLab opens a link itself only if it has given the link a command.
-    expect(course_map.locator(".next a[data-commandlinker-command]")).to_be_visible()
 
     lab.run_all(page)
     lab.wait_idle(page)
     expect(course_map).to_contain_text("Build a store:")
     page.get_by_role("button", name="The whole course").click()
     expect(course_map).to_contain_text("The whole course:")
+
+    course_map.get_by_role("link", name="Unit 1: Welcome").click()
+    expect(page.get_by_role("tab", name="01-welcome.ipynb")).to_be_visible()
 
 
 @pytest.mark.slow
