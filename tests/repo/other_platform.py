@@ -11,6 +11,7 @@ import importlib
 import os
 import pkgutil
 import select
+import shutil
 import signal
 import socket
 import sys
@@ -57,6 +58,7 @@ def imitate(platform: str) -> None:
     if platform == "win32":
         sys.modules.update(dict.fromkeys(UNIX_MODULES))
         ctypes.CDLL.__init__ = None  # Windows has no CDLL(None)
+        shutil._use_fd_functions = False  # chosen at import; Windows cannot open a folder
 
 
 def labkit(*arguments: object) -> None:
@@ -81,6 +83,8 @@ def main() -> None:
         labkit(command, "--help")
     labkit("course", "new", folder / "课程")
     labkit("lab", "new", "largest")
+    verification = importlib.import_module("labkit.course.verification")
+    verification._load_in_new_process = lambda files: []  # a subprocess needs the real platform
     labkit("release", "--handout", folder / "handout")
     labkit("export", "gradescope", "largest", "--out", folder / "largest.zip")
     doctor = importlib.import_module("labkit.cli.doctor")
