@@ -7,11 +7,13 @@ from pathlib import Path
 
 import click
 
+import labkit
 from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE
 from labkit.catalog.importer import VARIABLE
 from labkit.cli.options import reporting_errors
 from labkit.course import self_study, updates
+from labkit.course.manifest import read_manifest
 from labkit.course.release import START
 from labkit.course.updates.sources import is_url
 from labkit.course.updates.state import SELF_STUDY
@@ -108,6 +110,16 @@ def _update(folder: Path, source: str, force: bool) -> None:
     else:
         click.echo(f"{folder} is up to date with {origin}")
     _print_report(report)
+    _compare_labkit(folder)
+
+
+def _compare_labkit(folder: Path) -> None:
+    manifest = read_manifest(folder)
+    if manifest is not None and manifest.labkit != labkit.__version__:
+        click.echo(
+            f"This handout was made with labkit {manifest.labkit}, but you have "
+            f"{labkit.__version__}. Install that version, so that your checks match the grader's."
+        )
 
 
 def _update_if_possible(folder: Path, source: str, force: bool) -> None:

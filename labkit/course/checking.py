@@ -199,7 +199,7 @@ def _required_names(exercise: Exercise, notebook: Container[str]) -> Sequence[st
 def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
     """Judge the saved notebook of a lab as the grader will, and say which file to hand in.
 
-    Nothing is sent anywhere. Like the grader, this builds on the reference answers to earlier labs,
+    Your work is not sent. Like the grader, this builds on the reference answers to earlier labs,
     if the course includes them. It makes as many runs as the grader: those of `check`, and about
     as many further ones, for which the grader uses other seeds.
 
@@ -215,7 +215,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
             that does not run.
     """
     lab = current_course().lab(name)
-    warning = version_warning(lab)
+    warning = version_warning(lab, may_download=True)
     with added_to_errors(warning):
         exercise = load(name)
     notebook = sys._getframe(1).f_globals

@@ -15,7 +15,10 @@ from labkit.authoring.labs import imported_files
 from labkit.catalog import Course, CourseError, Lab, current_course
 from labkit.catalog.course import FILE
 from labkit.course import versions
-from labkit.course.manifest import Manifest, digest, read_manifest
+from labkit.course.manifest import MANIFEST, Manifest, decode_manifest, digest, read_manifest
+from labkit.course.updates import fetch, remembered_source
+from labkit.course.updates.sources import is_url
+from labkit.course.updates.state import SELF_STUDY
 from labkit.course.versions import MarkVersion
 from labkit.engine.descriptions import join_names
 from labkit.errors import LabkitError
@@ -26,13 +29,16 @@ if _IN_BROWSER:
     _HOW_TO_UPDATE = "reload this page to update your files"
 
 
-def version_warning(lab: Lab, graded_version: str | None = None) -> str:
+def version_warning(
+    lab: Lab, graded_version: str | None = None, *, may_download: bool = False
+) -> str:
     """Return sentences on how this notebook's checks differ from the instructor's, or "".
 
     Args:
         lab: A lab of the current course.
         graded_version: The `version` of a replay line. The checks are then compared with those that
             made the mark, instead of the handout's.
+        may_download: Whether to look for a newer handout even if it comes from a URL.
 
     Raises:
         CourseError: `graded_version` is malformed.
@@ -57,6 +63,7 @@ def version_warning(lab: Lab, graded_version: str | None = None) -> str:
         warnings.append(_other_lab_than_graded(course, lab, own_version, graded))
         warnings.append(_other_labkit_than_graded(graded))
     elif manifest is not None:
+        warnings.append(_newer_handout(lab, manifest, may_download))
         warnings.append(_other_labkit_than_handout(manifest))
     return " ".join(filter(None, warnings))
 
@@ -95,6 +102,29 @@ def _edited_files(course: Course, manifest: Manifest, files: dict[str, bytes]) -
         f"Your checks differ from your instructor's in {join_names(edited_paths)}, and the grader "
         f"uses your instructor's. To get those back, {advice}."
     )
+
+
+def _newer_handout(lab: Lab, manifest: Manifest, may_download: bool) -> str:
+    source = remembered_source(lab.root)
+    if not source or source.startswith(SELF_STUDY) or (is_url(source) and not may_download):
+        return ""
+    try:
+        latest = decode_manifest(fetch(source)[MANIFEST])
+    except (CourseError, OSError):
+        if not is_url(source):
+            return ""  # Students delete a downloaded zip once they have used it.
+        return f"Whether you have the latest checks is unknown, since {source} could not be read."
+
+    if latest.created <= manifest.created or lab.name not in latest.labs:
+        return ""
+    if latest.labs[lab.name] != manifest.labs.get(lab.name):
+        return (
+            f"Your instructor has changed the checks of {lab.name}, and you have the old ones. "
+            f"Save your notebook, {_HOW_TO_UPDATE}. Your answers are kept."
+        )
+    if latest.labkit not in (manifest.labkit, labkit.__version__):
+        return f"Your instructor now uses labkit {latest.labkit}. Install it, {_HOW_TO_UPDATE}."
+    return ""
 
 
 def _other_labkit_than_handout(manifest: Manifest) -> str:

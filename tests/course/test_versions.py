@@ -34,7 +34,8 @@ def replay_line(course: Course, copy: Course, part: str = "quiet") -> str:
 def copy(course: Course, tmp_path: Path) -> Course:
     """A student's folder, as the current course."""
     handout.write(course, tmp_path / "handout")
-    return use_course(tmp_path / "handout")
+    labkit("start", tmp_path / "work", "--from", tmp_path / "handout", "--no-lab")
+    return use_course(tmp_path / "work")
 
 
 @pytest.fixture
@@ -88,10 +89,16 @@ def test_edited_checks_are_named_in_text_and_html(copy, session):
         assert "in exercises/first/checks.py, and the grader uses" in shown
 
 
-def test_a_kernel_that_loaded_the_checks_before_they_changed_asks_for_a_restart(copy, session):
-    session.run(ONE_RUN)
-    correct_the_checks(copy)
-    assert "still runs the old checks" in session.run(ONE_RUN).version_warning
+def test_a_corrected_lab_asks_for_an_update_and_then_for_a_restart(course, copy, session, tmp_path):
+    correct_the_checks(course)
+    handout.write(use_course(course.root), tmp_path / "handout")
+    use_course(copy.root)
+    assert "instructor has changed the checks" in session.run(ONE_RUN).version_warning
+
+    labkit("start", copy.root, "--no-lab")
+    warning = session.run(ONE_RUN).version_warning
+    assert "still runs the old checks" in warning
+    assert "labkit start" not in warning
 
 
 def test_another_labkit_is_reported_by_check_and_submit(course, session, monkeypatch):
