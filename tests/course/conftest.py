@@ -1,9 +1,20 @@
+import zipfile
 from pathlib import Path
 
 import pytest
+from hatchling.builders.wheel import WheelBuilder
 
 from labkit.catalog import Course, use_course
 from tests.harness.courses import labkit
+from tests.harness.suites import REPOSITORY
+
+
+@pytest.fixture(scope="session")
+def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
+    (built,) = WheelBuilder(str(REPOSITORY)).build(
+        directory=str(tmp_path_factory.mktemp("wheel")), versions=["standard"]
+    )
+    return zipfile.ZipFile(built)
 
 
 @pytest.fixture

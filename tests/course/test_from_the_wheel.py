@@ -4,20 +4,18 @@ import json
 import os
 import re
 import subprocess
-import sys
-import sysconfig
 import zipfile
 from pathlib import Path
 
 import nbformat
 import pytest
-from hatchling.builders.wheel import WheelBuilder
 from nbclient import NotebookClient
 
 from labkit.catalog import cells
 from labkit.course.scaffold import TEMPLATE
 from tests.grade.course import SANDBOXES
 from tests.harness.suites import COURSE, LABS, REPOSITORY
+from tests.harness.wheel import install
 
 GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
 ANSWER = """
@@ -30,14 +28,6 @@ class Replica(Node):
     def heard(self, msg, sender):
         self.largest = self.disk["n"] = max(msg.number, self.largest)
 """
-
-
-@pytest.fixture(scope="module")
-def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
-    (built,) = WheelBuilder(str(REPOSITORY)).build(
-        directory=str(tmp_path_factory.mktemp("wheel")), versions=["standard"]
-    )
-    return zipfile.ZipFile(built)
 
 
 def test_the_wheel_has_py_typed_and_its_library_mentions_no_lab(wheel: zipfile.ZipFile) -> None:
@@ -81,18 +71,6 @@ def test_the_code_in_the_tutorial_matches_the_template() -> None:
     tutorial = (REPOSITORY / "docs" / "write-a-lab.md").read_text("utf-8")
     blocks = re.findall(r"^```python\n(.*?)^```", tutorial, re.DOTALL | re.MULTILINE)
     assert "".join(blocks).split() == (TEMPLATE / "checks.py").read_text("utf-8").split()
-
-
-def install(wheel: zipfile.ZipFile, folder: Path) -> tuple[Path, Path]:
-    """Make an environment with the wheel and our dependencies, but no link to the repository.
-
-    Returns its interpreter and its site-packages.
-    """
-    subprocess.run([sys.executable, "-m", "venv", "--without-pip", folder], check=True)
-    site = Path(sysconfig.get_path("purelib", vars={"base": str(folder)}))
-    wheel.extractall(site)
-    (site / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
-    return folder / "bin" / "python", site
 
 
 @pytest.mark.slow
