@@ -12,7 +12,7 @@ from pathlib import Path
 
 from labkit.catalog import Course, CourseError, Lab, Unit, read_course
 from labkit.course import handout
-from labkit.site import book, execution, links, lite, pyodide
+from labkit.site import book, execution, handouts, links, lite, pyodide
 
 MARKER = ".labkit-site"  # this file marks a folder that the next build may replace
 
@@ -62,9 +62,9 @@ def build(
         executed_notebooks = execution.executed_units(
             public_course, entries, cache / "notebooks", report
         )
-        for entry in public_course.entries:
-            if entry not in entries:
-                entry.notebook.unlink(missing_ok=True)
+        omitted_entries = [entry for entry in public_course.entries if entry not in entries]
+        for entry in omitted_entries:
+            entry.notebook.unlink(missing_ok=True)
 
         report("Building the book")
         figures = book.write_sources(public_course, entries, executed_notebooks, sources)
@@ -73,6 +73,8 @@ def build(
         report("Building JupyterLite")
         lite.build(public_course, figures, site / "lite", work_folder, cache)
 
+        download = handout.build(course, week=week, self_study=self_study, hide_answers=self_study)
+        handouts.write_zip(download, omitted_entries, site)
         links.resolve(site, sources, course.root)
         _install(site, target)
 

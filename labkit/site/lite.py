@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import shutil
 import sys
@@ -13,8 +14,12 @@ import nbformat
 from jupyter_core.paths import jupyter_path
 
 from labkit.catalog import Course, CourseError
+from labkit.course.generated import Files
 from labkit.course.handout import MANIFEST
+from labkit.course.manifest import ORIGINALS, decode_manifest
+from labkit.course.updates import pack
 from labkit.site import pyodide, tools
+from labkit.site.handouts import resealed
 from labkit.site.pages import Figures
 
 # The kernel is only downloaded. If it were installed, an ordinary JupyterLab in the same
@@ -40,6 +45,9 @@ WORKBENCH_TAGS = (
     '<link rel="stylesheet" href="../workbench/workbench.css">'
     '<script type="module" src="../workbench/workbench.js"></script></head>'
 )
+# The page starts JupyterLab with its only dynamic import, which has to wait for any update.
+START_OF_LAB = "await import("
+AWAIT_UPDATE = "await (await import('../workbench/update.js')).outcome;"
 
 
 def build(
@@ -57,9 +65,9 @@ def build(
     Raises:
         CourseError: A download or the build fails.
     """
-    (handout.root / MANIFEST).unlink()
     for file, figures_by_cell in figures.items():
         _note_figures(file, figures_by_cell)
+    handout_zip = pack(_renew_manifest(handout.root))
 
     project = work_folder / "lite"
     project.mkdir()
@@ -73,8 +81,33 @@ def build(
 
     shutil.move(work_folder / "pyodide", target / "pyodide")
     shutil.copytree(Path(__file__).with_name("workbench"), target / "workbench")
-    page = target / "lab" / "index.html"
-    page.write_text(page.read_text("utf-8").replace("</head>", WORKBENCH_TAGS), "utf-8")
+    _add_workbench(target / "lab" / "index.html")
+    # update.js compares the digest at each visit, and downloads the zip only if that has changed.
+    (target / "handout.zip").write_bytes(handout_zip)
+    (target / "handout.digest").write_bytes(hashlib.sha256(handout_zip).digest())
+
+
+def _renew_manifest(folder: Path) -> Files:
+    """Make a handout's manifest and originals match its files again, and return all of these."""
+    paths = [MANIFEST, *decode_manifest((folder / MANIFEST).read_bytes()).files]
+    remaining_paths = [path for path in paths if (folder / path).is_file()]
+    files = resealed({path: (folder / path).read_bytes() for path in remaining_paths})
+    for original in (folder / ORIGINALS).iterdir():
+        original.unlink()
+    for path, content in files.items():
+        (folder / path).write_bytes(content)
+    return files
+
+
+def _add_workbench(page: Path) -> None:
+    html = page.read_text("utf-8")
+    if html.count(START_OF_LAB) != 1:
+        raise CourseError(
+            "this version of jupyterlite-core starts its page in an unknown way. Install the one "
+            "that labkit's extra `site` asks for."
+        )
+    html = html.replace(START_OF_LAB, f"{AWAIT_UPDATE} {START_OF_LAB}")
+    page.write_text(html.replace("</head>", WORKBENCH_TAGS), "utf-8")
 
 
 def _write_configuration(

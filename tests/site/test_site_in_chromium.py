@@ -118,6 +118,14 @@ def test_pages_fit_a_phone(host: Host, page: Page) -> None:
         assert page.evaluate("document.documentElement.scrollWidth") <= 375, path
 
 
+def test_the_landing_page_offers_a_handout_to_start_from(host: Host, tmp_path: Path) -> None:
+    assert 'href="handout.zip"' in (host.folder / "index.html").read_text("utf-8")
+    result = labkit("start", tmp_path / "work", "--from", host.folder / "handout.zip", "--no-lab")
+    assert result.exit_code == 0, result.output
+    assert (tmp_path / "work" / RPC).is_file()
+    assert not list((tmp_path / "work").glob("*solutions"))
+
+
 def test_no_file_of_the_site_has_the_solution_to_a_lab(host: Host) -> None:
     lines = [
         line.strip()

@@ -1,6 +1,7 @@
-/* Additions to JupyterLite's page: an animation while Python loads, export and import, and links
- * to the book. */
-import { exportWork, importWork } from "./work.js";
+/* Additions to JupyterLite's page: an animation while Python loads, export and import, the news of
+ * an update, and links to the book. */
+import { outcome } from "./update.js";
+import { exportWork, importWork, keepHandout } from "./work.js";
 /** @import { JupyterApp } from "./work.js" */
 
 const BOOK_URL = new URL("../../", import.meta.url).href;
@@ -43,6 +44,19 @@ function notify(app, type, message) {
   app.commands.execute("apputils:notify", { message, type, options });
 }
 
+/** Shows lines of text until the learner closes them. @param {string} title @param {string[]} lines */
+function showNotice(title, lines) {
+  const dialog = createElement("dialog", { id: "labkit-notice", ariaLabel: title });
+  dialog.onclose = () => dialog.remove();
+  dialog.append(
+    createElement("h2", {}, title),
+    ...lines.map((line) => createElement("p", {}, line)),
+    createElement("button", { onclick: () => dialog.close() }, "Continue"),
+  );
+  document.body.append(dialog);
+  dialog.show(); /* A modal one would keep JupyterLab from activating the notebook that it opens. */
+}
+
 /** @param {JupyterApp} app */
 async function onExport(app) {
   try {
@@ -56,8 +70,9 @@ async function onExport(app) {
 async function onImport(app, fileChooser) {
   const [file] = fileChooser.files;
   try {
-    const fileCount = await importWork(app, file);
+    const { fileCount, news } = await importWork(app, file);
     if (fileCount) notify(app, "success", `Imported ${fileCount} files.`);
+    if (news.length) showNotice("The course has changed since that export", news);
   } catch (error) {
     const advice = "Choose a file from Export work.";
     notify(app, "error", `${file.name} was not imported: ${error.message}. ${advice}`);
@@ -107,6 +122,14 @@ addEventListener("click", openGuide, true);
 const app = await waitFor(() => Reflect.get(globalThis, "jupyterapp"));
 await app.restored;
 addButtons(app);
+const notice = await outcome;
+if (notice) {
+  waitingPanel.remove();
+  showNotice(notice.title, notice.lines);
+}
+await keepHandout(app).catch((error) => {
+  notify(app, "error", `Reload this page, or updates may miss your notebooks: ${error.message}.`);
+});
 /* Without this request, the browser may delete the learner's work when its disk is full. */
 navigator.storage?.persist?.();
 if (new URL(location.href).searchParams.has("path")) {

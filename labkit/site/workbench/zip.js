@@ -94,7 +94,7 @@ export function zip(files) {
 
 /**
  * Returns the files of a zip file by path. Throws if it is damaged.
- * @param {Blob} blob @returns {Promise<Map<string, Uint8Array>>}
+ * @param {Blob} blob @returns {Promise<Map<string, Uint8Array<ArrayBuffer>>>}
  */
 export async function unzip(blob) {
   const view = new DataView(await blob.arrayBuffer());
