@@ -141,6 +141,8 @@ class _Resolver:
 
     def _is_withheld(self, page: str, path: str) -> bool:
         """Whether a linked file exists, although the site does not publish it."""
+        if (self._course / path).exists():
+            return True
         stock = stock_folder()
         is_labkit_guide = (stock / page).with_suffix(".md").is_file()
         if is_labkit_guide and not path.startswith("docs/"):
@@ -148,4 +150,4 @@ class _Resolver:
             # clone, so with an installed wheel they are all accepted.
             is_clone = (stock / "pyproject.toml").exists()
             return (stock / path).exists() or not is_clone
-        return (self._course / path).exists()
+        return False
