@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from labkit.catalog import current_course
+from labkit.course.versions import mark_version
 from labkit.errors import LabkitError
 from labkit.grade.gradebook import Gradebook
-from labkit.grade.grader import lab_version
 from labkit.grade.grades import Result, Verdict
 from labkit.grade.policies import create_policy_files
 from labkit.grade.reports import write_reports
@@ -32,7 +32,7 @@ def book(echo_course: Path, tmp_path: Path) -> Iterator[Gradebook]:
 
 def earn(book: Gradebook, student: str, score: float, **fields: object) -> None:
     hand_in(book, f"{student}.ipynb", student=student, lab="echo", **fields)
-    verdict = Verdict(status="wrong", score=score, ran=True, version=lab_version("echo"))
+    verdict = Verdict(status="wrong", score=score, ran=True, version=mark_version("echo"))
     book.record(max(attempt.id for attempt in book.current()), "key", Result(verdict))
 
 
