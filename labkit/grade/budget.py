@@ -30,7 +30,7 @@ class SubmissionLimits:
 
     cpu: float = 60.0
     wall: float = 600.0
-    sleep: float = 25.0
+    sleep: float = 10.0
     memory: int = 640 << 20
     event_cpu: float = 4.0
     event_wall: float = 20.0
@@ -65,6 +65,7 @@ class Budget:
         self.uncharged = 0.0
         self.is_asleep: Callable[[], bool] | None = None
         self._seconds_asleep = 0.0
+        self._uncharged_sleep = 0.0
         self._wall_at_start = time.monotonic()
         self._cpu_at_start = time.process_time()
         self._memory_at_start = _resident_bytes()
@@ -89,15 +90,21 @@ class Budget:
 
     @contextlib.contextmanager
     def separate(self) -> Iterator["Budget"]:
-        """Enforce a new budget with the same limits in the block, and do not charge this one."""
+        """Enforce a new budget with the same limits in the block, and do not charge this one.
+
+        All such blocks share that budget's processor time and sleep.
+        """
         inner_budget = Budget(self.limits)
+        inner_budget.spent = self.uncharged
+        inner_budget._seconds_asleep = self._uncharged_sleep
         try:
             with inner_budget.enforced():
                 yield inner_budget
         finally:
             self._wall_at_start += time.monotonic() - inner_budget._wall_at_start
             self._cpu_at_start += time.process_time() - inner_budget._cpu_at_start
-            self.uncharged += inner_budget.cpu
+            self.uncharged = inner_budget.cpu
+            self._uncharged_sleep = inner_budget._seconds_asleep
 
     def _check_limits(self, signal_number: int, frame: FrameType | None) -> None:
         """Handle SIGALRM: raise `BudgetSpent` if a limit is exceeded."""

@@ -2,10 +2,10 @@
 
 In a strict run, each of the student's nodes has its own process and the referee carries every
 message. Each part makes the standard runs, which are those of `check`, and further ones with secret
-seeds. All scripted runs are strict, and so are `Adversary.strict_runs` adversarial ones. If these
-pass, a faster search makes the other adversarial runs, with whole clusters in one process
-(`labkit.grade.search`). The student's code controls that process, so all it can do is propose one
-of its seeds, which counts if a strict run with that seed fails.
+seeds. The secret runs of scripted parts are strict, and so are `Adversary.strict_runs` adversarial
+ones. A faster search makes the others, with whole clusters in one process (`labkit.grade.search`).
+The student's code controls that process, so all it can do is report a failure, which counts if a
+strict run confirms it.
 
 A search that crashes, stalls or makes a false proposal is replaced by more strict runs, and the
 grade gets a note. A search that stays silent about a failure cannot be detected: it hides a bug
@@ -14,7 +14,8 @@ that all strict runs have missed.
 
 import gc
 import io
-from contextlib import redirect_stderr
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, redirect_stderr
 from dataclasses import replace
 
 import msgspec
@@ -31,7 +32,7 @@ from labkit.explore.search import MAX_UNDECIDED_SHARE
 from labkit.grade import wire
 from labkit.grade.budget import Budget, BudgetSpent
 from labkit.grade.grades import INFRASTRUCTURE, UNSCORED
-from labkit.grade.processes import Channel, Child, SubmissionError
+from labkit.grade.processes import Child, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox, SandboxError
 
@@ -64,6 +65,13 @@ SEARCH_CUT_SHORT_NOTE = (
 )
 
 
+TrySeed = Callable[[int], wire.Searched]  # has the search make the run with a seed
+
+
+class _SearchBroken(Exception):
+    """The search has crashed, stalled or given an invalid answer."""
+
+
 class Referee:
     """Judges one submission.
 
@@ -76,7 +84,7 @@ class Referee:
         printed: What the nodes printed in strict runs.
         events: The number of events in strict runs.
         seeds: The secret seeds that were drawn for strict runs, and any that the search proposed.
-        searched: The number of runs that the search made.
+        searched: The number of adversarial runs that the search made.
 
     Raises:
         LoadError: The cells raise an exception.
@@ -98,6 +106,7 @@ class Referee:
         self._sandbox = sandbox
         self._secret = secret
         self._budget = budget
+        self._is_search_broken = False
         self._reported_causes: set[tuple[str, str]] = set()
         self._child: Child | None = self._load_child()
 
@@ -215,10 +224,33 @@ class Referee:
 
     def _run_scripted(self, part: AnyPart, judge: Judge) -> PartResult:
         """Make the standard runs and, unless one fails, those with secret seeds."""
-        result = part.judge(judge, range(part.runs))
-        if not isinstance(part, Part):  # A model checker has tried every run.
-            return result
-        return part.judge_further(judge, self._draw_seeds(part, range(part.further_runs)), result)
+        standard_seeds = range(part.runs)
+        if not isinstance(part, Part):  # A model checker tries every run anyway.
+            return part.judge(judge, standard_seeds)
+        secret_seeds = self._draw_seeds(part, range(part.further_runs))
+        if self._passes_standard_runs_in_search(part):
+            return part.judge(judge, secret_seeds)
+        return part.judge_further(judge, secret_seeds, part.judge(judge, standard_seeds))
+
+    def _passes_standard_runs_in_search(self, part: Part) -> bool:
+        """Return whether the search reports that a part's standard runs earn all its points."""
+        # For a few scripted runs alone, starting the search would cost more than it saves.
+        if not isinstance(self.exercise.parts[-1], Adversary):
+            return False
+        measurements = []
+        try:
+            with self._search_process(part) as try_seed:
+                for seed in range(part.runs):
+                    answer = try_seed(seed)
+                    if answer.failed or answer.undecided:
+                        return False
+                    if answer.measurement is not None:
+                        measurements.append(answer.measurement)
+        except _SearchBroken:
+            return False
+        if part.measure is not None and len(measurements) < part.runs:
+            return False
+        return part.earns(measurements) == part.points
 
     def _run_adversary(self, part: Adversary, judge: Judge) -> PartResult:
         """Make the strict adversarial runs and, if they pass, search for rarer bugs."""
@@ -265,10 +297,25 @@ class Referee:
         return replace(result, message=part.passing_message(result.runs + self.searched))
 
     def _search(self, part: Adversary) -> tuple[int | None, str]:
-        """Run the untrusted search, on a budget of its own.
+        """Have the untrusted search make the adversary's runs.
 
         Returns the first seed that it proposes, if any, and a note if it did not finish.
         """
+        try:
+            with self._search_process(part) as try_seed:
+                return self._try_search_seeds(part, try_seed)
+        except _SearchBroken:
+            return None, SEARCH_BROKEN_NOTE
+
+    @contextmanager
+    def _search_process(self, part: Part) -> Iterator[TrySeed]:
+        """Provide a search process for a part's runs, on a budget of its own.
+
+        Raises:
+            _SearchBroken: This process, or that of an earlier part, has failed.
+        """
+        if self._is_search_broken:
+            raise _SearchBroken
         cells = self.program.cells
         given_cell_names = self.program.given
         nodes = self.exercise.nodes
@@ -277,23 +324,31 @@ class Referee:
                 self._budget.separate() as budget,
                 Child(cells, nodes, self._sandbox, budget, given_cell_names, whole=True) as child,
             ):
-                return self._try_search_seeds(part, child)
+                channel = child.start(share=2)
+                channel.cpu *= SEARCH_CPU_FACTOR
+
+                def try_seed(seed: int) -> wire.Searched:
+                    request = wire.Search(exercise=self.exercise.name, part=part.name, seed=seed)
+                    reply = channel.exchange(wire.encode(request) + b"\n")
+                    child.command(wire.Command("ask"))  # This charges the processor time.
+                    return wire.decode_searched(reply)
+
+                yield try_seed
         except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError) as error:
             if isinstance(error, SubmissionError) and error.status == INFRASTRUCTURE:
                 raise
-            # The note omits the error's text, which the untrusted process may have chosen.
-            return None, SEARCH_BROKEN_NOTE
+            self._is_search_broken = True
+            # The error's text is dropped, because the untrusted process may have chosen it.
+            raise _SearchBroken from None
 
-    def _try_search_seeds(self, part: Adversary, child: Child) -> tuple[int | None, str]:
+    def _try_search_seeds(self, part: Adversary, try_seed: TrySeed) -> tuple[int | None, str]:
         """Have the search process run seeds until one fails. The result is as for `_search`."""
-        channel = child.start(share=2)
-        channel.cpu *= SEARCH_CPU_FACTOR
-
         # No limit on events applies to the standard runs: a failure that `check` shows must count.
         # As there, an undecided run is replaced by the next seed.
         decided_runs = 0
         for seed in range(part.runs + int(MAX_UNDECIDED_SHARE * part.runs)):
-            answer = self._try_seed(seed, child, channel)
+            answer = try_seed(seed)
+            self.searched += 1
             if answer.failed:
                 return seed, ""
             if not answer.undecided:
@@ -306,15 +361,9 @@ class Referee:
         for seed in seeds_from(self._secret, "search", range(part.runs)):
             if events_left <= 0:
                 return None, SEARCH_CUT_SHORT_NOTE
-            answer = self._try_seed(seed, child, channel)
+            answer = try_seed(seed)
+            self.searched += 1
             events_left -= answer.events
             if answer.failed:
                 return seed, ""
         return None, ""
-
-    def _try_seed(self, seed: int, child: Child, channel: Channel) -> wire.Searched:
-        request = wire.Search(self.exercise.name, seed)
-        answer = wire.decode_searched(channel.exchange(wire.encode(request) + b"\n"))
-        child.command(wire.Command("ask"))  # This charges the processor time to the budget.
-        self.searched += 1
-        return answer

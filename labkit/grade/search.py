@@ -15,6 +15,7 @@ from functools import cache
 import labkit.course
 import labkit.protocols
 from labkit.authoring.exercise import Exercise, builder
+from labkit.authoring.measure import Measure
 from labkit.catalog import current_course
 from labkit.catalog.plugins import PROTOCOLS
 from labkit.engine.isolation import intercept_standard_library
@@ -53,24 +54,31 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     stop_endless_loops(_current_step)
 
     @cache
-    def experiment_of(exercise: str) -> Experiment:
-        return _exercises[exercise].part("adversary").experiment(build)  # type: ignore[no-any-return]
+    def experiment_of(exercise: str, part: str) -> Experiment:
+        return _exercises[exercise].part(part).experiment(build)  # type: ignore[no-any-return]
 
     gc.disable()  # `collecting_garbage` is faster.
     with link.makefile("rb") as lines:
         for line in collecting_garbage(lines):
             request = wire.decode_search(line)
-            answer = _try_seed(experiment_of(request.exercise), request.seed)
+            measure = _exercises[request.exercise].part(request.part).measure
+            answer = _try_seed(experiment_of(request.exercise, request.part), measure, request.seed)
             link.sendall(wire.encode(answer) + b"\n")
 
 
-def _try_seed(experiment: Experiment, seed: int) -> wire.Searched:
+def _try_seed(experiment: Experiment, measure: Measure | None, seed: int) -> wire.Searched:
+    measurement = None
     try:
         run = experiment.run(Plan(seed))
+        if measure is not None:
+            measurement = float(measure.of(run.trace))
     except Exception:  # The strict run will show whether the lab or the submission is at fault.
         return wire.Searched(failed=True, events=0)
     return wire.Searched(
-        failed=run.violation is not None, events=len(run.trace), undecided=bool(run.undecided)
+        failed=run.violation is not None,
+        events=len(run.trace),
+        undecided=bool(run.undecided),
+        measurement=measurement,
     )
 
 

@@ -119,9 +119,10 @@ class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 
 
 class Search(msgspec.Struct, forbid_unknown_fields=True):
-    """Tells the search process to perform the exercise's adversarial run with this seed."""
+    """Tells the search process to make a part's run with this seed."""
 
     exercise: str
+    part: str
     seed: int
 
 
@@ -270,6 +271,8 @@ class Searched(msgspec.Struct, forbid_unknown_fields=True):
     failed: bool
     events: Annotated[int, msgspec.Meta(ge=0, le=1 << 53)]
     undecided: bool = False
+    # the value of the part's measure, if it is finite; the bounds keep a sum from overflowing
+    measurement: Annotated[float, msgspec.Meta(ge=-1e100, le=1e100)] | None = None
 
 
 encode: Callable[[Any], bytes] = msgspec.json.Encoder().encode

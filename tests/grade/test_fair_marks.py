@@ -80,6 +80,21 @@ def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
     assert run(with_small_part(measure=measure), echo.SOLUTION).result.score == 1.5
 
 
+@pytest.mark.slow
+def test_points_that_only_the_standard_runs_lose_are_found_by_the_search(tmp_path, monkeypatch):
+    checks = echo.CHECKS.replace("seed % 2", "seed") + (
+        "from dataclasses import replace\n"
+        "from labkit.authoring import Measure\n"
+        "cost = Measure('Cost', 'units', lambda trace: 1 + (trace.seed == 0), 1, full=1)\n"
+        "measured = replace(exercise.parts[0], name='measured', runs=1, measure=cost)\n"
+        "exercise = replace(exercise, parts=(measured, *exercise.parts))\n"
+    )
+    monkeypatch.setattr(echo, "CHECKS", checks)
+    echo.course(tmp_path)
+    verdict, _ = echo.graded(echo.wrong("n == 1"))
+    assert [part.points for part in verdict.parts] == [1.5, 0, 0]
+
+
 def test_the_search_makes_the_run_that_replaces_an_undecided_one_in_a_notebook():
     first_spare = 100 + echo.RUNS
     solution = echo.wrong(f"n == {first_spare}").replace("else n", "else -1 if n == 150 else n")

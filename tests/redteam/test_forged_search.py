@@ -144,7 +144,9 @@ def test_no_process_is_told_a_strict_seed_or_the_secret(monkeypatch: pytest.Monk
     )
     made, _ = echo.graded(echo.SOLUTION)
     assert (
-        wire.encode(wire.Search("echo", seeds_from(made.secret, "search", [0])[0])) + b"\n" in told
+        wire.encode(wire.Search("echo", "adversary", seeds_from(made.secret, "search", [0])[0]))
+        + b"\n"
+        in told
     )
     inherited = loot_of_the_search("LOOT = [*sys.orig_argv, *os.environ.values()]", None)
     assert str(current_course().root) in inherited
