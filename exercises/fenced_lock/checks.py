@@ -404,7 +404,7 @@ exercise = Exercise(
             LOCK_RULES,
             runs=8,
         ),
-        part("fence", "A worker that wakes up late does no harm", 2, pauses, FENCING_RULES),
+        part("fence", "A worker that wakes up late does no harm", 2, pauses, FENCING_RULES, runs=8),
         part(
             "restart",
             "Tokens never decrease, whichever node restarts",
