@@ -212,7 +212,6 @@ CHALLENGES = (
             watch=label_value,
             draw=_draw,
             messages=_tag,
-            groups={"proposers": tuple(PROPOSALS), "acceptors": ACCEPTORS},
             says={
                 "value": _caption_proposal,
                 "Prepare": _caption_refusal,
