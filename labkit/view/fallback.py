@@ -20,9 +20,10 @@ NOTICE = (
     "VS Code may need the internet to load them.</p>"
 )
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
-_RENDERED = "> :not(.jupyter-widgets-error-widget)"
+# In a box, such as a challenge's, one child may fail while the others load.
+_ERROR = ".jupyter-widgets-error-widget"
 _OUTPUT = ".jp-OutputArea-child"
-_HAS_WIDGET = f":has(.labkit-widget {_RENDERED})"
+_HAS_WIDGET = f":has(.labkit-widget > *):not(:has({_ERROR}))"
 _FAILED_WIDGET_OUTPUT = f"{_OUTPUT}:not({_HAS_WIDGET}):has(+ {_OUTPUT} .labkit-fallback)"
 _UNNEEDED_FALLBACK_OUTPUT = f"{_OUTPUT}{_HAS_WIDGET} + {_OUTPUT}:has(.labkit-fallback)"
 _JUPYTERLAB_STYLE = f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT}{{display:none}}"
@@ -64,10 +65,11 @@ class Fallback:
 
     def _bundle(self, card: Card) -> dict[str, str]:
         # Other hosts lay out their outputs differently, so there the widget is found by its name.
+        widget = f".{self._css_class}"
         other_hosts_style = (
-            f"body:has(.{self._css_class} {_RENDERED}) "
+            f"body:has({widget} > *):not(:has({widget} {_ERROR})) "
             f'[data-widget="{self._css_class}"]{{display:none}}'
-            f".{self._css_class}:has(> .jupyter-widgets-error-widget){{display:none}}"
+            f"{widget}:has({_ERROR}){{display:none}}"
         )
         html = (
             f'<div class="labkit-fallback" data-widget="{self._css_class}">'

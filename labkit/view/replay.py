@@ -30,12 +30,14 @@ MAX_REPORT_BYTES = 42_000
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
 # The script host.js sets the `--measured` height. Until then, and where the host runs no scripts,
 # the estimate `--high` applies, plus `--more` in a narrow container, where the controls wrap.
+# Without that script a shared player never arrives, so the poster beneath it must scroll.
 _FRAME_STYLE = """
 .labkit-replay{position:relative;container-type:inline-size;min-height:120px}
 .labkit-replay[hidden]{display:none}
 .labkit-replay .labkit-hold{--more:0px;position:relative;overflow:auto;
   height:calc(var(--measured,calc(var(--high) + var(--more))) + var(--theme,8px))}
 .labkit-replay .labkit-hold:has(iframe){overflow:hidden}
+.labkit-hold:not([style*=measured]):has(iframe[data-player]){overflow:auto}
 .labkit-replay iframe{position:absolute;inset:0;width:100%;height:100%;border:0;
   background:transparent;color-scheme:light}
 @container (max-width:880px){.labkit-replay .labkit-hold{--more:30px}}

@@ -114,3 +114,13 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     expect(view.box.locator(".lk-notes p:visible")).to_contain_text("Count the votes")
     view.button("Hint").press("Enter")
     expect(explanation).to_be_visible()
+
+
+def test_a_challenge_whose_player_cannot_load_shows_its_static_version(lab):
+    lab.server.disable_extensions(["anywidget"])
+    lab.guard.allow("anywidget")
+    page = open_challenge(lab, "two leaders")
+    error = page.locator(".labkit-widget .jupyter-widgets-error-widget")
+    expect(error).to_be_attached()
+    expect(error).to_be_hidden()
+    expect(page.get_by_text("Static version.")).to_be_visible()

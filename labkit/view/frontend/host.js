@@ -25,6 +25,7 @@ function fitFrame({ data, source }) {
     /** @type {HTMLElement | null} */
     const holder = iframe.closest(".labkit-hold");
     holder?.style.setProperty("--measured", `${pixels}px`);
+    holder?.scrollTo(0, 0); // The reader may have scrolled the poster before the player arrived.
   }
 }
 
