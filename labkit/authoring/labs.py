@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import os
-import re
 import sys
 import traceback
-from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -14,8 +12,7 @@ from types import ModuleType
 from weakref import WeakKeyDictionary
 
 from labkit.authoring.exercise import Exercise
-from labkit.catalog import Course, CourseError, Lab, Unit, cells, current_course, import_file
-from labkit.catalog.course import public_files
+from labkit.catalog import CourseError, Lab, cells, current_course, import_file
 
 _imported_content: WeakKeyDictionary[ModuleType, bytes] = WeakKeyDictionary()
 
@@ -71,26 +68,6 @@ def imported_files() -> dict[Path, bytes]:
                 _imported_content[module] = file.read_bytes()
             files[file] = _imported_content[module]
     return files
-
-
-def with_imported(course: Course, labs: Sequence[Lab]) -> list[Unit | Lab]:
-    """Return these labs, and all labs and units that they may import, directly or indirectly."""
-    owners: list[Unit | Lab] = list(labs)
-    for owner in owners:  # a breadth-first search: the loop also visits what it appends
-        imported_words = _words_in_course_imports(owner)
-        for entry in course.entries:
-            package_name = entry.package.rpartition(".")[2]
-            if package_name in imported_words and entry not in owners:
-                owners.append(entry)
-    return owners
-
-
-def _words_in_course_imports(owner: Unit | Lab) -> set[str]:
-    """Return every word in the statements by which a folder imports other labs or units."""
-    python_files = [file for file in public_files(owner) if file.suffix == ".py"]
-    source = "".join(file.read_text("utf-8", "replace") for file in python_files)
-    statements = re.findall(r"(?:from|import) +(?:\.\.|exercises\b|notebooks\.support).*", source)
-    return set(re.findall(r"\w+", " ".join(statements)))
 
 
 def place_in_lab(error: BaseException) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from importlib.util import resolve_name
 from itertools import pairwise
@@ -27,6 +27,17 @@ def direct_prerequisites(course: Course, entry: Unit | Lab) -> list[Unit | Lab]:
     units = [unit for unit in course.units if unit.name == entry.unit]
     labs = [lab for lab in course.labs if lab.name in entry.builds_on]
     return [*units, *labs]
+
+
+def with_imported(course: Course, labs: Sequence[Lab]) -> list[Unit | Lab]:
+    """Return these labs, and all labs and units that their files import, directly or indirectly."""
+    owners: list[Unit | Lab] = list(labs)
+    for owner in owners:  # a breadth-first search: the loop also visits what it appends
+        packages = _imported_packages(owner)
+        for entry in course.entries:
+            if entry.package in packages and entry not in owners:
+                owners.append(entry)
+    return owners
 
 
 def order_problems(course: Course) -> Iterator[str]:
@@ -52,7 +63,8 @@ def order_problems(course: Course) -> Iterator[str]:
 
 def _import_problems(course: Course, entry: Unit | Lab) -> Iterator[str]:
     owners = {owner.package: owner for owner in course.entries}
-    for package, file in _imported_packages(entry).items():
+    code_cells = cells.texts(entry.solved, "code")
+    for package, file in _imported_packages(entry, code_cells).items():
         subject = f"The {_describe(entry)} imports {package} in {file.relative_to(course.root)}"
         if package not in owners:
             yield (
@@ -63,9 +75,9 @@ def _import_problems(course: Course, entry: Unit | Lab) -> Iterator[str]:
             yield f"{subject}, but the {_describe(owners[package])} comes later. Move one of them."
 
 
-def _imported_packages(entry: Unit | Lab) -> dict[str, Path]:
-    """Return the packages of units and labs that an entry imports, each with a file that does."""
-    sources = [(entry.solved, code) for code in cells.texts(entry.solved, "code")]
+def _imported_packages(entry: Unit | Lab, code_cells: Sequence[str] = ()) -> dict[str, Path]:
+    """Map each unit's or lab's package that an entry's files or these cells import to the file."""
+    sources = [(entry.solved, code) for code in code_cells]
     for file in public_files(entry):
         if file.suffix == ".py":
             sources.append((file, file.read_text("utf-8", "replace")))

@@ -16,10 +16,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 import labkit
-from labkit.authoring.labs import reference_source, with_imported
+from labkit.authoring.labs import reference_source
 from labkit.catalog import Course, CourseError, Lab, current_course
 from labkit.catalog.course import public_files
 from labkit.catalog.stock import library_files
+from labkit.course.dependencies import with_imported
 
 # Versions are compared to notice accidents, not attacks, and they are shown to students.
 _DIGEST_LENGTH = 8

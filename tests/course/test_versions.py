@@ -64,6 +64,14 @@ def test_prose_and_line_endings_do_not_change_a_version(course):
     assert version_in(course.root) == before
 
 
+def test_an_imported_name_is_not_taken_for_the_lab_of_that_name(course):
+    labkit("lab", "new", "second")
+    (course.lab("first").folder / "rules.py").write_text("from ..first.checks import second")
+    before = version_in(course.root)
+    (read_course(course.root).lab("second").folder / "shared.py").write_text("LIMIT = 1")
+    assert version_in(course.root) == before
+
+
 def test_code_in_another_lab_counts_only_if_it_is_imported(course):
     labkit("lab", "new", "second")
     shared = read_course(course.root).lab("second").folder / "shared.py"

@@ -8,10 +8,10 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-from labkit.authoring.labs import with_imported
 from labkit.catalog import Course, CourseError, Lab
 from labkit.catalog.course import public_files
 from labkit.catalog.stock import library_files
+from labkit.course.dependencies import with_imported
 from labkit.course.handout import KEY
 from labkit.errors import LabkitError
 
