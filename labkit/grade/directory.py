@@ -193,6 +193,8 @@ class Directory:
             return True
         label_words = self._words_of(label)
         neighbours = label_words[: mention.start][-1:] + label_words[mention.end :][:1]
+        if mention.is_weak:  # Beside any unknown name, as in "zed_lab_1", it may number the lab.
+            neighbours = label_words
         return all(word in known_words or not word.isalpha() for word in neighbours)
 
 

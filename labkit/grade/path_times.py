@@ -62,4 +62,5 @@ def without_times(name: str) -> str:
 def attempt_number(path: str) -> int:
     """Return 2 for "ann/attempt-2/rpc.ipynb" or "ann_v2.ipynb", and 0 if there is no number."""
     numbers = ATTEMPT_NUMBER.findall(path)
-    return int(numbers[-1]) if numbers else 0
+    # The outermost number counts: a folder has the attempt's, and a file only the student's own.
+    return int(numbers[0]) if numbers else 0

@@ -85,6 +85,7 @@ DOWNLOADS = LMS_DOWNLOADS | {
     "numbers": {"20270301.ipynb": "zoe", "12.ipynb": "wei1", "lab 1 ann.ipynb": "ann"},
     "a login in the title": {"Prof Lee/ann.ipynb": "ann", "Prof Lee/zoe.ipynb": "zoe"},
     "a classmate's name": {"ann/zoe.ipynb": "ann"},
+    "numbered files": {"ann/attempt-1/rpc_v3.ipynb": None, "ann/attempt-2/rpc.ipynb": "ann"},
     "numbered attempts": {"ann/attempt 9/rpc.ipynb": None, "ann/attempt 10/x.ipynb": "ann"},
     "two members": {"ann_zoe.ipynb": "ann"},
 }
@@ -172,3 +173,9 @@ def test_another_lms_gets_its_own_sheet_back(header: str, row: str, filled_row: 
     assert roster.find("Ann Lee").id == "ann"
     sheet = roster.filled(roster.column("rpc"), {"ann": (2, 4)})
     assert sheet.decode().splitlines()[1] == filled_row
+
+
+def test_a_short_id_beside_an_unknown_name_is_no_certain_match() -> None:
+    stranger, _ = DIRECTORY.match([("zed_lab_1",), ("zoe",)])
+    assert stranger.ids == ("lee",)
+    assert not stranger.is_certain
