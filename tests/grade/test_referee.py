@@ -90,12 +90,14 @@ def test_long_runs_cut_the_search_short_at_no_cost(monkeypatch: pytest.MonkeyPat
     assert RUNS < first.search_runs == second.search_runs < 2 * RUNS
 
 
-def test_the_time_of_the_search_is_not_charged() -> None:
+def test_the_time_of_the_search_is_not_charged(monkeypatch: pytest.MonkeyPatch) -> None:
+    # The strict runs are charged, and must stay far below the limit even on a slow machine.
+    monkeypatch.setattr(referee, "EXTRA_RUNS_FACTOR", 1)
     slow = SOLUTION + "import sys\nwhile 'labkit.explore' in sys.modules:\n    pass\n"
-    made, _ = graded_verbatim(slow, SubmissionLimits(cpu=2.0))
+    made, _ = graded_verbatim(slow, SubmissionLimits(cpu=5.0))
     assert (made.score, made.notes, made.strict_runs) == (
         4,
         [referee.SEARCH_BROKEN_NOTE],
         STRICT_RUNS * (1 + referee.EXTRA_RUNS_FACTOR),
     )
-    assert made.cpu > 2.0
+    assert made.cpu > 5.0
