@@ -267,7 +267,7 @@ class FaultInjection:
         self._do_to_message("drop", (sender, receiver, kind, number))
 
     def deliver(self, sender: str, receiver: str, kind: str | None = None, number: int = 1) -> None:
-        """Deliver one message now, even if its link is clogged.
+        """Deliver one message now, even if its link is clogged or withholds it.
 
         `sender`, `receiver`, `kind` and `number` identify it, as for `drop`.
         """

@@ -313,10 +313,10 @@ class Links:
             return True
         return False
 
-    def is_clogged(self, src: str, to: str) -> bool:
-        """Return whether the link from `src` to `to` holds back all messages."""
-        link = self._links.get((src, to))
-        return link is not None and link.clog
+    def would_hold(self, envelope: Envelope) -> bool:
+        """Return whether a message's link is clogged, or withholds it."""
+        link = self._links.get((envelope.sender, envelope.receiver))
+        return link is not None and (link.clog or link.withholds(envelope.message))
 
     def obstacle(self, src: str, to: str) -> str | None:
         """Return what blocks messages from `src` to `to` now: "cut", "partition" or None."""

@@ -60,7 +60,7 @@ def in_flight(network: Network) -> list[PendingDelivery]:
 
     Messages that are queued at a paused or slow receiver do not count.
     """
-    arrival_callbacks = (network.arrive, network.arrive_corrupted, network.arrive_past_clog)
+    arrival_callbacks = (network.arrive, network.arrive_corrupted, network.arrive_unheld)
     located_envelopes: list[tuple[Envelope, Entry | None, Link | None]] = []
     for heap_entry in network.loop.heap:
         _, _, callback, argument = heap_entry
@@ -126,8 +126,8 @@ def interfere(network: Network, fault: Fault) -> None:
     if fault.action == "deliver":
         due = now
         is_intact = arrive != network.arrive_corrupted
-        if is_intact and network.links.is_clogged(delivery.sender, delivery.receiver):
-            arrive = network.arrive_past_clog
+        if is_intact and network.links.would_hold(delivery.envelope):
+            arrive = network.arrive_unheld
     else:
         due = planned_time + fault.options["seconds"]
     network.record(
@@ -159,7 +159,7 @@ def _planned_arrival(
 ) -> tuple[float, Callable[[Envelope], None]]:
     """Return when a message is to arrive and by which callback. A held message is due now."""
     if delivery.entry is None:
-        return network.now, network.arrive_past_clog
+        return network.now, network.arrive_unheld
     due, _, arrive, _ = delivery.entry
     return max(due, network.now), arrive
 

@@ -620,7 +620,7 @@ class Scenario:
             self.cluster.delay(*delivery.address, seconds=seconds)
 
     def deliver(self, envelope: Envelope) -> None:
-        """Let a message arrive now, even if its link is clogged.
+        """Let a message arrive now, even if its link is clogged or withholds it.
 
         This does nothing if it is no longer in flight.
         """

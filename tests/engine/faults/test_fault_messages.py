@@ -72,9 +72,10 @@ def test_a_duplicate_arrives_with_the_original_or_after_the_given_time():
     assert (3, 0.155) in later and len(later) == len(UNTOUCHED) + 1
 
 
-def test_deliver_passes_a_clog_that_the_message_has_not_reached():
+@pytest.mark.parametrize("setting", [{"clog": True}, {"withhold": [{"$": "Number"}]}])
+def test_deliver_passes_a_link_that_would_hold_the_message(setting):
     cluster = flying()
-    cluster.link("n1", "n2", clog=True, one_way=True)
+    cluster.link("n1", "n2", one_way=True, **setting)
     before = len(came(cluster))
 
     cluster.deliver("n1", "n2", "Number", 2)
