@@ -176,10 +176,14 @@ class Nemesis(ABC):
     @property
     def targets(self) -> str:
         """The affected nodes in words, such as "Server nodes" or "nodes b1 and b2"."""
+        if not self.of:
+            return "nodes"
+        names = " and ".join(self.of)
         are_ids = all(name[-1:].isdigit() for name in self.of)
-        if are_ids and len(self.of) > 1:
-            return f"nodes {' and '.join(self.of)}"
-        return f"{' and '.join(self.of)} nodes" if self.of else "nodes"
+        if not are_ids:
+            return f"{names} nodes"
+        # The sentences that use this need a plural.
+        return f"nodes {names}" if len(self.of) > 1 else f"nodes ({names} only)"
 
 
 @dataclass(frozen=True)
