@@ -168,12 +168,14 @@ class Patient(City):
     assert "Ann had written pizza" in rejection("consistency", "fresh", code)
 
 
-def test_a_city_that_sleeps_before_it_looks_is_rejected():
-    code = """
+@pytest.mark.parametrize(("condition", "client"), [("msg.since", "Ann"), ("not msg.since", "Bob")])
+def test_a_city_that_sleeps_before_it_looks_is_rejected(condition, client):
+    code = f"""
 class Patient(Patient):
     @on(Read)
     async def read(self, msg, sender):
-        await self.sleep(0.1)
+        if {condition}:
+            await self.sleep(0.1)
         return await super().read(msg, sender)
 """
-    assert "made Bob wait" in rejection("consistency", "fresh", code)
+    assert f"made {client} wait" in rejection("consistency", "fresh", code)

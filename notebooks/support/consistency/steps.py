@@ -115,16 +115,32 @@ def _await_reply(past: Past, call: Call) -> None:
     past.after(deadline, no_reply)
 
 
-@answered.on_reply("Read")
-def _find_needless_wait(past: Past, call: Call) -> Violation | None:
-    """Reject even a short wait, because later cells count on `Patient` to reply at once."""
-    if call.request["since"] or call.question is None or call.answer is None:
-        return None
-    if call.answer.time == call.question.delivered:
-        return None
-    text = f"{call.node.title()} made {call.client} wait, although msg.since was 0"
-    hint = "Compare the timestamps before you sleep for the first time"
-    return Violation(text, [call.node], hint, evidence=cite_stall(past, call))
+@answered.on_end
+def _find_needless_wait(past: Past) -> Violation | None:
+    """Reject even a short wait, because later cells count on `Patient` to reply at once.
+
+    This is checked at the end, so that a stale read, the graver fault, is reported first.
+    """
+    for call in filter(_is_delayed_read, past.calls):
+        since = call.request["since"]
+        if since and not _has_confirmed_write(past, call.node, stamp=since):
+            continue
+        reason = f"it already had {call.client}'s write" if since else "msg.since was 0"
+        text = f"{call.node.title()} made {call.client} wait, although {reason}"
+        hint = "Compare the timestamps before you sleep for the first time"
+        return Violation(text, [call.node], hint, evidence=cite_stall(past, call))
+    return None
+
+
+def _is_delayed_read(call: Call) -> bool:
+    if call.request["$"] != "Read" or call.question is None or call.answer is None:
+        return False
+    return call.answer.time != call.question.delivered
+
+
+def _has_confirmed_write(past: Past, city: str, stamp: float) -> bool:
+    writes = [call for call in past.calls if call.node == city and call.request["$"] == "Write"]
+    return any(write.reply is not None and write.reply["time"] == stamp for write in writes)
 
 
 def report_wait(trace: Trace) -> str:
