@@ -51,4 +51,9 @@ def test_two_acceptances_of_five_need_four_promises(asked, value):
 
 def test_the_duel_does_not_depend_on_how_the_learner_wrote_the_acceptors_handlers():
     names = solved("paxos")
-    assert not issubclass(names["Polite"], names["Faithful"])
+    names["Faithful"].prepare = names["Faithful"].accept = None  # as if they had other names
+    client = Cluster(nodes={"A": names["Polite"]}, seed=1).client("ann")
+
+    assert isinstance(client.call("A", names["Prepare"](n=2)), names["Promise"])
+    assert client.call("A", names["Prepare"](n=1)) == names["Refused"](n=1)
+    assert client.call("A", names["Accept"](n=1, value="left")) == names["Refused"](n=1)
