@@ -408,7 +408,8 @@ class Clients:
         number = next(self.numbers)
         name = f"x{number}"
         if self.padding:
-            return name + self.s.random.randbytes(self.padding // 2).hex()
+            filler = self.s.random.randbytes(self.padding // 2).hex()
+            return f"{name}-{filler}"
         # Some values are falsy or unhashable, which a server must not trip over.
         awkward_values = {2: 0, 4: "", 6: {}, 7: {"item": name}}
         return awkward_values.get(number % 8, name)
