@@ -9,7 +9,7 @@ from bisect import bisect_right
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.engine.descriptions import id_list, sides
+from labkit.engine.descriptions import count_of, id_list, sides
 from labkit.view.parts import inner, inner_state
 
 # The roles that are drawn as a leader or as a candidate.
@@ -113,7 +113,7 @@ class Scene:
 
     def sentence(self) -> str:
         """Describe the moment in words."""
-        parts = [f"{_count_with_noun(len(self.nodes), 'node')} at {self.time:.3f} s"]
+        parts = [f"{count_of(len(self.nodes), 'node')} at {self.time:.3f} s"]
         for node in self.leaders:
             term = "" if node.term is None else f" term {node.term}"
             parts.append(f"{node.id} leads{term}")
@@ -126,15 +126,11 @@ class Scene:
         if self.groups:
             parts.append(f"the network is partitioned: {sides(self.groups)}")
         if self.flights:
-            parts.append(f"{_count_with_noun(len(self.flights), 'message')} in flight")
+            parts.append(f"{count_of(len(self.flights), 'message')} in flight")
         if self.mark:
             prefix = "violated here: " if self.mark["kind"] == "violation" else ""
             parts.append(f"{prefix}{self.mark['label']}")
         return "; ".join(parts)
-
-
-def _count_with_noun(count: int, noun: str) -> str:
-    return f"1 {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def moment(document: dict[str, Any], *, seq: int | None = None, time: float | None = None) -> Scene:

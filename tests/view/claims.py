@@ -103,7 +103,7 @@ def holds(item: Any, text: str) -> bool:
     """Return whether a value matches a caption's text for it, such as "x = 7"."""
     if isinstance(item, float):
         return f"{item:.4g}" == text
-    parts = text.strip("“”").replace(" = ", " ").split()
+    parts = text.strip("“”").replace(" = ", " ").replace(" += ", " Append ").split()
     shown = f"{item} {brief(item, 10_000)}"  # messages are shown as calls of their class
     return all(part.rstrip("…") in shown for part in parts)
 

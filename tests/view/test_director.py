@@ -111,6 +111,57 @@ def test_a_change_in_a_nested_dictionary_is_captioned_by_its_entry():
     assert "It removes cache1 from leases[x]." in text
 
 
+def test_the_changes_in_a_long_dictionary_are_counted():
+    class Lender(Node):
+        def start(self):
+            self.leases = {f"cache{number}": 1 for number in range(5)}
+            self.after(0.2, self.renew)
+            self.after(0.6, self.expire)
+
+        def renew(self):
+            self.leases.update(cache3=2, cache4=2)
+
+        def expire(self):
+            del self.leases["cache2"]
+            self.after(0.2, self.revoke)
+
+        def revoke(self):
+            del self.leases["cache0"], self.leases["cache1"]
+
+    cluster = Cluster(Lender, size=1)
+    cluster.run(1.0)
+    text = " ".join(sentences(cluster))
+    assert "It stores 2 entries in “leases”." in text
+    assert "It removes cache2 from “leases”." in text
+    assert "It removes 2 entries from “leases”." in text
+
+
+def test_a_missing_reply_is_captioned_only_if_the_request_needs_one():
+    class Say(Message):
+        text: str
+
+    class Member(Node):
+        def start(self):
+            self.shown = []
+
+        @on(Say)
+        def typed(self, msg, sender):
+            self.shown.append(msg)
+
+        @on(Ping)
+        def ignore(self, msg, sender):
+            pass
+
+    cluster = Cluster(Member, size=1)
+    cluster.run(0.1)
+    cluster.client("ann").invoke("n1", Say(text="Hi"), timeout=0.1)
+    cluster.client("bob").invoke("n1", Ping(n=1), timeout=0.5)
+    cluster.run(1.0)
+    text = " ".join(sentences(cluster))
+    assert "ann receives no reply" not in text
+    assert "bob receives no reply" in text
+
+
 def test_a_program_can_define_its_own_caption_templates():
     assert "n2 has won 1 rallies." in sentences(played(Talker))
     assert "n1: the game is over. n1's timer “note” expires." in sentences(played(Noting))

@@ -288,3 +288,13 @@ def test_the_player_is_told_the_capacity_of_a_queue():
 def test_a_run_that_is_taken_over_keeps_its_drawing():
     focus = Focus(draw=draw_queue, messages=tag_job, groups={"A": ["server"]})
     assert focus.for_any_run() == focus
+
+
+def test_a_long_text_in_a_store_shows_what_was_appended_last():
+    [item] = cell_records({"store": {"x": "ann10 bob10 joe11 joe11 "}}).items
+    assert item.text == "x = …joe11 joe11"
+
+
+def test_an_append_in_a_log_does_not_look_like_an_assignment():
+    log = [{"$": kind, "key": "x", "value": "a"} for kind in ("Put", "Append")]
+    assert [item.text for item in log_records(log).items] == ["x=a", "x+=a"]

@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import Any
 
-from labkit.authoring import describe_step
+from labkit.authoring import Step, describe_step
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load
 from labkit.authoring.parts import Build
@@ -349,6 +349,13 @@ def revealed(question: DefenceQuestion, given: str | None) -> Card:
     return _card(verdict, _REVEALED_HTML, question=sealed.rendered(question.text), details=details)
 
 
+def _headline(step: Step) -> str:
+    """Caption a step. The fields of its message, which the question gives, would not fit."""
+    if step.message is None:
+        return f"{describe_step(step)}."
+    return f"{step.node} receives {step.message.kind} from {step.message.sender}."
+
+
 def _details_html(question: DefenceQuestion) -> str:
     """Render the explanation, followed by the folded state and the folded replay."""
     case = question.case
@@ -356,7 +363,7 @@ def _details_html(question: DefenceQuestion) -> str:
     end = min(case.run.now, case.step.time + REPLAY_SECONDS_AFTER_STEP)
     run = case.run.fork(at=end)
     # An animation has no caption for a step that changes nothing, or that repeats earlier ones.
-    run.trace.mark(case.step.first, f"{describe_step(case.step)}.", "bookmark")
+    run.trace.mark(case.step.first, _headline(case.step), "bookmark")
     replay = Replay(run, at=case.step.first).fragment()
     return (
         f"{lines}"

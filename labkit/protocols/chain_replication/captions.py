@@ -16,16 +16,18 @@ from labkit.view.director import (
     duration,
     labels_only,
     short,
+    write_operator,
 )
 
 
 def _describe_update(message: Mapping[str, Any]) -> str:
-    """Return "x = 7" for a write, or "y + 7" for an append."""
+    """Return "x = 7" for a write, or "y += 7" for an append."""
     command = message["command"] if isinstance(message.get("command"), Mapping) else message
     key = short(command.get("key"), 8)
-    value = short(command.get("value", command.get("new")), 8)
-    operator = "+" if command.get("$", "").lower() == "append" else "="
-    return f"{key} {operator} {value}"
+    if "new" in command:  # A compare-and-set may change nothing.
+        return f"{command.get('$', 'update')} {key}"
+    value = short(command.get("value"), 8)
+    return f"{key} {write_operator(command)} {value}"
 
 
 class ChainMasterNarrator(Narrator):

@@ -20,6 +20,7 @@ from labkit.view.director import (
 )
 
 _PROMISE_EXPLANATION = ("An acceptor that makes a promise rejects all lower ballots.",)
+_MAX_COMMAND_LENGTH = 12  # characters in a label: room for a few short words
 _MUST_ADOPT_TEMPLATE = "{} had already accepted this value, so the proposer must adopt it."
 _POLL_TITLES = {"promise": "promises", "accepted": "accepted"}  # by the name of the reply
 
@@ -293,5 +294,5 @@ class SlotNarrator(Narrator):
         if message["$"] == "Prepare":
             return f"promise {message['n']}?"
         if message["$"] == "Accept":
-            return f"accept {short(message['value'], 10)}?"
+            return f"accept {short(message['value'], _MAX_COMMAND_LENGTH)}?"
         return {"Promise": "promised", "Refused": "no", "Accepted": "accepted"}[message["$"]]

@@ -20,6 +20,7 @@ from labkit.view.director import (
     labels_only,
     log_records,
     short,
+    write_operator,
 )
 
 # Learners name their messages freely, so these patterns accept the usual spellings.
@@ -280,10 +281,10 @@ def entry_words(entry: Any) -> str | None:
 
     if "key" in entry:
         key = short(entry["key"], 8)
-        value = entry.get("value", entry.get("new"))
+        value = entry.get("value")
         if value is None:
             return f"{entry.get('$', 'read')} {key}"
-        return f"{key} = {short(value, 8)}"
+        return f"{key} {write_operator(entry)} {short(value, 8)}"
     for field in _COMMAND_FIELDS:
         if field in entry:
             return entry_words(entry[field])

@@ -33,7 +33,7 @@ from labkit.view.director.elements import (
 from labkit.view.director.focus import Focus, Label
 from labkit.view.director.narrator_set import narrators
 from labkit.view.director.stories import Director, story, transcript
-from labkit.view.director.templates import Phrase, duration, say, short
+from labkit.view.director.templates import Phrase, duration, say, short, write_operator
 from labkit.view.director.value_items import cell_records, log_records
 
 __all__ = [
@@ -70,4 +70,5 @@ __all__ = [
     "short",
     "story",
     "transcript",
+    "write_operator",
 ]

@@ -183,6 +183,8 @@ class Narrator:
         fields: The fields of messages, by class name. The narrator is not used for a run in which
             a message of that name lacks one of them.
         minor: The attributes whose changes get no default caption.
+        one_way: The class names of clients' requests that need no reply. Their timeouts get no
+            caption.
         run: The state of the cluster after the step that is being captioned.
         known: The nodes that it recognizes. The director updates this.
         ignored: The nodes that `types` has ruled out. The director updates this.
@@ -193,6 +195,7 @@ class Narrator:
     types: ClassVar[dict[str, Any]] = {}
     fields: ClassVar[dict[str, tuple[str, ...]]] = {}
     minor: ClassVar[tuple[str, ...]] = ()
+    one_way: ClassVar[tuple[str, ...]] = ()
 
     def __init__(self, run: RunState):
         self.run = run

@@ -16,7 +16,7 @@ from labkit.view.director.caption import (
     Narrator,
     RunState,
 )
-from labkit.view.director.templates import Phrase, duration, short
+from labkit.view.director.templates import SHORT_LENGTH, Phrase, duration, short, write_operator
 
 # The fields that best tell what a message is about, in order of preference.
 _SUBJECT_FIELDS = ("text", "value", "amount", "key", "name", "number")
@@ -134,7 +134,8 @@ def with_cause(step: NarratedStep, caption: Caption) -> Caption:
 def message_label(message: Mapping[str, Any]) -> str:
     """Describe a message in a few words, such as "Pong 2" or "x = 1"."""
     if "key" in message and "value" in message:
-        return f"{short(message['key'], 12)} = {short(message['value'], 12)}"
+        operator = write_operator(message)
+        return f"{short(message['key'], 12)} {operator} {short(message['value'], 12)}"
 
     name = str(message.get("$", "message"))
     fields = [field for field in message if field != "$"]
@@ -172,11 +173,28 @@ def _describe_change(name: str, old: Any, new: Any) -> Phrase:
         if index < len(new) == len(old) and new[index + 1 :] == old[index + 1 :]:
             return "It stores {} in {}[{}].", short(new[index]), name, index
     if _is_dictionary(old) and _is_dictionary(new):
-        changed_keys = [key for key in new if key not in old or old[key] != new[key]]
-        if len(changed_keys) == 1:
-            [key] = changed_keys
-            return _describe_entry(name, key, old.get(key), new[key])
+        return _describe_dictionary(name, old, new)
     return "Its variable “{}” is now {}.", name, short(new)
+
+
+def _describe_dictionary(name: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Phrase:
+    """Say how a dictionary changed. If it does not fit in a caption, count the changes."""
+    stored_keys = [key for key in new if key not in old or old[key] != new[key]]
+    removed_keys = [key for key in old if key not in new]
+    change_count = len(stored_keys) + len(removed_keys)
+    if change_count == 1 and stored_keys:
+        [key] = stored_keys
+        return _describe_entry(name, key, old.get(key), new[key])
+    if change_count == 1:
+        return "It removes {} from “{}”.", short(removed_keys[0]), name
+    fits = len(short(new, SHORT_LENGTH + 1)) <= SHORT_LENGTH
+    if fits or change_count == 0:
+        return "Its variable “{}” is now {}.", name, short(new)
+    if not stored_keys:
+        return "It removes {} entries from “{}”.", change_count, name
+    if not removed_keys:
+        return "It stores {} entries in “{}”.", change_count, name
+    return "It changes {} entries of “{}”.", change_count, name
 
 
 def _describe_entry(name: str, key: str, old: Any, new: Any) -> Phrase:

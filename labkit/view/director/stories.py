@@ -67,6 +67,7 @@ class Director:
         self._watch_labels = WatchLabels(watch) if callable(watch) else None
         self._carries: dict[str, dict[str, Any]] = {}
         self._drawings = Drawings(self._run, self._focus, self._narrators, self._call_focus)
+        self._expects_reply: dict[str, bool] = {}  # by client, for its latest request
         self._client_states: dict[str, dict[str, list[Any]]] = {}
         self._failed_options: set[str] = set()
 
@@ -304,11 +305,14 @@ class Director:
             return list(self._default_narrator.tell(step))
         if self._default_narrator.has_own_caption(step):
             return self._default_narrator.own_captions(step)
+        if step.kind == "info" and not self._expects_reply.get(step.node, True):
+            return []
 
         # A client's step goes to the narrators of the node that it talks to.
         node = step.node
         if step.kind == "invoke":
             node, _ = step.data
+            self._expects_reply[step.node] = not self._sends_one_way(step, node)
         elif step.kind == "ok" and step.flight is not None:
             node = step.flight.sender
 
@@ -320,6 +324,11 @@ class Director:
             ):
                 best_captions = captions
         return list(self._default_narrator.tell(step)) if best_captions is None else best_captions
+
+    def _sends_one_way(self, step: NarratedStep, server: str) -> bool:
+        names = {flight.name for flight in step.sent}
+        narrators = self._narrators.matching(server)
+        return any(names.intersection(narrator.one_way) for narrator in narrators)
 
     def _add_captions(self, step: NarratedStep, captions: list[Caption]) -> None:
         last_due = step.time

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit.engine.descriptions import brief, join_names, reword_twins
 
 Phrase = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
+SHORT_LENGTH = 24  # characters: about one line of a caption
 _PLACEHOLDER = re.compile(r"\{\}|\(s\)")
 
 
@@ -58,10 +59,20 @@ def duration(seconds: float) -> str:
     return f"{seconds / 60:.0f} min"
 
 
-def short(value: Any, length: int = 24) -> str:
+def short(value: Any, length: int = SHORT_LENGTH) -> str:
     """Format a value for a caption or a label, shortened to about `length` characters."""
     if value is None:
         return "None"
     if isinstance(value, float):
         return f"{value:.4g}"
     return brief(value, length)
+
+
+def write_operator(command: Mapping[str, Any]) -> str:
+    """Return what stands between a command's key and its value: "+=" for an append, or else "=".
+
+    Example:
+        >>> write_operator({"$": "Append", "key": "x", "value": "a"})
+        '+='
+    """
+    return "+=" if str(command.get("$")).lower() == "append" else "="

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit.view.director.elements import Item, Records
-from labkit.view.director.templates import short
+from labkit.view.director.templates import short, write_operator
 
 # A picture has room for about this many log entries at each node, and of about this length.
 MAX_LOG_ENTRIES = 12
@@ -34,11 +34,19 @@ def cell_records(attributes: Mapping[str, Any]) -> Records:
             cells += value.items()
         else:
             cells.append((name, value))
-    items = [
-        Item(f"{short(key)} = {short(value, MAX_VALUE_LENGTH)}")
-        for key, value in cells[-MAX_CELLS:]
-    ]
+    items = [Item(f"{short(key)} = {_value_text(value)}") for key, value in cells[-MAX_CELLS:]]
     return Records(items, earlier=len(cells) - len(items))
+
+
+def _value_text(value: Any) -> str:
+    """Format a stored value. A long text of several words keeps its end, where appends go."""
+    words = value.split() if isinstance(value, str) else []
+    if len(words) <= 1:
+        return short(value, MAX_VALUE_LENGTH)
+    text = " ".join(words)
+    if len(text) <= MAX_VALUE_LENGTH:
+        return text
+    return f"…{text[-(MAX_VALUE_LENGTH - 1) :]}"
 
 
 def log_records(log: Sequence[Any], committed: int | None = None) -> Records:
@@ -74,7 +82,7 @@ def _command_text(entry: Any) -> str:
     if "command" in entry:
         return _command_text(entry["command"])
     if "key" in entry and "value" in entry:
-        return f"{short(entry['key'])}={short(entry['value'])}"
+        return f"{short(entry['key'])}{write_operator(entry)}{short(entry['value'])}"
     return " ".join(
         short(value) for name, value in entry.items() if name not in _BOOKKEEPING_FIELDS
     )

@@ -96,7 +96,8 @@ export class CaptionPanel {
     if (keyMessage >= 0) {
       const sender = trace.node[keyMessage];
       const label = film.labels.get(trace.id[keyMessage]);
-      const question = formatPhrase(["What if {}'s “{}” is lost?", sender, label]);
+      const quotedLabel = /^“.*”$/.test(label) ? label : `“${label}”`;
+      const question = formatPhrase(["What if {}'s {} is lost?", sender, quotedLabel]);
       setText(this.whatIfButton.lastChild, question);
     }
     this.problems.hidden = !film.problems.length;

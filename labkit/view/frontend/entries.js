@@ -48,11 +48,12 @@ export function commandOf(entry) {
 }
 
 /**
- * Format a command as an assignment if it has a key and a value, and otherwise as a call.
+ * Format a command as "x=3" or "x+=3" if it has a key and a value, and otherwise as a call.
  * @param {Value} command
  */
 function formatCommand(command) {
   const { key, value } = Object.fromEntries(messageFields(command));
   if (key === undefined || value === undefined) return formatCall(command);
-  return `${formatArguments(key)}=${formatArguments(value)}`;
+  const operator = String(command.$).toLowerCase() === "append" ? "+=" : "=";
+  return `${formatArguments(key)}${operator}${formatArguments(value)}`;
 }

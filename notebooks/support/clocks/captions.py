@@ -30,6 +30,13 @@ def _describe(message: Any) -> str:
     return str(message.get("$", "a message"))
 
 
+def _on_screen(entry: Any) -> Any:
+    """Reduce a chat message to its text, because its author and its timestamp would not fit."""
+    if isinstance(entry, Mapping) and "text" in entry:
+        return entry["text"] or "“”"  # `log_records` would leave out an empty text
+    return entry
+
+
 def _added_items(change: tuple[Any, Any] | None) -> list[Any]:
     """Return what a change added to a list, or to the values of a dict."""
     if change is None:
@@ -55,6 +62,7 @@ class CausalDeliveryNarrator(Narrator):
     needs = ("delivered",)
     types = dict.fromkeys(names, list | dict | None)
     minor = ("vt", "store", "relations")
+    one_way = ("Say",)
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return ("delivered" in attributes or "shown" in attributes) and "role" not in attributes
@@ -64,7 +72,9 @@ class CausalDeliveryNarrator(Narrator):
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         entries = self.get(node, "delivered", state)
-        return [log_records(entries)] if isinstance(entries, list) else []
+        if not isinstance(entries, list):
+            return []
+        return [log_records([_on_screen(entry) for entry in entries])]
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         node = step.node

@@ -15,6 +15,7 @@ from labkit.view.director import (
     duration,
     labels_only,
     short,
+    write_operator,
 )
 
 
@@ -97,8 +98,8 @@ class PrimaryBackupNarrator(Narrator):
         if "forward" in sent:
             forward = sent["forward"]
             match forward.message:
-                case {"request": {"command": {"key": key, "value": value}}}:
-                    label = f"{key} = {short(value, 8)}"
+                case {"request": {"command": {"key": key, "value": value} as command}}:
+                    label = f"{key} {write_operator(command)} {short(value, 8)}"
                 case _:
                     label = "do this"
             words = ("{} forwards the request to {}.", node, forward.receiver)
