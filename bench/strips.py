@@ -29,7 +29,7 @@ GAP = 6  # pixels between two frames
 
 def animations_of(unit: Unit | Lab, *, even_if_stale: bool) -> list[Animation]:
     """Return the animations of a solved notebook, from the cache if they are there."""
-    folder = CACHE / unit.package
+    folder = CACHE / type(unit).__name__.lower() / unit.package  # paxos is both
     stamp = folder / "sources.digest"
     digest = _digest_of_sources(unit)
     is_usable = stamp.exists() and (even_if_stale or stamp.read_text(encoding="ascii") == digest)

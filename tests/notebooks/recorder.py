@@ -12,6 +12,7 @@ from typing import Any
 
 from labkit.authoring import Attempt
 from labkit.catalog import current_course
+from labkit.catalog.cells import first_argument
 from labkit.course.challenges import challenges_of
 from labkit.view import Replay, take_over
 from labkit.view.kernel import main_loop, shell
@@ -26,11 +27,13 @@ class ShownReplay:
         recording: What its player was given, as JSON.
         offer: What it can be taken over from.
         key: The key of that offer, or "" if there is none.
+        is_defence: Whether it belongs to a question of a lab's defence.
     """
 
     recording: str
     offer: take_over.Offer | None = None
     key: str = ""
+    is_defence: bool = False
 
 
 # By the id of the live view or else by the replay itself, in the order of their appearance. A live
@@ -47,7 +50,9 @@ def load_ipython_extension(_shell: Any) -> None:
     def noted_player_data(replay: Replay) -> dict[str, Any]:
         nonlocal latest
         data = player_data(replay)
-        latest = ShownReplay(recording=json.dumps(data))
+        running_cell = shell().user_ns["_ih"][-1]
+        is_defence = bool(first_argument(running_cell, "defend"))
+        latest = ShownReplay(recording=json.dumps(data), is_defence=is_defence)
         _shown[replay.live or replay] = latest
         return data
 
@@ -62,13 +67,13 @@ def load_ipython_extension(_shell: Any) -> None:
 
 def last_cell(notebook: Path, folder: Path) -> str:
     """Return the code that writes the animations of a notebook into a folder."""
-    arguments = f"{notebook.name!r}, {str(folder.resolve())!r}"
+    arguments = f"{str(notebook.resolve())!r}, {str(folder.resolve())!r}"
     return f"import {__name__}; {__name__}.write_animations({arguments})"
 
 
-def write_animations(notebook_name: str, folder: str) -> None:
+def write_animations(notebook: str, folder: str) -> None:
     """Write the fields of each `Animation` to a numbered file."""
-    animations = [*_replays(), *_pictures_of_challenges(notebook_name)]
+    animations = [*_replays(), *_pictures_of_challenges(notebook)]
     for number, animation in enumerate(animations, start=1):
         text = json.dumps({"number": number} | animation)
         Path(folder, f"{number:03}.json").write_text(text, encoding="utf-8")
@@ -78,8 +83,12 @@ def _replays() -> Iterator[dict[str, Any]]:
     """Yield each replay that was shown, after trying to take it over."""
     for shown in list(_shown.values()):
         recording = json.loads(shown.recording)
-        animation = {"title": recording["title"], "recording": shown.recording}
-        yield animation | {"take_over_problem": _take_over_problem(shown, recording)}
+        yield {
+            "title": recording["title"],
+            "recording": shown.recording,
+            "take_over_problem": _take_over_problem(shown, recording),
+            "is_defence": shown.is_defence,
+        }
 
 
 def _take_over_problem(shown: ShownReplay, recording: dict[str, Any]) -> str | None:
@@ -91,9 +100,9 @@ def _take_over_problem(shown: ShownReplay, recording: dict[str, Any]) -> str | N
     return why_not_taken_over(recording, shown.offer, main_loop())
 
 
-def _pictures_of_challenges(notebook_name: str) -> Iterator[dict[str, Any]]:
+def _pictures_of_challenges(notebook: str) -> Iterator[dict[str, Any]]:
     """Yield how each goal of a unit's challenges opens, and how its solution ends."""
-    units = [unit for unit in current_course().units if unit.solved.name == notebook_name]
+    units = [unit for unit in current_course().units if unit.solved.resolve() == Path(notebook)]
     for challenge in challenges_of(units[0]) if units else ():
         for index in range(len(challenge.goals)):
             attempt = Attempt(challenge, index, find=shell().user_ns.__getitem__)

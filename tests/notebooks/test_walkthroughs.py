@@ -45,7 +45,7 @@ def assert_small_enough(executed: nbformat.NotebookNode) -> None:
 
 @dataclass(frozen=True)
 class Execution:
-    """An executed notebook, and the folder with its animations if it is a unit's."""
+    """An executed notebook, and the folder with its animations."""
 
     notebook: nbformat.NotebookNode
     animations: Path
@@ -59,7 +59,7 @@ def executed(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Path], Execu
     def execute_once(path: Path) -> Execution:
         folder = tmp_path_factory.mktemp("animations")
         with no_running_loop():
-            notebook = execute(path, animations=folder if path in SOLVED_UNITS else None)
+            notebook = execute(path, animations=folder)
         return Execution(notebook, folder)
 
     return execute_once
@@ -105,13 +105,16 @@ def test_every_recording_of_a_unit_can_be_taken_over(
 
 @pytest.mark.slow
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", as_parameters(SOLVED_UNITS))
-def test_every_animation_of_a_unit_can_be_read(
+@pytest.mark.parametrize("path", as_parameters(SOLVED))
+def test_every_animation_can_be_read(
     path: Path, executed: Callable[[Path], Execution], projector: Projector
 ) -> None:
     problems = [
         f"animation {animation.number} ({animation.title}): {problem}"
         for animation in read_animations(executed(path).animations)
+        # A defence replays a graded run, which is slow to inspect and may have values that are
+        # too long for any picture. `bench.strips` inspects those too.
+        if not animation.is_defence
         for problem in projector.inspect(animation)
     ]
     assert not problems, "`python -m bench.strips` shows these:\n" + "\n".join(problems)
