@@ -43,7 +43,7 @@ install: $(LAB) ## Install labkit into .venv
 
 dev: $(DEV) ## Install labkit and what its tests need into .venv
 
-test: $(DEV) ## Check format, lint and types, and run the quick tests: about five minutes
+test: $(DEV) ## Check format, lint and types, and run the quick tests: five to ten minutes
 	@$(MAKE) --no-print-directory --jobs 2 types lint
 	@$(COMPILE)
 	@echo "Running the quick tests (pytest)."
