@@ -37,6 +37,7 @@ from labkit.view.question import Question, QuestionPanel
 QUESTION_COUNT = 5
 LETTERS = "ABCD"  # the labels of a question's options
 REPLAY_SECONDS_AFTER_STEP = 0.5  # how long the replay of a step goes on, in virtual seconds
+MAX_HEADLINE_LENGTH = 60  # characters: about three lines beside the picture
 
 NONDETERMINISM_NOTE = (
     "**Your program is not deterministic**, so this step cannot be replayed, and a defence in "
@@ -350,9 +351,10 @@ def revealed(question: DefenceQuestion, given: str | None) -> Card:
 
 
 def _headline(step: Step) -> str:
-    """Caption a step. The fields of its message, which the question gives, would not fit."""
-    if step.message is None:
-        return f"{describe_step(step)}."
+    """Caption a step. A long message is only named, since the question gives its fields."""
+    description = describe_step(step)
+    if step.message is None or len(description) <= MAX_HEADLINE_LENGTH:
+        return f"{description}."
     return f"{step.node} receives {step.message.kind} from {step.message.sender}."
 
 
