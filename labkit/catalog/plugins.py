@@ -7,6 +7,8 @@ course.
 from __future__ import annotations
 
 import importlib
+import sys
+from functools import lru_cache
 from pathlib import Path
 from types import ModuleType
 
@@ -45,9 +47,16 @@ def caption_modules() -> tuple[list[ModuleType], list[str]]:
     modules = []
     problems = []
     for owner in course.entries:
-        if (owner.folder / "captions.py").is_file():
+        if _has_captions(owner.folder):
             try:
                 modules.append(import_file(owner, "captions"))
             except CourseError as error:
                 problems.append(str(error))
     return [*modules, *protocol_modules("captions")], problems
+
+
+# In JupyterLite, looking into every folder for every animation takes over a second. Elsewhere
+# nothing is cached, so that an author's new file is found at once.
+@lru_cache(maxsize=None if sys.platform == "emscripten" else 0)
+def _has_captions(folder: Path) -> bool:
+    return (folder / "captions.py").is_file()

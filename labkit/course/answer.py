@@ -23,7 +23,7 @@ Find = Callable[[str], type[Node]]  # looks up one of a program's node classes b
 
 
 def answer(
-    lab: Lab, names: Sequence[str], notebook: Mapping[str, Any], *, as_graded: bool = False
+    lab: Lab, names: Sequence[str], notebook: dict[str, Any], *, as_graded: bool = False
 ) -> tuple[Find, Program]:
     """Load the learner's answer from a running notebook.
 
@@ -60,13 +60,13 @@ def answer(
     return find, program
 
 
-def classes(notebook: Mapping[str, Any], lab: Lab, *, as_graded: bool = False) -> Find:
+def classes(notebook: dict[str, Any], lab: Lab, *, as_graded: bool = False) -> Find:
     """Load the learner's whole answer to a lab, and return the function that finds its classes."""
     find, _ = answer(lab, load(lab.name).nodes, notebook, as_graded=as_graded)
     return find
 
 
-def _executed_program(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> Program:
+def _executed_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> Program:
     """Assemble the program for `names` from the cells as the notebook last executed them.
 
     Raises:

@@ -13,6 +13,7 @@ from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.course import sealed
 from labkit.course.challenge_game import Game
 from labkit.course.challenge_view import ChallengeView
+from labkit.course.unit_files import units_to_search
 from labkit.display import Card, markup
 from labkit.view import Replay
 from labkit.view.fallback import NOTICE, Fallback
@@ -91,13 +92,8 @@ def challenges_of(unit: Unit) -> Sequence[Challenge]:
 def find_challenge(name: str) -> Challenge:
     """Return the current course's challenge with this `name`, or raise CourseError."""
     course = current_course()
-    files = {unit: unit.folder / "challenges.py" for unit in course.units}
-    units = [unit for unit, file in files.items() if file.is_file()]
-    # Try the units that mention the name first, so that the others need not be imported.
-    units.sort(key=lambda unit: f'"{name}"' not in files[unit].read_text("utf-8"))
-
     all_names = []
-    for unit in units:
+    for unit in units_to_search(course, "challenges.py", name):
         for candidate in challenges_of(unit):
             if candidate.name == name:
                 return candidate

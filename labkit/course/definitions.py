@@ -275,12 +275,29 @@ def awaits_at_top_level(code: ast.AST) -> bool:
     return False
 
 
+class _ComprehensionsAsGenerators(ast.NodeTransformer):
+    """Turns comprehensions into generator expressions, which read the same names.
+
+    Since Python 3.12 (PEP 709), `symtable` lists a comprehension's variables in the scope around
+    it, where they would pass for globals. A generator expression still has a scope of its own.
+    """
+
+    def visit(self, node: ast.AST) -> ast.AST:
+        if isinstance(node, ast.ListComp | ast.SetComp):
+            node = ast.GeneratorExp(node.elt, node.generators)
+        elif isinstance(node, ast.DictComp):
+            item = ast.Tuple([node.key, node.value], ast.Load())
+            node = ast.GeneratorExp(item, node.generators)
+        return self.generic_visit(node)
+
+
 def _global_reads(code: ast.stmt) -> set[str]:
     """Return the global names that a statement may read, in any of its scopes."""
     if awaits_at_top_level(code):
         return set()  # it is a trial run anyway, and `symtable` may reject a top-level `await`
 
-    module = symtable.symtable(ast.unparse(code), "cell", "exec")
+    scoped_code = _ComprehensionsAsGenerators().visit(ast.parse(ast.unparse(code)))
+    module = symtable.symtable(ast.unparse(scoped_code), "cell", "exec")
     names = {symbol.get_name() for symbol in module.get_symbols() if symbol.is_referenced()}
     scopes = module.get_children()
     while scopes:
@@ -289,6 +306,8 @@ def _global_reads(code: ast.stmt) -> set[str]:
         # A class body falls back on the global of the same name, as in `timeout = timeout`.
         is_class = scope.get_type() == "class"
         for symbol in scope.get_symbols():
+            if symbol.is_free():
+                continue  # It belongs to a function around this scope.
             if symbol.is_global() or (is_class and symbol.is_referenced()):
                 names.add(symbol.get_name())
     return names | _names_in_quoted_annotations(code)

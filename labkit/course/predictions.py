@@ -113,7 +113,7 @@ def run_prediction(question: str) -> Awaitable[None] | None:
     notebook = sys._getframe(1).f_globals
     if not is_notebook(notebook):
         raise CourseError("A prediction runs only in its notebook. Open that in Jupyter.")
-    source = sealed.predictions().get(question)
+    source = sealed.prediction_code(question)
     if source is None:
         raise CourseError(
             "This course has no prediction with that question. Undo any edit to this cell, or get "

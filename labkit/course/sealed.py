@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,6 +16,7 @@ import mistune
 
 from labkit.catalog import CourseError, cells, find_course
 from labkit.course.formulas import formula_html
+from labkit.course.unit_files import units_to_search
 from labkit.view.kernel import is_vs_code, shell
 
 
@@ -28,34 +28,34 @@ class SealedStep:
     code: str
 
 
-def _read_section(section: str) -> Mapping[str, Any]:
-    """Merge one section, such as "answers", of all units of the current course, if there is one."""
+def _find_entry(section: str, key: str) -> Any:
+    """Return an entry of a section, such as "answers", or None if no unit of the course has it."""
     course = find_course()
     if course is None:
-        return {}
+        return None
 
-    merged_entries: dict[str, Any] = {}
-    for unit in course.units:
+    for unit in units_to_search(course, "sealed.json", key):
         file = unit.folder / "sealed.json"
-        if not file.exists():
-            continue
         try:
-            merged_entries |= json.loads(file.read_bytes())[section]
+            entries = dict(json.loads(file.read_bytes())[section])
         except (ValueError, LookupError, TypeError):
             raise CourseError(
                 f"{file} is corrupt. Delete it and run `labkit release`, or download it again."
             ) from None
-    return merged_entries
+        if key in entries:
+            return entries[key]
+    return None
 
 
 def explanation(question: str) -> str:
     """Return the Markdown that explains the answer to a question, or "" if there is none."""
-    return str(_read_section("answers").get(question, ""))
+    return str(_find_entry("answers", question) or "")
 
 
-def predictions() -> Mapping[str, str]:
-    """Return the code of each prediction's cell, by its question."""
-    return _read_section("predictions")
+def prediction_code(question: str) -> str | None:
+    """Return the code of the cell that asks a question, or None if there is no such prediction."""
+    code: str | None = _find_entry("predictions", question)
+    return code
 
 
 def with_sealed_code(source: str) -> str:
@@ -66,13 +66,13 @@ def with_sealed_code(source: str) -> str:
         question = cells.first_argument(source, "run_prediction")
     except (SyntaxError, ValueError, cells.CellError):
         return source
-    code = predictions().get(question) if question else None
+    code = prediction_code(question) if question else None
     return f"{source}\n{code}" if code else source
 
 
 def step(name: str) -> SealedStep:
     """Return the hints and the code of a step. Both are empty if no notebook has the step."""
-    entry = _read_section("steps").get(name, {"hints": (), "code": ""})
+    entry = _find_entry("steps", name) or {"hints": (), "code": ""}
     return SealedStep(tuple(entry["hints"]), entry["code"])
 
 

@@ -7,7 +7,7 @@ name that no cell above defines is a typo, and keeps its ordinary traceback.
 from __future__ import annotations
 
 import builtins
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from traceback import walk_tb
@@ -22,6 +22,11 @@ from labkit.view.kernel import is_colab, is_vs_code
 
 # The code of a prediction is compiled under a file name that begins like this.
 SEALED_LABEL = "the prediction of "
+
+# The notebook's global variable that holds its file, if the host does not report that.
+GUESSED_FILE_VARIABLE = "_labkit_guessed_file"
+# The right file has most of the executed cells. One from which a cell was merely pasted has few.
+MIN_SHARE_OF_SAVED_CELLS = 0.5
 
 _FAILED_PREDICTION = (
     "This happened in the code of a prediction, which uses the cells above. Check any changes that "
@@ -79,13 +84,13 @@ def show_error(
     )
 
 
-def advice_for_names(names: Iterable[str], notebook: Mapping[str, Any]) -> str:
+def advice_for_names(names: Iterable[str], notebook: dict[str, Any]) -> str:
     """Say what to run if a skipped cell would define one of these names, or else return ""."""
     missing_names = [name for name in names if _is_undefined(name, notebook)]
     return _RunningNotebook(notebook).advice(missing_names) if missing_names else ""
 
 
-def advice_for_prediction(source: str, notebook: Mapping[str, Any]) -> str:
+def advice_for_prediction(source: str, notebook: dict[str, Any]) -> str:
     """Say what to run before a prediction's code can give its true answer, or else return ""."""
     running = _RunningNotebook(notebook, is_strict=True)
     return running.advice(needed_names(Cell.parse("", source)))
@@ -97,7 +102,7 @@ def needed_names(cell: Cell) -> set[str]:
     return {name for name in read_names if not cell.defines(name)}
 
 
-def _advice_for_error(error: BaseException, notebook: Mapping[str, Any]) -> str:
+def _advice_for_error(error: BaseException, notebook: dict[str, Any]) -> str:
     if not isinstance(error, Exception) or isinstance(error, CourseError | SyntaxError):
         return ""
     # The error of a node is the cause of the one that the cluster raises.
@@ -119,7 +124,7 @@ def _end_of_sealed_code(traceback: TracebackType | None) -> TracebackType | None
     return entries[-1] if is_prediction else None
 
 
-def _is_undefined(name: str, notebook: Mapping[str, Any]) -> bool:
+def _is_undefined(name: str, notebook: dict[str, Any]) -> bool:
     return name not in notebook and not hasattr(builtins, name)
 
 
@@ -135,7 +140,7 @@ class _RunningNotebook:
         position: The index of the running cell among the saved ones, or None if that is unknown.
     """
 
-    def __init__(self, notebook: Mapping[str, Any], *, is_strict: bool = False):
+    def __init__(self, notebook: dict[str, Any], *, is_strict: bool = False):
         self._globals = notebook
         self._is_strict = is_strict
         self._executed = executed_cells(notebook)
@@ -260,12 +265,29 @@ class _RunningNotebook:
         return "run them in order (Run ▸ Run All Above Selected Cell)"
 
 
-def _saved_cells(notebook: Mapping[str, Any], executed: Sequence[Cell]) -> list[Cell]:
+def _saved_cells(notebook: dict[str, Any], executed: Sequence[Cell]) -> list[Cell]:
     """Return the code cells of the running notebook's file, or none if it cannot be found."""
     with suppress(OSError, CourseError):  # The file is only consulted to help.
-        if file := reported_notebook_path(notebook) or _notebook_containing(executed):
+        if file := reported_notebook_path(notebook) or _guess_file(notebook, executed):
             return code_cells(file)
     return []
+
+
+def _guess_file(notebook: dict[str, Any], executed: Sequence[Cell]) -> Path | None:
+    """Return the file that was found last time if it still fits, or else search again.
+
+    A search reads all of the course's notebooks, which takes seconds in JupyterLite.
+    """
+    file: Path | None = notebook.get(GUESSED_FILE_VARIABLE)
+    if file and executed and file.is_file():
+        saved_sources = {source.strip() for source in code_sources(file)}
+        are_saved = [cell.source.strip() in saved_sources for cell in executed]
+        # The running cell may have an unsaved edit. The other cells then decide.
+        if are_saved[-1] or sum(are_saved) >= MIN_SHARE_OF_SAVED_CELLS * len(executed):
+            return file
+    file = _notebook_containing(executed)
+    notebook[GUESSED_FILE_VARIABLE] = file
+    return file
 
 
 def _notebook_containing(executed: Sequence[Cell]) -> Path | None:

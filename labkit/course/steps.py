@@ -29,6 +29,7 @@ from labkit.course.kernel import (
     find_replaced_dependency,
 )
 from labkit.course.progress import record_step
+from labkit.course.unit_files import units_to_search
 from labkit.course.unrun_edits import find_unrun_edit
 from labkit.display import Card, markup
 from labkit.engine.descriptions import join_names
@@ -179,13 +180,8 @@ def find_step(name: str) -> StepCheck:
 def _steps_up_to(name: str) -> tuple[Unit, Sequence[StepCheck]]:
     """Return the unit that has a step with this name, and its steps up to and including it."""
     course = current_course()
-    files = {unit: unit.folder / "steps.py" for unit in course.units}
-    units = [unit for unit, file in files.items() if file.is_file()]
-    # Try the units that mention the name first, so that the others need not be imported.
-    units.sort(key=lambda unit: f'"{name}"' not in files[unit].read_text("utf-8"))
-
     all_names: list[str] = []
-    for unit in units:
+    for unit in units_to_search(course, "steps.py", name):
         steps: Sequence[StepCheck] = getattr(import_file(unit, "steps"), "STEPS", ())
         names = [check.name for check in steps]
         if name in names:

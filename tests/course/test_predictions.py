@@ -102,7 +102,7 @@ def test_a_predictions_code_is_not_in_its_cell_but_runs_in_the_notebook(monkeypa
     code = f"{wait}def doubled():\n    return 2 * cups\npredict({question!r}, answer=doubled())"
     unit = notebook(code)
     predictions = json.loads(for_learners(unit))["predictions"]
-    monkeypatch.setattr("labkit.course.sealed.predictions", lambda: predictions)
+    monkeypatch.setattr("labkit.course.sealed.prediction_code", predictions.get)
     learners_cell = unit.cells[0].source
     assert "doubled" not in learners_cell and "answer" not in learners_cell
 

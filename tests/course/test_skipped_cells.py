@@ -67,7 +67,7 @@ def unit(kernel: Kernel, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Ker
     saved_cells = [nbformat.v4.new_code_cell(source) for source in CELLS.values()]
     nbformat.write(nbformat.v4.new_notebook(cells=saved_cells), tmp_path / "unit.ipynb")
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / "unit.ipynb"))
-    monkeypatch.setattr(sealed, "predictions", lambda: PREDICTIONS)
+    monkeypatch.setattr(sealed, "prediction_code", PREDICTIONS.get)
     return kernel
 
 
@@ -166,3 +166,10 @@ def test_no_prediction_of_the_course_has_its_code_in_its_cell():
     for unit in COURSE.units:
         sources = code_sources(unit.notebook)
         assert not [source for source in sources if "answer=" in source], unit.name
+
+
+def test_a_notebook_that_the_host_does_not_name_is_searched_for_once(kernel, monkeypatch):
+    assert RUN_ALL_ABOVE in kernel.error_of('step("rumour")')
+    monkeypatch.delattr("labkit.course.skipped_cells._notebook_containing")
+    assert RUN_ALL_ABOVE in kernel.error_of('step("patience")')
+    assert "This cell needs `Villager`" in kernel.error_of("Villager  # in a new cell")

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser, BrowserContext, Page, expect
+from playwright.sync_api import Browser, BrowserContext, Page, Request, expect
 
 from labkit.catalog import cells, read_course
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
@@ -147,6 +147,7 @@ def test_no_file_of_the_site_has_the_solution_to_a_lab(host: Host) -> None:
         assert not [name for name in wheel.namelist() if name.startswith("labkit/stock/")]
 
 
+@pytest.mark.timeout(1500)  # it starts three kernels, which takes minutes beside other tests
 def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     host: Host, start_browser: Callable[[str], Page], tmp_path: Path
 ) -> None:
@@ -196,6 +197,7 @@ def complete_the_unit(lite: Workbench) -> None:
     expect(lite.page.locator(".labkit-widget").get_by_text("You predicted 500")).to_be_visible()
     for cell in ("chatterbox", "rumour", "bob", "ada", "patience", "considerate", "quiet"):
         lite.run(cell, solutions.get(cell))
+    assert 0 < file_accesses(lite, "village") < 10
     meet_two_challenges(lite)
     pie = "import matplotlib.pyplot as plt\nwedges, texts = plt.pie([1])\nprint(6 * 7)"
     assert lite.run("village", pie).startswith("42")
@@ -218,6 +220,19 @@ def complete_the_unit(lite: Workbench) -> None:
     assert book.value.url.endswith("/docs/glossary.html#deterministic")
     book.value.close()
     lite.wait_saved()
+
+
+def file_accesses(lite: Workbench, cell: str) -> int:
+    """Run a cell, and count the kernel's accesses to files. Each is a slow request to the page."""
+    addresses = []
+
+    def note(request: Request) -> None:
+        addresses.append(request.url)
+
+    lite.page.on("request", note)
+    lite.run(cell)
+    lite.page.remove_listener("request", note)
+    return sum("api/drive" in address for address in addresses)
 
 
 def meet_two_challenges(lite: Workbench) -> None:
