@@ -298,3 +298,8 @@ def test_a_long_text_in_a_store_shows_what_was_appended_last():
 def test_an_append_in_a_log_does_not_look_like_an_assignment():
     log = [{"$": kind, "key": "x", "value": "a"} for kind in ("Put", "Append")]
     assert [item.text for item in log_records(log).items] == ["x=a", "x+=a"]
+
+
+def test_a_cell_whose_value_is_not_recorded_shows_only_its_key():
+    records = cell_records({"shards": {"3": "<Store>", "4": "<EOF>"}})
+    assert [item.text for item in records.items] == ["3", "4 = <EOF>"]

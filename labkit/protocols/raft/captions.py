@@ -399,7 +399,7 @@ class LogNarrator(Narrator):
         return None
 
     def _tell_client_request(self, step: NarratedStep) -> Iterable[Caption] | None:
-        if not step.sent or "value" not in step.sent[0].message:
+        if not step.sent or step.sent[0].message.get("value") is None:
             return None
         command = entry_words(step.sent[0].message)
         if command is None:
@@ -407,7 +407,7 @@ class LogNarrator(Narrator):
         server = step.data[0]
         words = ("{} asks {} to store {}.", step.node, server, command)
         labels = {flight.id: command for flight in step.sent}
-        chapter = ("A request to store {}", command)
+        chapter = ("Request: {}", command)
         return [Caption(words, nodes=[step.node, server], labels=labels, chapter=chapter)]
 
     def _tell_log_change(
@@ -435,7 +435,7 @@ class LogNarrator(Narrator):
         template = "The entry can be committed once {} of {} logs contain it."
         why = (template, self.majority_for(node), len(self.members_for(node)))
         labels = {flight.id: command for flight in step.sent if flight.message.get("entries")}
-        chapter = ("A request to store {}", command)
+        chapter = ("Request: {}", command)
         return [Caption(words, why, nodes=[node], labels=labels, chapter=chapter)]
 
     def _deletion_caption(self, step: NarratedStep, position: int, command: str) -> Caption:
