@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import base64
 import math
+from collections import defaultdict
 from collections.abc import Sequence
-from itertools import combinations
+from itertools import chain, combinations, cycle, permutations
+from string import ascii_uppercase
 from typing import Any, NamedTuple
 
 from markupsafe import Markup
@@ -30,6 +32,9 @@ GROUP_MARGIN = 14  # between a node and the outline of its side of a partition
 GRID_MARGIN = 15
 LINE_HEIGHT = 13  # of the text below a node
 LETTER_WIDTH = 6  # of that text, on average
+
+CIRCLE_SCALE = 1.4  # of the circle around a node that is cut off, relative to the node
+GAP_STEP_DEGREES = 10  # between the directions in which a gap between two sides is looked for
 
 # Beyond these numbers the picture would be too crowded to read.
 MAX_NAMED_NODES = 150  # with more, each node is a dot in a grid
@@ -291,32 +296,68 @@ def _link_shapes(document: dict[str, Any], scene: Scene, places: dict[str, Place
         if len(edges) > MAX_IMPLICIT_LINKS:
             return ""
 
-    side_by_node = {
-        node: group_index for group_index, group in enumerate(scene.groups or []) for node in group
-    }
     lines = []
     for source, target in edges:
         x1, y1 = places[source]
         x2, y2 = places[target]
         ends = f'x1="{x1:.0f}" y1="{y1:.0f}" x2="{x2:.0f}" y2="{y2:.0f}"'
-        dash = (
-            ' stroke-dasharray="1 6"'
-            if side_by_node.get(source) != side_by_node.get(target)
-            else ""
-        )
+        share_a_side = any(source in group and target in group for group in scene.groups or [])
+        dash = ' stroke-dasharray="1 6"' if scene.groups and not share_a_side else ""
         lines.append(f'<line {ends} {ink(stroke="line")} opacity="0.6"{dash}/>')
     return "".join(lines)
 
 
 def _partition_shapes(scene: Scene, places: dict[str, Place], radius: float) -> str:
-    """Outline each side of a partition, in alternating colours."""
-    outlines = []
-    for group_index, group in enumerate(scene.groups or []):
-        centres = [places[node] for node in group if node in places]
-        if centres:
-            colour = "fault" if group_index % 2 == 0 else "muted"
-            outlines.append(_outline_shapes(centres, radius + GROUP_MARGIN, colour))
-    return "".join(outlines)
+    """Outline each side of a partition, unless an outline would take in another side's node."""
+    sides = [[places[node] for node in group if node in places] for group in scene.groups or []]
+    sides = [side for side in sides if side]
+    margin = radius + GROUP_MARGIN
+    for side, other_side in permutations(sides, 2):
+        outsiders = [centre for centre in other_side if centre not in side]  # sides may overlap
+        if outsiders and _gap(side, outsiders) <= margin:
+            return _intermingled_shapes(sides, radius)
+    colours = cycle(("fault", "muted"))
+    return "".join(_outline_shapes(side, margin, next(colours)) for side in sides)
+
+
+def _intermingled_shapes(sides: list[list[Place]], radius: float) -> str:
+    """Circle the nodes of all sides but the largest, with their sides' letters if there is room."""
+    letters: dict[Place, str] = defaultdict(str)
+    for side, letter in zip(sides, cycle(ascii_uppercase)):
+        for centre in side:
+            letters[centre] += letter
+
+    margin = radius * CIRCLE_SCALE
+    smaller_sides = sorted(sides, key=len)[:-1]
+    centres = dict.fromkeys(chain.from_iterable(smaller_sides))
+    shapes = [_outline_shapes([centre], margin, "fault") for centre in centres]
+    if radius >= MIN_RADIUS_FOR_DETAILS:
+        shapes += [_side_label(letters[centre], centre, margin) for centre in centres]
+    return "".join(shapes)
+
+
+def _gap(first: list[Place], second: list[Place]) -> float:
+    """Return the width of the widest straight strip between two sets of points, approximately.
+
+    It is negative if no line separates them.
+    """
+    gaps = []
+    for degrees in range(0, 360, GAP_STEP_DEGREES):
+        across_x = math.cos(math.radians(degrees))
+        across_y = math.sin(math.radians(degrees))
+        end_of_first = max(x * across_x + y * across_y for x, y in first)
+        start_of_second = min(x * across_x + y * across_y for x, y in second)
+        gaps.append(start_of_second - end_of_first)
+    return max(gaps)
+
+
+def _side_label(letters: str, centre: Place, margin: float) -> str:
+    """Write the letters of a node's sides on the upper right of its outline."""
+    x, y = centre
+    offset = margin / math.sqrt(2)
+    font = _font(y=y - offset + 4, size=12, weight=700)
+    halo = f'paint-order="stroke" stroke-width="6" {ink(fill="text", stroke="page")}'
+    return f'<text x="{x + offset:.0f}" {font} {halo}>{letters}</text>'
 
 
 def _outline_shapes(points: list[Place], margin: float, colour: str) -> str:

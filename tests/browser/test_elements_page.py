@@ -73,3 +73,24 @@ def test_a_film_opens_with_its_nodes_running_and_an_empty_label_stays_empty(page
     page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
     expect(page.locator(".lk-node.lk-leader")).to_have_count(2)
     expect(page.locator(".lk-node .lk-sub")).to_have_text(["", "leader"])
+
+
+class Diarist(Node):
+    def start(self):
+        self.lines = ["the first line"]
+        self.after(1.0, self.write)
+
+    def write(self):
+        self.lines = [f"line number {number}" for number in range(12)]
+
+
+def test_records_that_will_grow_leave_no_gap_meanwhile(page: Page, tmp_path):
+    cluster = Cluster(Diarist, size=1)
+    cluster.run(1.5)
+    replay = Replay(
+        cluster, at=0.5, draw=lambda node, state: [Records(state["lines"]), Countdown("next")]
+    )
+    page.goto(replay.save(tmp_path / "diary.html").as_uri())
+    records = page.locator(".lk-records").bounding_box()
+    countdown = page.locator(".lk-countdown").bounding_box()
+    assert 0 < countdown["y"] - (records["y"] + records["height"]) < 10

@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from playwright.sync_api import Page
 
 from labkit import Cluster, Message, Node, on
 from labkit.view import Replay
@@ -88,3 +89,38 @@ def test_skipped_time_as_a_headline_is_noticed(projector: Projector):
         caption["words"] = ["The animation skips ahead."]
     data["story"]["captions"][-1]["kind"] = "quiet"
     assert "skipped time is a headline" in problems(projector, data)
+
+
+def partitioned(size: int, *sides: list[str]):
+    """Return a run in which some nodes of a ring are cut off from the others."""
+    cluster = Cluster(Shop, size=size, seed=1)
+    cluster.run(0.1)
+    cluster.partition(*sides)
+    cluster.run(0.1)
+    return Replay(cluster).player_data()
+
+
+@pytest.mark.parametrize(
+    ("size", "side", "is_split"),
+    [
+        (5, ["n1", "n2"], False),
+        (9, ["n1", "n3", "n7"], True),
+        (12, ["n1"], True),
+    ],
+)
+def test_each_node_is_drawn_on_one_side_of_a_partition(page: Page, size, side, is_split):
+    assert problems(Projector(page), partitioned(size, side)) == ""
+    letters = page.locator(".lk-badge:not(.lk-own) text").all_text_contents()
+    assert letters.count("A") == (len(side) if is_split else 0)
+
+
+def test_a_node_on_two_sides_of_a_partition_is_noticed(projector: Projector):
+    with projector.styled(".lk-hull { d: path('M0 0H2000V2000H0Z') }"):
+        assert "n3 is drawn on two sides" in problems(projector, partitioned(3, ["n1"]))
+
+
+def test_a_node_that_bridges_a_partition_is_within_both_outlines(page: Page):
+    data = partitioned(5, ["n1", "n2", "n3"], ["n3", "n4", "n5"])
+    assert problems(Projector(page), data) == ""
+    assert page.locator(".lk-hull").count() == 2
+    assert page.locator(".lk-severed").count() == 4

@@ -102,6 +102,24 @@ export function* strayElements(root) {
   }
 }
 
+/**
+ * Yield the nodes that are drawn on two sides of a partition, although they bridge none.
+ * @param {Element} root
+ * @param {string[][]} groups The ids on each side.
+ * @returns {Generator<{kind: string, sentence: string}>}
+ */
+export function* nodesOnTwoSides(root, groups) {
+  const hulls = [...root.querySelectorAll(".lk-hull")];
+  for (const node of root.querySelectorAll(".lk-node[transform]")) {
+    const { e: x, f: y } = node.transform.baseVal[0].matrix;
+    const hullsAround = hulls.filter((hull) => hull.isPointInFill({ x, y }));
+    const sides = new Set(hullsAround.map((hull) => hull.getAttribute("class")));
+    const sentence = `${node.dataset.node} is drawn on two sides of the partition`;
+    const isBridge = groups.filter((group) => group.includes(node.dataset.node)).length > 1;
+    if (sides.size > 1 && !isBridge) yield { kind: sentence, sentence };
+  }
+}
+
 /** Return the distance from a box to a body, whose left and right ends are taken to be round. */
 function distance(box, body) {
   const radius = (body.bottom - body.top) / 2;

@@ -3,7 +3,7 @@ import { isGap } from "../frontend/film.js";
 import { Player } from "../frontend/player.js";
 import { Trace } from "../frontend/trace.js";
 import { formatPhrase } from "../frontend/words.js";
-import { illegibleTexts, strayElements } from "./legibility.js";
+import { illegibleTexts, nodesOnTwoSides, strayElements } from "./legibility.js";
 
 const MAX_WORDS_PER_MINUTE = 200;
 /** The real seconds by which playback advances at a time. A caption's duration is this exact. */
@@ -119,7 +119,11 @@ function pictureProblems(moments) {
   for (const moment of moments) {
     show(moment);
     pixelsToPlayButton = Math.max(pixelsToPlayButton, playButtonBottom());
-    const faults = [...illegibleTexts(player.root), ...strayElements(player.root)];
+    const faults = [
+      ...illegibleTexts(player.root),
+      ...strayElements(player.root),
+      ...nodesOnTwoSides(player.root, player.scene.groups ?? []),
+    ];
     for (const { kind, sentence } of faults) {
       if (!seen.has(kind)) sentences.push(`at ${moment.time.toFixed(3)} s, ${sentence}`);
       seen.add(kind);

@@ -28,8 +28,9 @@ const ROUNDING_SLACK = 1e-9;
  * @returns {{time: number, text: string}[]}
  */
 export function ticks(from, to, maxTicks) {
-  const minStep = (to - from) / Math.max(2, maxTicks);
-  if (!(minStep > 0)) return [];
+  if (!(to > from)) return [];
+  const finestStep = 1 / 10 ** MAX_DECIMALS; // Closer ticks would have equal labels.
+  const minStep = Math.max(finestStep, (to - from) / Math.max(2, maxTicks));
   const magnitude = 10 ** Math.floor(Math.log10(minStep));
   const roundSteps = [1, 2, 5, 10].map((factor) => factor * magnitude);
   const step = roundSteps.find((candidate) => candidate >= minStep);

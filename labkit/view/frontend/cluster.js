@@ -7,7 +7,7 @@ import { appearanceOf } from "./colours.js";
 import { classes, setAttribute, setText, svg } from "./dom.js";
 import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
-import { cross, formatPoint, hullPath, isWithinHull, lane, smallestSpacing } from "./layout.js";
+import { cross, formatPoint, hullPath, lane, smallestSpacing, splitAround } from "./layout.js";
 import { measureText } from "./measure.js";
 import { badgeText, NodeShape } from "./nodes.js";
 import { clamp } from "./numbers.js";
@@ -89,8 +89,8 @@ export class Picture {
   _layoutInputs = [];
   /** @type {string | null} Identifies the partition whose hulls are drawn. */
   _hullsKey = null;
-  /** Whether a node lies within the hull of another side. Letters then tell the sides apart. */
-  _hullsOverlap = false;
+  /** Whether a side has several hulls. Letters then show which nodes belong together. */
+  _hasSplitSide = false;
   /** Identifies the causes whose arrows are drawn. */
   _causesKey = "";
 
@@ -443,7 +443,7 @@ export class Picture {
   }
 
   /**
-   * Enclose each side of the partition.
+   * Enclose each side of the partition: in several hulls, if one would take in another side's node.
    * @param {Scene} scene
    */
   _drawHulls(scene) {
@@ -454,15 +454,16 @@ export class Picture {
     const sides = (scene.groups ?? [])
       .map((group) => group.map((id) => this.centres.get(id)).filter(Boolean))
       .filter((side) => side.length);
-    this._hullsOverlap = sides.some((side) => {
-      const outsiders = sides.filter((other) => other !== side).flat();
-      return outsiders.some((point) => isWithinHull(point, side));
-    });
-
     const margin = this.radius + (this.spacing > 70 ? 13 : 8);
-    const hulls = sides.map((side, i) =>
-      svg("path", { class: `lk-hull lk-hull-${i % HULL_COLOUR_COUNT}`, d: hullPath(side, margin) })
-    );
+    // A node that a hull only grazes is still seen to be outside it.
+    const clearance = margin + this.radius / 2;
+    const hulls = sides.flatMap((side, i) => {
+      const outsiders = sides.flat().filter((centre) => !side.includes(centre));
+      const hullClasses = `lk-hull lk-hull-${i % HULL_COLOUR_COUNT}`;
+      return splitAround(side, outsiders, clearance)
+        .map((part) => svg("path", { class: hullClasses, d: hullPath(part, margin) }));
+    });
+    this._hasSplitSide = hulls.length > sides.length;
     this.layers.hulls.replaceChildren(...hulls);
   }
 
@@ -493,7 +494,9 @@ export class Picture {
     for (const node of scene.nodes) {
       const { id } = node;
       const shape = this.shapes.get(id);
-      const hasSideLetter = this._hullsOverlap && node.group >= 0;
+      // No single letter is true of a node that bridges two sides.
+      const hasSideLetter = this._hasSplitSide &&
+        scene.groups.filter((group) => group.includes(id)).length === 1;
       const hasValueLines = this.valueLines.draw(id, scene.count);
       // A fill needs no room, and would mislead if only the nodes without lines had it.
       const hasCarry = !hasValueLines || film.carries[id]?.kind === "fill";
@@ -567,8 +570,10 @@ export class Picture {
         (hasOneSpeed && hasOwnSpeed(settings, scene.links.get("*>*")))
       );
       const isSelected = [forwardLink, backwardLink, "*>*"].includes(selectedLink);
-      const isSevered = nodeA?.group !== nodeB?.group || forwardSettings.cut ||
-        backwardSettings.cut;
+      // `group` is only the first of a bridging node's sides.
+      const crossesPartition = nodeA?.group !== nodeB?.group &&
+        !scene.groups?.some((group) => group.includes(a) && group.includes(b));
+      const isSevered = crossesPartition || forwardSettings.cut || backwardSettings.cut;
       const hasDownEnd = nodeA?.up === false || nodeB?.up === false;
       const hasAbsentEnd = nodeA?.record.member === false || nodeB?.record.member === false;
 

@@ -42,30 +42,37 @@ const KEY_GAP = 12;
  * @property {number} anchor Where content narrower than its room goes: 0 is left, and 1 is right.
  */
 
-/** @typedef {{shapes: SVGElement[], note?: string}} Body `note` goes at the right of the title. */
+/**
+ * @typedef {object} Body
+ * @property {SVGElement[]} shapes
+ * @property {string} [note] It goes at the right of the title.
+ * @property {number} [height] How much of its room it takes, if that can be less than all.
+ */
 
 /**
  * @param {DrawnElement} element
  * @param {ElementSize} size
  * @param {Moment} moment
+ * @returns {{shape: SVGElement, height: number}} `height` is how much of its room it takes.
  */
 export function drawElement(element, size, moment) {
+  const { width, height } = size;
   const group = svg("g", { class: `lk-element lk-${element.kind}` });
   if (size.isSquares) {
     group.append(...drawSquares(element, size, moment));
-    return group;
+    return { shape: group, height };
   }
   if (size.titleWidth) {
     group.append(...drawFlatRecords(element, size, moment));
-    return group;
+    return { shape: group, height };
   }
   const drawBody = BODIES[element.kind];
   if (!size.isCard) {
-    group.append(...drawBody(element, size, moment).shapes);
-    return group;
+    const body = drawBody(element, size, moment);
+    group.append(...body.shapes);
+    return { shape: group, height: body.height ?? height };
   }
 
-  const { width, height } = size;
   const bodySize = {
     ...size,
     width: width - 2 * CARD_PADDING,
@@ -80,7 +87,7 @@ export function drawElement(element, size, moment) {
     svg("text", { class: "lk-card-note", x: width - CARD_PADDING, y: baseline }, note),
     svg("g", { transform: `translate(${bodyOrigin})` }, shapes),
   );
-  return group;
+  return { shape: group, height };
 }
 
 /**
@@ -148,7 +155,7 @@ function drawRecords(records, size, { previous, anchor }) {
   if (!items.length) {
     const position = { y: BLOCK_HEIGHT / 2, dy: "0.35em" };
     const remark = svg("text", { class: "lk-remark", ...position }, NO_RECORDS);
-    return { shapes: [remark], width: measureText(NO_RECORDS, FONT_SIZE) };
+    return { shapes: [remark], width: measureText(NO_RECORDS, FONT_SIZE), height: BLOCK_HEIGHT };
   }
 
   /** @param {DrawnItem} item */
@@ -183,7 +190,8 @@ function drawRecords(records, size, { previous, anchor }) {
       x += width + BLOCK_GAP;
     }
   }
-  return { shapes, note: omission, width: usedWidth };
+  const usedHeight = rows.length * (BLOCK_HEIGHT + BLOCK_GAP) - BLOCK_GAP;
+  return { shapes, note: omission, width: usedWidth, height: usedHeight };
 }
 
 /**

@@ -52,7 +52,7 @@ const MAX_ARC_TURNS = 0.9999;
  * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
  * @property {boolean} needsName Whether its name is drawn even if it does not fit.
  * @property {string | undefined} pendingText Such as "crashing…".
- * @property {string} sideLetter Its side of the partition, if the sides' hulls overlap.
+ * @property {string} sideLetter Its side of the partition, if a side has several hulls.
  * @property {string} badge Its own badge, such as "round 2".
  * @property {string} elementsText Its elements in words.
  * @property {Appearance} appearance
@@ -149,11 +149,11 @@ export class NodeShape {
     setAttribute(this.timerTrack, "ry", radius + TIMER_DISTANCE);
     setAttribute(this.cross, "d", crossPath(radius, halfHeight));
 
-    // A badge must not reach down to the name.
+    // A badge must not reach down to the name. The right corner is for the node's own badge.
     const cornerX = halfWidth * 0.78;
     const cornerY = -Math.max(radius * 0.78, halfHeight + 6);
-    setAttribute(this.badge, "transform", `translate(${formatPoint(cornerX + 2, cornerY)})`);
-    setAttribute(this.checkMark, "transform", `translate(${formatPoint(-cornerX, cornerY)})`);
+    setAttribute(this.badge, "transform", `translate(${formatPoint(-cornerX - 2, cornerY)})`);
+    setAttribute(this.checkMark, "transform", `translate(${formatPoint(-cornerX, -cornerY)})`);
   }
 
   /**
@@ -269,12 +269,12 @@ export class NodeShape {
   }
 
   /**
-   * Draw the attribute that the node's class chose for a badge, unless the corner is taken.
+   * Draw the attribute that the node's class chose for a badge, unless the node has an error.
    * @param {SceneNode} node
    * @param {NodeContext} context
    */
-  _drawOwnBadge(node, { badge, sideLetter }) {
-    const isShown = badge && !node.error && !sideLetter && this.radius >= MIN_RADIUS_FOR_TIMER;
+  _drawOwnBadge(node, { badge }) {
+    const isShown = badge && !node.error && this.radius >= MIN_RADIUS_FOR_TIMER;
     this.ownBadge.style.display = isShown ? "" : "none";
     if (!isShown) return;
     const { left, right, top } = badgeBox(badge, this.radius);

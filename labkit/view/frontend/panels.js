@@ -16,6 +16,15 @@ import { clamp } from "./numbers.js";
 const TITLE_INDENT = 12;
 const TITLE_PADDING = 4;
 
+/**
+ * @typedef {object} DrawnSlot
+ * @property {DrawnElement} element
+ * @property {string} key What else its look depends on.
+ * @property {SVGElement} shape
+ * @property {number} height
+ * @property {string} text The element in words.
+ */
+
 /** The elements of one node or client. Each is drawn again only when its look has changed. */
 export class PanelShape {
   /** @type {Box | null} The part of the panel that is in use. */
@@ -23,7 +32,7 @@ export class PanelShape {
   /** The elements in words. */
   description = "";
 
-  /** @type {Map<string, {element: DrawnElement, key: string, shape: SVGElement, text: string}>} */
+  /** @type {Map<string, DrawnSlot>} */
   _drawnBySlot = new Map();
 
   /**
@@ -69,10 +78,11 @@ export class PanelShape {
       const drawn = this._drawnBySlot.get(slot);
       if (drawn?.element === element && drawn.key === key) continue;
 
-      const shape = drawElement(element, sizes.get(slot), moment);
+      const { shape, height } = drawElement(element, sizes.get(slot), moment);
       drawn?.shape.remove();
       this.element.append(shape);
-      this._drawnBySlot.set(slot, { element, key, shape, text: describeElement(element, moment) });
+      const text = describeElement(element, moment);
+      this._drawnBySlot.set(slot, { element, key, shape, height, text });
       hasChanged = true;
     }
     if (hasChanged) this._stack(elements);
@@ -86,7 +96,7 @@ export class PanelShape {
   _stack(elements) {
     const { box, sizes } = this.panel;
     const { centre } = this;
-    const heights = elements.map(({ slot }) => sizes.get(slot).height);
+    const heights = elements.map(({ slot }) => this._drawnBySlot.get(slot).height);
     const height = heights.reduce((sum, next) => sum + next + ELEMENT_GAP, -ELEMENT_GAP);
     const top = clamp(centre.y - height / 2, box.top, box.bottom - height);
 

@@ -114,9 +114,8 @@ function partitionSides(trace, world) {
 function countCutOff(nodes, groups) {
   if (!groups) return 0;
   const sizes = groups.map((group) => group.length);
-  const largestGroupIndex = sizes.indexOf(Math.max(...sizes));
-  return nodes.filter((node) => node.up && node.group >= 0 && node.group !== largestGroupIndex)
-    .length;
+  const largestGroup = new Set(groups[sizes.indexOf(Math.max(...sizes))]);
+  return nodes.filter((node) => node.up && node.group >= 0 && !largestGroup.has(node.id)).length;
 }
 
 /**
