@@ -300,6 +300,6 @@ def test_an_append_in_a_log_does_not_look_like_an_assignment():
     assert [item.text for item in log_records(log).items] == ["x=a", "x+=a"]
 
 
-def test_a_cell_whose_value_is_not_recorded_shows_only_its_key():
-    records = cell_records({"shards": {"3": "<Store>", "4": "<EOF>"}})
-    assert [item.text for item in records.items] == ["3", "4 = <EOF>"]
+def test_a_stored_string_is_drawn_even_if_it_looks_like_an_object():
+    [item] = cell_records({"store": {"x": "<Empty>"}}).items
+    assert item.text == "x = <Empty>"

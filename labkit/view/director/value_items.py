@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -15,9 +14,6 @@ MAX_ENTRY_LENGTH = 12
 MAX_VALUE_LENGTH = 12
 # A node's store may be large. Only its last keys are formatted.
 MAX_CELLS = 12
-
-# Of an object that is not data, a trace has only the class, as in "<Store>". That is not drawn.
-_UNRECORDED_OBJECT = re.compile(r"<_?[A-Z]+[a-z]\w*>")
 
 # These fields identify an entry or a request, but do not say what it asks for.
 _BOOKKEEPING_FIELDS = frozenset({"term", "index", "serial", "id", "client", "request", "seq"})
@@ -38,14 +34,8 @@ def cell_records(attributes: Mapping[str, Any]) -> Records:
             cells += value.items()
         else:
             cells.append((name, value))
-    items = [Item(_cell_text(key, value)) for key, value in cells[-MAX_CELLS:]]
+    items = [Item(f"{short(key)} = {_value_text(value)}") for key, value in cells[-MAX_CELLS:]]
     return Records(items, earlier=len(cells) - len(items))
-
-
-def _cell_text(key: str, value: Any) -> str:
-    if isinstance(value, str) and _UNRECORDED_OBJECT.fullmatch(value):
-        return short(key)
-    return f"{short(key)} = {_value_text(value)}"
 
 
 def _value_text(value: Any) -> str:

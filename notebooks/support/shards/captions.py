@@ -14,6 +14,7 @@ from labkit.view.director import (
     NarratedStep,
     Narrator,
     Phrase,
+    Records,
     labels_only,
 )
 
@@ -93,7 +94,8 @@ class ShardServerNarrator(Narrator):
     minor = ("config", "state", "before", "copies", "thanks", "asked")
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "stores", state)
+        stores = self.get(node, "stores", state)
+        return [Records(list(stores))] if isinstance(stores, Mapping) else []
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         """Recognize a message that transfers a shard: it has a shard number and a dict of data."""
