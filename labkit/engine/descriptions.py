@@ -91,7 +91,7 @@ def _describe(event: Event, trace: Trace | None) -> str:
     if kind in ("deliver", "drop", "wait", "retime"):
         return _describe_in_transit(event, _message_text(event, trace))
     if kind == "partition":
-        return f"partition: {sides(event.data)}"
+        return f"partition: {partition_text(event)}"
     if kind == "link":
         src = event.node or "any node"
         to = event.peer or "any node"
@@ -134,6 +134,13 @@ def _describe_node_event(event: Event) -> str:
             return f"{node}'s disk: {', '.join(map(str, data['disk']))} {data['how']}"
         case _:
             return f"{node} {event.kind}s"
+
+
+def partition_text(event: Event) -> str:
+    """Format the groups of a partition `event`, and its direction if it has one."""
+    is_one_way = bool(event.id)
+    direction = " (blocks only left to right)" if is_one_way else ""
+    return sides(event.data) + direction
 
 
 def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:

@@ -59,7 +59,7 @@ class ClusterState(Displayable):
     Attributes:
         event: That event, or None for the initial state.
         state: Maps each running node to its public attributes.
-        sides: Maps each node to the number of its group in the partition, if there is one.
+        sides: The ids on each side of the partition, if there is one. A bridge is on several.
         paused: The ids of the paused nodes.
         links: Maps (sender, receiver) to the link's changed settings. None matches any node.
         added: The ids of the nodes that have joined during the run.
@@ -78,7 +78,7 @@ class ClusterState(Displayable):
 
     event: Event | None = None
     state: dict[str, dict[str, Any]] = field(default_factory=dict)
-    sides: dict[str, int] = field(default_factory=dict)
+    sides: list[list[str]] = field(default_factory=list)
     paused: frozenset[str] = frozenset()
     links: dict[tuple[str | None, str | None], dict[str, Any]] = field(default_factory=dict)
     added: frozenset[str] = frozenset()
@@ -109,9 +109,9 @@ class ClusterState(Displayable):
 
     def _apply_network_fault(self, event: Event) -> None:
         if event.kind == "partition":
-            self.sides = {id: side for side, group in enumerate(event.data) for id in group}
+            self.sides = [list(group) for group in event.data]
         elif event.kind == "heal":
-            self.sides = {}
+            self.sides = []
             self.links = {
                 pair: {**settings, "cut": False, "clog": False}
                 for pair, settings in self.links.items()
@@ -128,7 +128,7 @@ class ClusterState(Displayable):
         return ClusterState(
             event=self.event,
             state=dict(self.state),
-            sides=dict(self.sides),
+            sides=[list(side) for side in self.sides],
             paused=self.paused,
             links=dict(self.links),
             added=self.added,

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from labkit.engine.descriptions import DROP_REASONS, brief, describe, sides
+from labkit.engine.descriptions import DROP_REASONS, brief, describe, partition_text
 from labkit.engine.links import without_scope
 from labkit.engine.observation import NodeStepKind
 from labkit.engine.state import Event
@@ -299,7 +299,7 @@ class StepList:
             step.node = "network"
             step.text = _link_text(event)
         elif event.kind == "partition":
-            step.text = f"is partitioned: {sides(event.data)}"
+            step.text = f"is partitioned: {partition_text(event)}"
         elif event.kind == "heal":
             step.text = "heals"
         self._faults[event.kind, event.node, event.peer] = step.number

@@ -104,15 +104,8 @@ def _recreate_state(trace: Trace, state: ClusterState, time: float) -> list[tupl
             rows.append(_event_row(time, "pause", node))
     rows += [_event_row(time, "remove", node) for node in sorted(state.removed)]
     if state.sides:
-        rows.append(_event_row(time, "partition", None, list(_nodes_by_side(state).values())))
+        rows.append(_event_row(time, "partition", None, state.sides))
     return rows
-
-
-def _nodes_by_side(state: ClusterState) -> dict[int, list[str]]:
-    groups: dict[int, list[str]] = {}
-    for node, side in state.sides.items():
-        groups.setdefault(side, []).append(node)
-    return groups
 
 
 def _current_document(cluster: Cluster) -> dict[str, Any]:
@@ -159,8 +152,7 @@ def _active_faults(state: ClusterState) -> list[str]:
     """Return a line for the partition and a line for the paused nodes, if there are any."""
     lines = []
     if state.sides:
-        groups = [group for _, group in sorted(_nodes_by_side(state).items())]
-        lines.append(f"partition: {sides(groups)}")
+        lines.append(f"partition: {sides(state.sides)}")
     if state.paused:
         lines.append(f"paused: {id_list(sorted(state.paused))}")
     return lines

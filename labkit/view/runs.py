@@ -168,7 +168,8 @@ def _message_selector(cluster: Any, args: list[Any]) -> list[Any]:
 def fault_label(fault: Fault) -> str:
     """Describe a `fault` in a few words."""
     if fault.action == "partition":
-        return "split " + " | ".join(" ".join(group) for group in fault.args)
+        verb = "split one way " if fault.options.get("one_way") else "split "
+        return verb + " | ".join(" ".join(group) for group in fault.args)
 
     options = ", ".join(f"{name} {value}" for name, value in fault.options.items())
     if fault.action in MESSAGE_ACTIONS:

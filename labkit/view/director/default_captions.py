@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
@@ -284,7 +285,7 @@ _DROP_REASONS = {
     "corrupt": "It was corrupted in transit.",
     "queue": "The link's queue is full.",
     "down": "The receiver is down.",
-    "partition": "No message crosses the partition.",
+    "partition": "The partition blocks this link.",
     "cut": "The link is cut.",
 }
 
@@ -309,20 +310,44 @@ def _caption_drop(step: NarratedStep) -> Sequence[Caption]:
 
 
 def _caption_partition(step: NarratedStep) -> Sequence[Caption]:
-    *_, groups = step.data
-    if len(groups) == 2:
-        words: Phrase = ("A partition separates {} from {}.", list(groups[0]), list(groups[1]))
-    else:
-        words = ("The network is partitioned: {}.", sides(groups))
+    *_, one_way_flag, groups = step.data
+    words, why = _partition_phrases(groups, is_one_way=bool(one_way_flag))
     caption = Caption(
         words,
-        why=("No message crosses the partition.",),
+        why,
         nodes=[node for group in groups for node in group],
         weight=HEADLINE,
         kind="fault",
         chapter=("Network partition",),
     )
     return [caption]
+
+
+def _partition_phrases(
+    groups: Sequence[Sequence[str]], *, is_one_way: bool
+) -> tuple[Phrase, Phrase]:
+    """Return a phrase that says who is separated, and one that says what still gets through."""
+    side_counts = Counter(node for group in groups for node in group)
+    bridges = [node for node, count in side_counts.items() if count > 1]
+    separated = [[node for node in group if node not in bridges] for group in groups]
+    nothing_crosses = ("No message crosses the partition.",)
+
+    words: Phrase
+    if len(groups) == 2 and all(separated):
+        if is_one_way:
+            words = ("A one-way partition blocks messages from {} to {}.", *separated)
+            return words, ("It does not block the other direction.",)
+        words = ("A partition separates {} from {}.", *separated)
+        if bridges:
+            return words, ("Both sides include {}.", bridges)
+        return words, nothing_crosses
+
+    words = ("The network is partitioned: {}.", sides(groups))
+    if is_one_way:
+        return words, ("It blocks messages only from left to right in this list.",)
+    if bridges or len(groups) == 1:
+        return words, ("It separates these nodes unless they share a group.",)
+    return words, nothing_crosses
 
 
 def _caption_heal(step: NarratedStep) -> Sequence[Caption]:

@@ -1,0 +1,45 @@
+"""What is said about a partition is also true if it has a direction or a bridge."""
+
+import pytest
+
+from labkit import Cluster, Node
+from labkit.engine.descriptions import describe
+from labkit.view.director import say, story
+
+
+def partitioned(sides: str, *, one_way: bool = False) -> Cluster:
+    cluster = Cluster(Node, size=3)
+    cluster.run(0.1)
+    cluster.partition(*map(str.split, sides.split("|")), one_way=one_way)
+    cluster.run(0.1)
+    return cluster
+
+
+@pytest.mark.parametrize(
+    ("sides", "one_way", "words", "why"),
+    [
+        ("n1 | n2 n3", False, "separates n1 from n2 and n3.", "No message crosses"),
+        ("n1 | n2 n3", True, "from n1 to n2 and n3.", "not block the other direction"),
+        ("n1 n2 | n2 n3", False, "separates n1 from n3.", "Both sides include n2"),
+        ("n1 | n2 | n3", False, "n1 | n2 | n3", "No message crosses"),
+        ("n1 | n2 | n3", True, "n1 | n2 | n3", "only from left to right"),
+        ("n1 | n1 n2 | n2 n3", False, "n1 | n1 n2 | n2 n3", "share a group"),
+        ("n1 n2 | n2 n3", True, "from n1 to n3.", "not block the other direction"),
+        ("n1 n2 n3", False, "n1 n2 n3", "share a group"),
+    ],
+)
+def test_a_caption_says_what_still_crosses_a_partition(sides, one_way, words, why):
+    captions = story(partitioned(sides, one_way=one_way).trace)["captions"]
+    [caption] = [caption for caption in captions if caption.get("kind") == "fault"]
+    assert words in say(caption["words"])
+    assert why in say(caption["why"])
+
+
+def test_the_description_of_a_one_way_partition_gives_its_direction():
+    [event] = partitioned("n1 | n2 n3", one_way=True).trace.select("partition")
+    assert describe(event) == "partition: n1 | n2 n3 (blocks only left to right)"
+
+
+def test_the_state_has_a_bridge_on_both_sides():
+    cluster = partitioned("n1 n2 | n2 n3")
+    assert cluster.trace.at(cluster.now).sides == [["n1", "n2"], ["n2", "n3"]]
