@@ -10,7 +10,7 @@ import base64
 import math
 from collections import defaultdict
 from collections.abc import Sequence
-from itertools import chain, combinations, cycle, permutations
+from itertools import combinations, cycle
 from string import ascii_uppercase
 from typing import Any, NamedTuple
 
@@ -301,10 +301,17 @@ def _link_shapes(document: dict[str, Any], scene: Scene, places: dict[str, Place
         x1, y1 = places[source]
         x2, y2 = places[target]
         ends = f'x1="{x1:.0f}" y1="{y1:.0f}" x2="{x2:.0f}" y2="{y2:.0f}"'
-        share_a_side = any(source in group and target in group for group in scene.groups or [])
-        dash = ' stroke-dasharray="1 6"' if scene.groups and not share_a_side else ""
+        is_severed = _are_separated(scene.groups or [], source, target)
+        dash = ' stroke-dasharray="1 6"' if is_severed else ""
         lines.append(f'<line {ends} {ink(stroke="line")} opacity="0.6"{dash}/>')
     return "".join(lines)
+
+
+def _are_separated(groups: Sequence[Sequence[str]], a: str, b: str) -> bool:
+    """Return whether a partition lies between two nodes. A node in no group reaches all."""
+    sides_of_a = {index for index, group in enumerate(groups) if a in group}
+    sides_of_b = {index for index, group in enumerate(groups) if b in group}
+    return bool(sides_of_a and sides_of_b) and sides_of_a.isdisjoint(sides_of_b)
 
 
 def _partition_shapes(scene: Scene, places: dict[str, Place], radius: float) -> str:
@@ -312,27 +319,27 @@ def _partition_shapes(scene: Scene, places: dict[str, Place], radius: float) -> 
     sides = [[places[node] for node in group if node in places] for group in scene.groups or []]
     sides = [side for side in sides if side]
     margin = radius + GROUP_MARGIN
-    for side, other_side in permutations(sides, 2):
-        outsiders = [centre for centre in other_side if centre not in side]  # sides may overlap
-        if outsiders and _gap(side, outsiders) <= margin:
-            return _intermingled_shapes(sides, radius)
+    clearance = margin + radius / 2  # a node that an outline only grazes is seen to be outside
+    # A shared node counts too: unlike the player's outlines, one of these would hide the other.
+    if any(_gap(first, second) < clearance for first, second in combinations(sides, 2)):
+        return _intermingled_shapes(sides, radius)
     colours = cycle(("fault", "muted"))
     return "".join(_outline_shapes(side, margin, next(colours)) for side in sides)
 
 
 def _intermingled_shapes(sides: list[list[Place]], radius: float) -> str:
-    """Circle the nodes of all sides but the largest, with their sides' letters if there is room."""
+    """Circle the nodes outside the largest side, and letter all nodes if there is room."""
     letters: dict[Place, str] = defaultdict(str)
     for side, letter in zip(sides, cycle(ascii_uppercase)):
         for centre in side:
             letters[centre] += letter
 
     margin = radius * CIRCLE_SCALE
-    smaller_sides = sorted(sides, key=len)[:-1]
-    centres = dict.fromkeys(chain.from_iterable(smaller_sides))
+    largest_side = max(sides, key=len)
+    centres = [centre for centre in letters if centre not in largest_side]
     shapes = [_outline_shapes([centre], margin, "fault") for centre in centres]
-    if radius >= MIN_RADIUS_FOR_DETAILS:
-        shapes += [_side_label(letters[centre], centre, margin) for centre in centres]
+    if radius >= MIN_RADIUS_FOR_DETAILS and len(sides) <= len(ascii_uppercase):
+        shapes += [_side_label(letters[centre], centre, margin) for centre in letters]
     return "".join(shapes)
 
 

@@ -156,7 +156,7 @@ def moment(document: dict[str, Any], *, seq: int | None = None, time: float | No
         count=count,
         nodes=list(nodes.values()),
         flights=_flights_after(document, count, time),
-        groups=_partition_after(events, count, list(nodes)),
+        groups=_partition_after(events, count),
         mark=marks[0] if marks else None,
     )
 
@@ -238,18 +238,15 @@ def _apply_fault(node: SceneNode, kind: str, data: Any) -> None:
         node.paused = kind == "pause"
 
 
-def _partition_after(events: Columns, count: int, nodes: list[str]) -> list[list[str]] | None:
-    """Return the sides of the partition after `count` events. Unnamed nodes form one more side."""
+def _partition_after(events: Columns, count: int) -> list[list[str]] | None:
+    """Return the sides of the partition after `count` events, if there is one."""
     groups = None
     for seq, kind in enumerate(events["kind"][:count]):
         if kind == "partition":
             groups = events["data"][seq]
         elif kind == "heal":
             groups = None
-    if not groups:
-        return None
-    unnamed_nodes = [node for node in nodes if not any(node in group for group in groups)]
-    return [*groups, unnamed_nodes] if unnamed_nodes else groups
+    return groups
 
 
 def _flights_after(document: dict[str, Any], count: int, time: float) -> list[DrawnFlight]:

@@ -28,7 +28,7 @@ WORDS = {
     "wait": "waits: the node is paused",
     "corrupt": "is corrupted on its way to",
     "damage": "was half written",
-    "partition": "the network splits one way: n1 | n2 n3",
+    "partition": "the network splits: n1 | n2 n3 (blocks only left to right)",
 }
 
 

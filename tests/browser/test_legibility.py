@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import Page
 
 from labkit import Cluster, Message, Node, on
+from labkit.protocols.raft import Raft
 from labkit.view import Replay
 from labkit.view.director import Records
 from tests.harness.projector import Animation, Projector
@@ -91,27 +92,45 @@ def test_skipped_time_as_a_headline_is_noticed(projector: Projector):
     assert "skipped time is a headline" in problems(projector, data)
 
 
-def partitioned(size: int, *sides: list[str]):
+def partitioned(size: int, *sides: list[str], newcomer: str = ""):
     """Return a run in which some nodes of a ring are cut off from the others."""
     cluster = Cluster(Shop, size=size, seed=1)
     cluster.run(0.1)
     cluster.partition(*sides)
+    if newcomer:
+        cluster.add(newcomer)
     cluster.run(0.1)
     return Replay(cluster).player_data()
 
 
 @pytest.mark.parametrize(
-    ("size", "side", "is_split"),
+    ("size", "sides", "enclosed", "letters"),
     [
-        (5, ["n1", "n2"], False),
-        (9, ["n1", "n3", "n7"], True),
-        (12, ["n1"], True),
+        (5, ["n1 n2"], ["n1 n2", "n3 n4 n5"], ""),
+        (4, ["n1 n3"], ["n2 n4"], "A B A B"),
+        (7, ["n1"], ["n1"], "A B B B B B B"),
+        (7, ["n1 n4"], ["n1 n4"], "A B B A B B B"),
+        (7, ["n1 n4", "n2 n6"], ["n1 n4", "n2 n6"], "A B C A C B C"),
+        (5, ["n1 n3", "n2 n3 n4 n5"], ["n1"], "A B AB B B"),
     ],
 )
-def test_each_node_is_drawn_on_one_side_of_a_partition(page: Page, size, side, is_split):
-    assert problems(Projector(page), partitioned(size, side)) == ""
-    letters = page.locator(".lk-badge:not(.lk-own) text").all_text_contents()
-    assert letters.count("A") == (len(side) if is_split else 0)
+def test_the_sides_of_a_partition_can_be_told_apart(page: Page, size, sides, enclosed, letters):
+    assert problems(Projector(page), partitioned(size, *map(str.split, sides))) == ""
+    assert enclosed_nodes(page) == enclosed
+    assert page.locator(".lk-badge:visible text").all_text_contents() == letters.split()
+
+
+def enclosed_nodes(page: Page) -> list[str]:
+    """Return the ids within each side's outline, as in "n1 n2"."""
+    return page.locator(".lk-hull").evaluate_all(
+        """hulls => hulls.map(hull => {
+          const nodes = [...document.querySelectorAll(".lk-node")].filter(node => {
+            const { e: x, f: y } = node.transform.baseVal[0].matrix;
+            return hull.isPointInFill({ x, y });
+          });
+          return nodes.map(node => node.dataset.node).join(" ");
+        })"""
+    )
 
 
 def test_a_node_on_two_sides_of_a_partition_is_noticed(projector: Projector):
@@ -122,5 +141,26 @@ def test_a_node_on_two_sides_of_a_partition_is_noticed(projector: Projector):
 def test_a_node_that_bridges_a_partition_is_within_both_outlines(page: Page):
     data = partitioned(5, ["n1", "n2", "n3"], ["n3", "n4", "n5"])
     assert problems(Projector(page), data) == ""
-    assert page.locator(".lk-hull").count() == 2
+    assert enclosed_nodes(page) == ["n1 n2 n3", "n3 n4 n5"]
     assert page.locator(".lk-severed").count() == 4
+
+
+def test_a_node_that_joins_during_a_partition_has_no_severed_links(page: Page):
+    assert problems(Projector(page), partitioned(2, ["n1"], newcomer="n3")) == ""
+    assert page.locator(".lk-link").count() == 3
+    assert page.locator(".lk-severed").count() == 1
+
+
+def test_the_nodes_of_a_large_cluster_keep_their_names_beside_a_tally(page: Page):
+    cluster = Cluster(Raft, size=12, seed=3)
+    cluster.run(0.5)
+    assert problems(Projector(page), Replay(cluster).player_data()) == ""
+    assert page.locator(".lk-node .lk-name:visible").all_text_contents() == list(cluster.ids)
+
+
+@pytest.mark.parametrize(("size", "has_timers"), [(9, True), (30, False)])
+def test_timers_are_drawn_unless_they_would_run_into_each_other(page: Page, size, has_timers):
+    cluster = Cluster(Raft, size=size, seed=3)
+    cluster.run(0.5)
+    assert problems(Projector(page), Replay(cluster).player_data()) == ""
+    assert bool(page.locator(".lk-arc-track:not([hidden])").count()) == has_timers

@@ -17,7 +17,7 @@ const CONTROLS = "button, select, .lk-legend, .lk-view-legend";
 /** The debugger abbreviates a program's values on purpose, since they can have any length. */
 const ABBREVIATED = ".lk-values, .lk-jump code";
 /** The lines of these shapes spoil a text even if they are drawn beneath it. */
-const OUTLINES = ".lk-cross, .lk-crown, .lk-ring, .lk-client rect, .lk-badge circle";
+const OUTLINES = ".lk-cross, .lk-crown, .lk-ring, .lk-client rect, .lk-badge:not(.lk-own) rect";
 
 /**
  * A piece of text that is visible.

@@ -7,11 +7,12 @@ import { appearanceOf } from "./colours.js";
 import { classes, setAttribute, setText, svg } from "./dom.js";
 import { Flights } from "./flights.js";
 import { Labels } from "./labels.js";
-import { cross, formatPoint, hullPath, lane, smallestSpacing, splitAround } from "./layout.js";
+import { cross, formatPoint, lane, smallestSpacing } from "./layout.js";
 import { measureText } from "./measure.js";
 import { badgeText, NodeShape } from "./nodes.js";
 import { clamp } from "./numbers.js";
 import { drawFrame, PanelShape } from "./panels.js";
+import { areSeparated, planPartition } from "./partition.js";
 import { planRoom } from "./room.js";
 import { ValueLines } from "./value_lines.js";
 import { linkSettings } from "./world.js";
@@ -33,6 +34,8 @@ const LINK_SPEEDS = ["latency", "bandwidth"];
 const MIN_SPACING_FOR_LABELS = 2.4;
 /** In the picture of a failure with at most this many nodes, even the smallest have names. */
 const MAX_NAMED_NODES = 20;
+/** Among more nodes than this, the rings that show their timers would run into each other. */
+const MAX_NODES_WITH_TIMERS = 20;
 /** The style sheet has this many colours for the sides of a partition. */
 const HULL_COLOUR_COUNT = 4;
 
@@ -50,8 +53,8 @@ const CLIENT_COLUMN_SHARE = 0.17;
 /** The limits of the width available to a node. */
 const MIN_NODE_WIDTH = 24;
 const MAX_NODE_WIDTH = 280;
-/** The space between a node and a panel beside it. */
-const PANEL_DISTANCE = 6;
+/** The space between a node and a panel beside it. With more, a small node loses its name. */
+const PANEL_DISTANCE = 5;
 /** How far a cause's arrow is shifted from its lane, so that both directions can be seen. */
 const CAUSE_ARROW_SHIFT = 7;
 /** How far the pointer must move before a click becomes a line that cuts the network. */
@@ -89,8 +92,8 @@ export class Picture {
   _layoutInputs = [];
   /** @type {string | null} Identifies the partition whose hulls are drawn. */
   _hullsKey = null;
-  /** Whether a side has several hulls. Letters then show which nodes belong together. */
-  _hasSplitSide = false;
+  /** @type {Map<string, string>} The letters that show which nodes share a side. */
+  _sideLetters = new Map();
   /** Identifies the causes whose arrows are drawn. */
   _causesKey = "";
 
@@ -443,7 +446,7 @@ export class Picture {
   }
 
   /**
-   * Enclose each side of the partition: in several hulls, if one would take in another side's node.
+   * Mark the sides of the partition.
    * @param {Scene} scene
    */
   _drawHulls(scene) {
@@ -451,19 +454,11 @@ export class Picture {
     if (key === this._hullsKey) return;
     this._hullsKey = key;
 
-    const sides = (scene.groups ?? [])
-      .map((group) => group.map((id) => this.centres.get(id)).filter(Boolean))
-      .filter((side) => side.length);
-    const margin = this.radius + (this.spacing > 70 ? 13 : 8);
-    // A node that a hull only grazes is still seen to be outside it.
-    const clearance = margin + this.radius / 2;
-    const hulls = sides.flatMap((side, i) => {
-      const outsiders = sides.flat().filter((centre) => !side.includes(centre));
-      const hullClasses = `lk-hull lk-hull-${i % HULL_COLOUR_COUNT}`;
-      return splitAround(side, outsiders, clearance)
-        .map((part) => svg("path", { class: hullClasses, d: hullPath(part, margin) }));
-    });
-    this._hasSplitSide = hulls.length > sides.length;
+    const { outlines, letters } = planPartition(scene.groups ?? [], this);
+    this._sideLetters = letters;
+    const hulls = outlines.map((path, i) =>
+      svg("path", { class: `lk-hull lk-hull-${i % HULL_COLOUR_COUNT}`, d: path })
+    );
     this.layers.hulls.replaceChildren(...hulls);
   }
 
@@ -494,9 +489,6 @@ export class Picture {
     for (const node of scene.nodes) {
       const { id } = node;
       const shape = this.shapes.get(id);
-      // No single letter is true of a node that bridges two sides.
-      const hasSideLetter = this._hasSplitSide &&
-        scene.groups.filter((group) => group.includes(id)).length === 1;
       const hasValueLines = this.valueLines.draw(id, scene.count);
       // A fill needs no room, and would mislead if only the nodes without lines had it.
       const hasCarry = !hasValueLines || film.carries[id]?.kind === "fill";
@@ -506,13 +498,14 @@ export class Picture {
         elementsText: this._panels.get(id)?.description ?? "",
         carry: hasCarry ? film.carries[id] : undefined,
         appearance: node.up && hasColours ? appearanceOf(film, id, scene.count, node) : {},
+        hasRoomForTimer: scene.nodes.length <= MAX_NODES_WITH_TIMERS,
         needsName: isOfFailure && scene.nodes.length <= MAX_NAMED_NODES,
         isCause: causeNodes.has(id),
         isSelected: selected?.type === "node" && selected.id === id,
         isPicked: emphasis.partitionSide.has(id),
         isMarked: emphasis.marked.nodes.has(id),
         pendingText: emphasis.pending.get(id),
-        sideLetter: hasSideLetter ? String.fromCharCode("A".charCodeAt(0) + node.group) : "",
+        sideLetters: this._sideLetters.get(id) ?? "",
       });
       shape.bubble.draw(node.note, id, this);
     }
@@ -570,9 +563,7 @@ export class Picture {
         (hasOneSpeed && hasOwnSpeed(settings, scene.links.get("*>*")))
       );
       const isSelected = [forwardLink, backwardLink, "*>*"].includes(selectedLink);
-      // `group` is only the first of a bridging node's sides.
-      const crossesPartition = nodeA?.group !== nodeB?.group &&
-        !scene.groups?.some((group) => group.includes(a) && group.includes(b));
+      const crossesPartition = areSeparated(scene.groups ?? [], a, b);
       const isSevered = crossesPartition || forwardSettings.cut || backwardSettings.cut;
       const hasDownEnd = nodeA?.up === false || nodeB?.up === false;
       const hasAbsentEnd = nodeA?.record.member === false || nodeB?.record.member === false;

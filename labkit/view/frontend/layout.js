@@ -1,5 +1,4 @@
 /* The geometry of the cluster picture: where nodes stand, the lanes between them, and hulls. */
-import { clamp } from "./numbers.js";
 
 /** @import { Box, Point, Position } from "./types.d.ts" */
 
@@ -185,54 +184,6 @@ function halfHull(sortedPoints) {
     chain.push(point);
   }
   return chain.slice(0, -1);
-}
-
-/**
- * Return how far a point is from a convex hull, or 0 if it lies within.
- * @param {Point} point
- * @param {Point[]} corners
- */
-function distanceToHull(point, corners) {
-  const edges = corners.map((corner, i) => [corner, corners[(i + 1) % corners.length]]);
-  if (edges.every(([from, to]) => cross(from, to, point) > 0)) return 0;
-  return Math.min(...edges.map(([from, to]) => distanceToEdge(point, from, to)));
-}
-
-/**
- * @param {Point} point
- * @param {Point} from
- * @param {Point} to
- */
-function distanceToEdge(point, from, to) {
-  const { length, ux, uy } = direction(from, to);
-  const dx = point.x - from.x;
-  const dy = point.y - from.y;
-  const along = clamp(dx * ux + dy * uy, 0, length);
-  return Math.hypot(dx - along * ux, dy - along * uy);
-}
-
-/**
- * Split a group into parts whose convex hulls keep clear of other points. If its own hull does, it
- * stays whole.
- * @param {Point[]} group
- * @param {Point[]} outsiders
- * @param {number} clearance The least distance between an outsider and a hull of several points.
- */
-export function splitAround(group, outsiders, clearance) {
-  /** @param {Point[]} points */
-  const isClear = (points) => {
-    const corners = convexHull(points);
-    return outsiders.every((outsider) => distanceToHull(outsider, corners) >= clearance);
-  };
-
-  /** @type {Point[][]} */
-  const parts = [];
-  for (const point of group) {
-    const part = parts.find((candidate) => isClear([...candidate, point]));
-    if (part) part.push(point);
-    else parts.push([point]);
-  }
-  return parts;
 }
 
 /**

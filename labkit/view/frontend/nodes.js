@@ -32,6 +32,7 @@ const HALO = 9;
 const WIDTH_ALLOWANCE = 2;
 const CROWN_HEIGHT = 14;
 const BADGE_HEIGHT = 18;
+const BADGE_FONT_WEIGHT = 700;
 const BADGE_PADDING = 12;
 /** A node's own badge begins this many radii right of its centre, which is clear of the crown. */
 const BADGE_OFFSET = 0.62;
@@ -50,9 +51,10 @@ const MAX_ARC_TURNS = 0.9999;
  * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
  * @property {boolean} isMarked Whether the violation is about it.
  * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
+ * @property {boolean} hasRoomForTimer Whether the cluster is small enough for timers to be drawn.
  * @property {boolean} needsName Whether its name is drawn even if it does not fit.
  * @property {string | undefined} pendingText Such as "crashing…".
- * @property {string} sideLetter Its side of the partition, if a side has several hulls.
+ * @property {string} sideLetters Its sides of the partition, if the sides are intermingled.
  * @property {string} badge Its own badge, such as "round 2".
  * @property {string} elementsText Its elements in words.
  * @property {Appearance} appearance
@@ -88,13 +90,13 @@ export class NodeShape {
       svg("text", { class: "lk-third", dy: "0.35em" }),
     ];
     this.textBelow = svg("text", { class: "lk-state", dy: "0.35em" });
-    this.badgeCircle = svg("circle", { r: 9 });
+    this.badgePlate = createBadgePlate();
     this.badgeText = svg("text", { dy: "0.35em" });
-    this.badge = svg("g", { class: "lk-badge" }, this.badgeCircle, this.badgeText);
+    this.badge = svg("g", { class: "lk-badge" }, this.badgePlate, this.badgeText);
     this.ownBadge = svg(
       "g",
       { class: "lk-badge lk-own" },
-      svg("rect", { y: -BADGE_HEIGHT / 2, height: BADGE_HEIGHT, rx: BADGE_HEIGHT / 2 }),
+      createBadgePlate(),
       svg("text", { dy: "0.35em" }),
     );
     this.checkMark = svg(
@@ -168,7 +170,7 @@ export class NodeShape {
     const status = statusOf(node, context);
     this._drawDescriptions(node, context, status);
     this._drawContents(node, context, status);
-    this._drawTimer(node);
+    this._drawTimer(node, context);
     this._drawBadge(node, context);
     this._drawOwnBadge(node, context);
   }
@@ -193,9 +195,10 @@ export class NodeShape {
   /**
    * Draw the remaining part of the timer as an arc, on a track that stands for all of it.
    * @param {SceneNode} node
+   * @param {NodeContext} context
    */
-  _drawTimer({ timer }) {
-    const isShown = Boolean(timer) && this.radius >= MIN_RADIUS_FOR_TIMER;
+  _drawTimer({ timer }, { hasRoomForTimer }) {
+    const isShown = Boolean(timer) && hasRoomForTimer && this.radius >= MIN_RADIUS_FOR_TIMER;
     let path = "";
     if (isShown && timer.fraction > MIN_ARC_TURNS) {
       path = arcPath(this, TIMER_DISTANCE, 0, Math.min(timer.fraction, MAX_ARC_TURNS));
@@ -260,12 +263,19 @@ export class NodeShape {
    * @param {SceneNode} node
    * @param {NodeContext} context
    */
-  _drawBadge(node, { sideLetter }) {
-    const text = node.error ? "!" : sideLetter;
+  _drawBadge(node, { sideLetters }) {
+    const text = node.error ? "!" : sideLetters;
     const badgeClasses = classes("lk-badge", node.error && "lk-alarm");
     this.badge.style.display = text ? "" : "none";
     setAttribute(this.badge, "class", badgeClasses);
     setText(this.badgeText, text);
+    if (!text) return;
+
+    // The plate is round for one letter, and grows away from the node for more.
+    const extraWidth = measureText(text.slice(1), MIN_FONT_SIZE, BADGE_FONT_WEIGHT);
+    setAttribute(this.badgePlate, "x", (-BADGE_HEIGHT / 2 - extraWidth).toFixed(1));
+    setAttribute(this.badgePlate, "width", (BADGE_HEIGHT + extraWidth).toFixed(1));
+    setAttribute(this.badgeText, "x", (-extraWidth / 2).toFixed(1));
   }
 
   /**
@@ -302,6 +312,10 @@ export class NodeShape {
     if (!this.ownBadge.style.display) boxes.push(badgeBox(this.ownBadge.textContent, radius));
     return boxes;
   }
+}
+
+function createBadgePlate() {
+  return svg("rect", { y: -BADGE_HEIGHT / 2, height: BADGE_HEIGHT, rx: BADGE_HEIGHT / 2 });
 }
 
 /**
@@ -361,7 +375,7 @@ function textBelowBox(text, radius) {
  * @param {number} radius
  */
 function badgeBox(text, radius) {
-  const width = measureText(text, MIN_FONT_SIZE, 700) + BADGE_PADDING;
+  const width = measureText(text, MIN_FONT_SIZE, BADGE_FONT_WEIGHT) + BADGE_PADDING;
   return boxAround({ x: BADGE_OFFSET * radius + width / 2, y: -radius }, width, BADGE_HEIGHT);
 }
 

@@ -3,6 +3,7 @@
  * a live view and its recording look the same.
  */
 import { clamp, TIME_EPSILON, upperBound } from "./numbers.js";
+import { largestSide } from "./partition.js";
 import { isLeaderRole } from "./trace.js";
 import { brief } from "./words.js";
 import { blankNode } from "./world.js";
@@ -59,7 +60,7 @@ export function scene(trace, time, options = {}) {
   const { isCaptioned = true } = options;
   const world = trace.world(count);
   const step = trace.stepAt(count);
-  const groups = partitionSides(trace, world);
+  const { groups } = world;
 
   const context = { time, stepStart: step[0], recent, noted, groups };
   const nodes = trace.nodes.map((id) => {
@@ -94,27 +95,13 @@ export function scene(trace, time, options = {}) {
 }
 
 /**
- * Return the sides of the partition. The members that it does not name form one more side.
- * @param {Trace} trace
- * @param {World} world
- */
-function partitionSides(trace, world) {
-  const { groups } = world;
-  if (!groups) return null;
-  const namedIds = new Set(groups.flat());
-  const unnamedIds = trace.nodes.filter((id) => world.nodes.get(id)?.member && !namedIds.has(id));
-  return unnamedIds.length ? [...groups, unnamedIds] : groups;
-}
-
-/**
  * Count the running nodes outside the largest side of the partition.
  * @param {SceneNode[]} nodes
  * @param {string[][] | null} groups
  */
 function countCutOff(nodes, groups) {
   if (!groups) return 0;
-  const sizes = groups.map((group) => group.length);
-  const largestGroup = new Set(groups[sizes.indexOf(Math.max(...sizes))]);
+  const largestGroup = new Set(largestSide(groups));
   return nodes.filter((node) => node.up && node.group >= 0 && !largestGroup.has(node.id)).length;
 }
 

@@ -275,8 +275,10 @@ function eventClause(trace, seq) {
       return trace.id[seq] ? `${node} starts as a twin of ${peer}` : `${node} joins the cluster`;
     case "remove":
       return `${node} is removed from the cluster`;
-    case "partition":
-      return `the network splits${trace.id[seq] ? " one way" : ""}: ${formatGroups(data)}`;
+    case "partition": {
+      const direction = trace.id[seq] ? " (blocks only left to right)" : "";
+      return `the network splits: ${formatGroups(data)}${direction}`;
+    }
     case "heal":
       return "the network heals";
     case "link":
