@@ -91,7 +91,7 @@ def _describe(event: Event, trace: Trace | None) -> str:
     if kind in ("deliver", "drop", "wait", "retime"):
         return _describe_in_transit(event, _message_text(event, trace))
     if kind == "partition":
-        return f"partition: {partition_text(event)}"
+        return f"partition: {partition_text(event.data, is_one_way=bool(event.id))}"
     if kind == "link":
         src = event.node or "any node"
         to = event.peer or "any node"
@@ -136,11 +136,10 @@ def _describe_node_event(event: Event) -> str:
             return f"{node} {event.kind}s"
 
 
-def partition_text(event: Event) -> str:
-    """Format the groups of a partition `event`, and its direction if it has one."""
-    is_one_way = bool(event.id)
+def partition_text(groups: Iterable[Iterable[str]], *, is_one_way: bool) -> str:
+    """Format the groups of a partition, and its direction if it has one."""
     direction = " (blocks only left to right)" if is_one_way else ""
-    return sides(event.data) + direction
+    return sides(groups) + direction
 
 
 def sides(groups: Iterable[Iterable[str]], most: int = 6) -> str:

@@ -60,6 +60,7 @@ class ClusterState(Displayable):
         event: That event, or None for the initial state.
         state: Maps each running node to its public attributes.
         sides: The ids on each side of the partition, if there is one. A bridge is on several.
+        is_one_way: Whether the partition blocks messages only from an earlier side to a later one.
         paused: The ids of the paused nodes.
         links: Maps (sender, receiver) to the link's changed settings. None matches any node.
         added: The ids of the nodes that have joined during the run.
@@ -79,6 +80,7 @@ class ClusterState(Displayable):
     event: Event | None = None
     state: dict[str, dict[str, Any]] = field(default_factory=dict)
     sides: list[list[str]] = field(default_factory=list)
+    is_one_way: bool = False
     paused: frozenset[str] = frozenset()
     links: dict[tuple[str | None, str | None], dict[str, Any]] = field(default_factory=dict)
     added: frozenset[str] = frozenset()
@@ -110,8 +112,10 @@ class ClusterState(Displayable):
     def _apply_network_fault(self, event: Event) -> None:
         if event.kind == "partition":
             self.sides = [list(group) for group in event.data]
+            self.is_one_way = bool(event.id)
         elif event.kind == "heal":
             self.sides = []
+            self.is_one_way = False
             self.links = {
                 pair: {**settings, "cut": False, "clog": False}
                 for pair, settings in self.links.items()
@@ -129,6 +133,7 @@ class ClusterState(Displayable):
             event=self.event,
             state=dict(self.state),
             sides=[list(side) for side in self.sides],
+            is_one_way=self.is_one_way,
             paused=self.paused,
             links=dict(self.links),
             added=self.added,

@@ -299,7 +299,7 @@ class StepList:
             step.node = "network"
             step.text = _link_text(event)
         elif event.kind == "partition":
-            step.text = f"is partitioned: {partition_text(event)}"
+            step.text = f"is partitioned: {partition_text(event.data, is_one_way=bool(event.id))}"
         elif event.kind == "heal":
             step.text = "heals"
         self._faults[event.kind, event.node, event.peer] = step.number

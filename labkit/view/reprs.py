@@ -11,7 +11,7 @@ from markupsafe import Markup
 from labkit.cluster import Cluster
 from labkit.cluster.membership import Nodes
 from labkit.display import STYLE, markup
-from labkit.engine.descriptions import describe, id_list, sides
+from labkit.engine.descriptions import describe, id_list, partition_text, sides
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
@@ -104,7 +104,8 @@ def _recreate_state(trace: Trace, state: ClusterState, time: float) -> list[tupl
             rows.append(_event_row(time, "pause", node))
     rows += [_event_row(time, "remove", node) for node in sorted(state.removed)]
     if state.sides:
-        rows.append(_event_row(time, "partition", None, state.sides))
+        one_way_flag = 1 if state.is_one_way else None
+        rows.append(_event_row(time, "partition", None, state.sides, id=one_way_flag))
     return rows
 
 
@@ -152,7 +153,7 @@ def _active_faults(state: ClusterState) -> list[str]:
     """Return a line for the partition and a line for the paused nodes, if there are any."""
     lines = []
     if state.sides:
-        lines.append(f"partition: {sides(state.sides)}")
+        lines.append(f"partition: {partition_text(state.sides, is_one_way=state.is_one_way)}")
     if state.paused:
         lines.append(f"paused: {id_list(sorted(state.paused))}")
     return lines

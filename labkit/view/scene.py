@@ -9,7 +9,7 @@ from bisect import bisect_right
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.engine.descriptions import count_of, id_list, sides
+from labkit.engine.descriptions import count_of, id_list, partition_text
 from labkit.view.parts import inner, inner_state
 
 # The roles that are drawn as a leader or as a candidate.
@@ -98,6 +98,7 @@ class Scene:
     Attributes:
         groups: The sides of the partition, if there is one.
         mark: The violation or other mark in the current step, if there is one.
+        is_one_way: Whether the partition blocks only one direction.
     """
 
     time: float
@@ -106,6 +107,7 @@ class Scene:
     flights: list[DrawnFlight]
     groups: list[list[str]] | None
     mark: dict[str, Any] | None
+    is_one_way: bool = False
 
     @property
     def leaders(self) -> list[SceneNode]:
@@ -124,7 +126,8 @@ class Scene:
         if paused:
             parts.append(f"{id_list(paused)} paused")
         if self.groups:
-            parts.append(f"the network is partitioned: {sides(self.groups)}")
+            partition = partition_text(self.groups, is_one_way=self.is_one_way)
+            parts.append(f"the network is partitioned: {partition}")
         if self.flights:
             parts.append(f"{count_of(len(self.flights), 'message')} in flight")
         if self.mark:
@@ -151,12 +154,14 @@ def moment(document: dict[str, Any], *, seq: int | None = None, time: float | No
 
     nodes = _nodes_after(document, count, step_start)
     marks = [mark for mark in document.get("marks") or [] if step_start <= mark["seq"] < count]
+    groups, is_one_way = _partition_after(events, count)
     return Scene(
         time=time,
         count=count,
         nodes=list(nodes.values()),
         flights=_flights_after(document, count, time),
-        groups=_partition_after(events, count),
+        groups=groups,
+        is_one_way=is_one_way,
         mark=marks[0] if marks else None,
     )
 
@@ -238,15 +243,15 @@ def _apply_fault(node: SceneNode, kind: str, data: Any) -> None:
         node.paused = kind == "pause"
 
 
-def _partition_after(events: Columns, count: int) -> list[list[str]] | None:
-    """Return the sides of the partition after `count` events, if there is one."""
-    groups = None
-    for seq, kind in enumerate(events["kind"][:count]):
+def _partition_after(events: Columns, count: int) -> tuple[list[list[str]] | None, bool]:
+    """Return the sides of the partition after `count` events, if any, and whether it is one-way."""
+    for seq in reversed(range(count)):
+        kind = events["kind"][seq]
         if kind == "partition":
-            groups = events["data"][seq]
-        elif kind == "heal":
-            groups = None
-    return groups
+            return events["data"][seq], bool(events["id"][seq])
+        if kind == "heal":
+            break
+    return None, False
 
 
 def _flights_after(document: dict[str, Any], count: int, time: float) -> list[DrawnFlight]:

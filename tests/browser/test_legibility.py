@@ -158,9 +158,45 @@ def test_the_nodes_of_a_large_cluster_keep_their_names_beside_a_tally(page: Page
     assert page.locator(".lk-node .lk-name:visible").all_text_contents() == list(cluster.ids)
 
 
+class Sleeper(Node):
+    """It has no elements, so that even 30 such nodes are drawn large enough for timers."""
+
+    def start(self):
+        self.after(1.0, self.wake)
+
+    def wake(self):
+        self.note("awake")
+
+
 @pytest.mark.parametrize(("size", "has_timers"), [(9, True), (30, False)])
 def test_timers_are_drawn_unless_they_would_run_into_each_other(page: Page, size, has_timers):
-    cluster = Cluster(Raft, size=size, seed=3)
+    cluster = Cluster(Sleeper, size=size, seed=3)
     cluster.run(0.5)
     assert problems(Projector(page), Replay(cluster).player_data()) == ""
     assert bool(page.locator(".lk-arc-track:not([hidden])").count()) == has_timers
+
+
+def test_the_header_says_that_a_partition_is_one_way(page: Page):
+    cluster = Cluster(Shop, size=3, seed=1)
+    cluster.partition(["n1"], one_way=True)
+    cluster.run(0.1)
+    assert problems(Projector(page), Replay(cluster).player_data()) == ""
+    assert page.get_by_text("1 cut off one way").is_visible()
+
+
+@pytest.mark.parametrize(("size", "min_timers"), [(10, 10), (12, 0), (13, 13), (15, 0)])
+def test_timers_and_outlines_stay_within_the_picture(page: Page, size, min_timers):
+    cluster = Cluster(Raft, size=size, seed=3)
+    cluster.run(0.5)
+    cluster.partition(cluster.ids[:5])
+    cluster.run(0.05)
+    assert problems(Projector(page), Replay(cluster).player_data()) == ""
+    assert page.locator(".lk-arc-track:not([hidden])").count() >= min_timers
+    overhangs = page.locator(".lk-arc-track:not([hidden]), .lk-hull").evaluate_all(
+        """shapes => shapes.flatMap(shape => {
+          const { left, right, top, bottom } = shape.getBoundingClientRect();
+          const edge = shape.ownerSVGElement.getBoundingClientRect();
+          return [edge.left - left, right - edge.right, edge.top - top, bottom - edge.bottom];
+        })"""
+    )
+    assert max(overhangs) <= 0

@@ -43,3 +43,13 @@ def test_the_description_of_a_one_way_partition_gives_its_direction():
 def test_the_state_has_a_bridge_on_both_sides():
     cluster = partitioned("n1 n2 | n2 n3")
     assert cluster.trace.at(cluster.now).sides == [["n1", "n2"], ["n2", "n3"]]
+
+
+@pytest.mark.parametrize("one_way", [False, True])
+def test_later_summaries_still_give_the_direction(one_way):
+    cluster = partitioned("n1 | n2 n3", one_way=one_way)
+    cluster.crash("n3")
+    state = cluster.trace.at(cluster.now)
+    for shown in (cluster.trace, state):
+        summary = shown._repr_mimebundle_()["text/plain"]
+        assert ("blocks only left to right" in summary) == one_way

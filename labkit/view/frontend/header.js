@@ -99,15 +99,18 @@ function belongToDifferentGroups(ids) {
 }
 
 /** @param {Scene} scene */
-function faultPills({ counts, groups, links, nodes }) {
+function faultPills({ counts, groups, isOneWay, links, nodes }) {
   /** @type {Pill[]} */
   const pills = [];
 
+  const direction = isOneWay ? " one way" : "";
   const outages = [];
   if (counts.crashed) outages.push(`${counts.crashed} crashed`);
-  if (counts.cutOff) outages.push(`${counts.cutOff} cut off`);
+  if (counts.cutOff) outages.push(`${counts.cutOff} cut off${direction}`);
   if (outages.length) pills.push({ text: outages.join(" · "), kind: "fault" });
-  else if (groups) pills.push({ text: `split: ${formatGroups(groups)}`, kind: "fault" });
+  else if (groups) {
+    pills.push({ text: `split${direction}: ${formatGroups(groups)}`, kind: "fault" });
+  }
 
   // Sorting the ends makes the two directions of a link count as one.
   const cutLinks = new Set();

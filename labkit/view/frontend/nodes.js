@@ -36,8 +36,11 @@ const BADGE_FONT_WEIGHT = 700;
 const BADGE_PADDING = 12;
 /** A node's own badge begins this many radii right of its centre, which is clear of the crown. */
 const BADGE_OFFSET = 0.62;
-/** A node is given room for a status of this length, unless the texts to come are known. */
-const TYPICAL_STATUS = "candidate";
+/**
+ * A node is given room for these statuses, unless the texts to come are known. Both are measured,
+ * because a small node omits the longer one but widens for the shorter.
+ */
+const TYPICAL_STATUSES = ["candidate", "follower"];
 
 // The limits of a timer's arc, in turns. A shorter one would be a dot, and SVG cannot draw a full
 // turn as one arc.
@@ -328,7 +331,9 @@ function createBadgePlate() {
  */
 export function nodeExtent(id, radius, { label, badge }) {
   const room = { radius, width: Infinity, needsName: false };
-  const { lines, halfWidth } = inscribe(id, [label ?? TYPICAL_STATUS], room);
+  const texts = label === undefined ? TYPICAL_STATUSES : [label];
+  const inscriptions = texts.map((text) => inscribe(id, [text], room));
+  const halfWidth = Math.max(...inscriptions.map((inscription) => inscription.halfWidth));
   const halo = Math.min(HALO, radius / 3);
   const boxes = [{
     left: -halfWidth - halo - WIDTH_ALLOWANCE,
@@ -336,7 +341,7 @@ export function nodeExtent(id, radius, { label, badge }) {
     top: -radius - CROWN_HEIGHT * crownScale(radius) - 3,
     bottom: radius + halo,
   }];
-  if (label && lines.length < 2) boxes.push(textBelowBox(label, radius));
+  if (label && inscriptions[0].lines.length < 2) boxes.push(textBelowBox(label, radius));
   if (badge && radius >= MIN_RADIUS_FOR_TIMER) boxes.push(badgeBox(badge, radius));
   return boxes;
 }

@@ -15,6 +15,8 @@ const SPACING_FOR_WIDE_MARGIN = 70;
 const WIDE_MARGIN = 13;
 const NARROW_MARGIN = 8;
 const MIN_MARGIN = 2;
+/** Small nodes stand close to the picture's edge, so the margin is at most this many radii. */
+const MAX_MARGIN_IN_RADII = 0.55;
 /** A letter would hide most of a smaller node. */
 const MIN_RADIUS_FOR_LETTERS = 12;
 
@@ -31,7 +33,8 @@ export function planPartition(groups, { centres, radius, spacing }) {
     .map((group) => group.filter((id) => centres.has(id)))
     .filter((side) => side.length);
   const centresBySide = sides.map((side) => side.map((id) => centres.get(id)));
-  const margin = radius + (spacing > SPACING_FOR_WIDE_MARGIN ? WIDE_MARGIN : NARROW_MARGIN);
+  const preferredMargin = spacing > SPACING_FOR_WIDE_MARGIN ? WIDE_MARGIN : NARROW_MARGIN;
+  const margin = radius + Math.min(preferredMargin, MAX_MARGIN_IN_RADII * radius);
   // A node that an outline only grazes is still seen to be outside it.
   const clearance = margin + radius / 2;
   if (standApart(centresBySide, clearance)) {

@@ -82,6 +82,7 @@ export function scene(trace, time, options = {}) {
     flights,
     hidden: allFlights.length - flights.length,
     groups,
+    isOneWay: world.isOneWay,
     links: world.links,
     leaders: leaders.map(({ id, term }) => ({ id, term })),
     counts: {

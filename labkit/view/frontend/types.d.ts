@@ -469,6 +469,8 @@ export interface Scene {
   hidden: number;
   /** The sides of the partition, or null if there is none. */
   groups: string[][] | null;
+  /** Whether the partition blocks only one direction. */
+  isOneWay: boolean;
   /** The fault settings of the links. */
   links: Links;
   /** The running nodes that consider themselves leaders. */

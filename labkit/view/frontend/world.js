@@ -45,6 +45,8 @@ export class World {
     this.flying = new Set();
     /** @type {string[][] | null} The sides of the partition, if there is one. */
     this.groups = null;
+    /** Whether the partition blocks only one direction. */
+    this.isOneWay = false;
     /** @type {Links} */
     this.links = new Map();
   }
@@ -55,6 +57,7 @@ export class World {
     copy.nodes = new Map(this.nodes);
     copy.flying = new Set(this.flying);
     copy.groups = this.groups;
+    copy.isOneWay = this.isOneWay;
     copy.links = new Map(this.links);
     return copy;
   }
@@ -80,9 +83,11 @@ export class World {
         break;
       case "partition":
         this.groups = trace.data[seq];
+        this.isOneWay = Boolean(trace.id[seq]);
         break;
       case "heal":
         this.groups = null;
+        this.isOneWay = false;
         for (const [link, settings] of this.links) {
           this.links.set(link, { ...settings, cut: false, clog: false });
         }
