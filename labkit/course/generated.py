@@ -19,6 +19,7 @@ from labkit.course.manifest import digest
 from labkit.course.symlinks import refuse_links
 
 Files = dict[str, bytes]  # contents by POSIX path, relative to the course's folder
+RELEASE_MANIFEST = ".labkit-release.json"  # in a course's source, where `labkit release` writes it
 _LISTED_PROBLEMS = 15  # One cause, such as a missing glossary, can break hundreds of links.
 
 

@@ -14,7 +14,7 @@ from typing import Any
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.course.dependencies import order_problems
-from labkit.course.generated import Changes, Files, is_untouched, refuse, update
+from labkit.course.generated import RELEASE_MANIFEST, Changes, Files, is_untouched, refuse, update
 from labkit.course.imports import GRADED_MODULES, imported_modules
 from labkit.course.overview import course_map
 from labkit.course.prerequisites import labs_used_by
@@ -24,7 +24,6 @@ from labkit.course.text import START, CourseText, moved
 from labkit.course.walkthrough import for_learners
 from labkit.engine.course_modules import is_provided_module
 
-MANIFEST = ".labkit-release.json"
 FOLDERS = ("solutions", "exercises", "notebooks")
 
 
@@ -41,19 +40,19 @@ def release(course: Course, dry_run: bool = False) -> Changes:
     files: Files = {}
     for lab in course.labs:
         files |= _as_files(course, _given_file(lab))
-    given_changes = update(course.root, files, MANIFEST, prune=False, dry_run=dry_run)
+    given_changes = update(course.root, files, RELEASE_MANIFEST, prune=False, dry_run=dry_run)
 
     for owner in course.entries:
         files |= generated_files(course, owner)
     files |= start_notebook(course, files)
-    changes = update(course.root, files, MANIFEST, dry_run=dry_run)
+    changes = update(course.root, files, RELEASE_MANIFEST, dry_run=dry_run)
     return changes._replace(written=sorted({*given_changes.written, *changes.written}))
 
 
 def check_releasable(course: Course) -> None:
     """Raise `CourseError` as `check_sources` does, or if a generated file was edited."""
     check_sources(course)
-    if not is_untouched(course.root, MANIFEST):
+    if not is_untouched(course.root, RELEASE_MANIFEST):
         release(course, dry_run=True)  # tells an edited notebook from one that was only run
 
 

@@ -47,7 +47,7 @@ def new_course(folder: Path, source: Path | None = None, plan: str | None = None
             planned_file = _course_file_for(source_course, source_course.plan(plan))
         files = _files_to_copy(source_course)
 
-    written_names = [*files, ".gitignore", release.MANIFEST, release.START]
+    written_names = [*files, ".gitignore", generated.RELEASE_MANIFEST, release.START]
     refuse_links(folder, (folder / name for name in written_names))
     _refuse_existing(folder / name for name in files)
     _create_files({folder / name: content for name, content in files.items()})
@@ -143,7 +143,7 @@ def new_lab(course: Course, name: str, unit: str | None = None) -> Lab:
     with course.file.open("a", encoding="utf-8") as file:
         file.write(entry)
     released = release.generated_files(extended_course, lab)
-    generated.update(course.root, released, release.MANIFEST, prune=False)
+    generated.update(course.root, released, generated.RELEASE_MANIFEST, prune=False)
     return lab
 
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from labkit.catalog import CourseError, stock_folder, use_course
 from labkit.catalog.course import FILE
-from labkit.course import handout, release
-from labkit.course.generated import Files
+from labkit.course import handout
+from labkit.course.generated import RELEASE_MANIFEST, Files
 from labkit.course.manifest import MANIFEST, read_manifest
 from labkit.course.updates.state import SELF_STUDY
 
@@ -70,4 +70,4 @@ def _enclosing_course(folder: Path) -> Path | None:
 
 def _is_source(course: Path) -> bool:
     """Return whether a course's folder is the author's original rather than a copy for learners."""
-    return (course / release.MANIFEST).exists() and not (course / MANIFEST).exists()
+    return (course / RELEASE_MANIFEST).exists() and not (course / MANIFEST).exists()

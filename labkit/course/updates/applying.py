@@ -9,8 +9,7 @@ import msgspec
 
 from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE
-from labkit.course import release
-from labkit.course.generated import Files
+from labkit.course.generated import RELEASE_MANIFEST, Files
 from labkit.course.manifest import (
     MANIFEST,
     Manifest,
@@ -145,7 +144,7 @@ def _read_safe_state(folder: Path) -> State:
 
 def _infer_manifest(folder: Path, new: Manifest) -> Manifest:
     """Describe a folder that is empty, or was copied from a handout without its hidden files."""
-    if (folder / release.MANIFEST).exists():
+    if (folder / RELEASE_MANIFEST).exists():
         raise CourseError(f"{folder} is a course's source. Choose a new or empty folder.")
     if not (folder / FILE).is_file():
         if any(
