@@ -6,7 +6,7 @@ from typing import Any
 
 from msgspec.structs import asdict
 
-from labkit.engine.parts import kind_for, origin
+from labkit.engine.part_messages import kind_for, origin
 from labkit.engine.trace import Event, Trace
 from labkit.errors import LabkitError
 

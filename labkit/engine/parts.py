@@ -10,75 +10,19 @@ from __future__ import annotations
 import random
 from collections.abc import Callable, Collection, Mapping
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any, NamedTuple
-
-import msgspec
-from msgspec.structs import asdict
+from typing import TYPE_CHECKING, Any
 
 from labkit.engine import handlers
 from labkit.engine.disk import Disk, split_off_part
 from labkit.engine.futures import Later
+from labkit.engine.part_messages import to_part, without_part
 from labkit.engine.values import changes
 from labkit.engine.world import NodeProgram
 from labkit.errors import HandlerError, RemoteError
-from labkit.message import Error, Message
+from labkit.message import Error
 
 if TYPE_CHECKING:
     from labkit.engine.process import Process
-
-
-class Origin(NamedTuple):
-    """What a prefixed message class stands for: `log.Vote` is `Vote` in the part "log"."""
-
-    kind: type
-    part: str
-
-
-_prefixed_kinds: dict[tuple[type, str], type] = {}
-_origins: dict[type, Origin] = {}  # the inverse of `_prefixed_kinds`
-
-
-# --- messages
-
-
-def kind_for(kind: type, part: str) -> type:
-    """Return the subclass of a message class that travels between parts: `log.Vote` for `Vote`."""
-    prefixed_kind = _prefixed_kinds.get((kind, part))
-    if prefixed_kind is None:
-        name = f"{part}.{kind.__name__}"
-        prefixed_kind = msgspec.defstruct(
-            name, [], bases=(kind,), frozen=True, gc=False, module=kind.__module__, tag=name
-        )
-        _prefixed_kinds[kind, part] = prefixed_kind
-        _origins[prefixed_kind] = Origin(kind, part)
-    return prefixed_kind
-
-
-def origin(kind: type) -> Origin | None:
-    """Reverse `kind_for`. Return None for a message class that is not addressed to a part."""
-    return _origins.get(kind)
-
-
-def to_part(message: Any, part: str) -> Any:
-    """Return the message addressed to a part.
-
-    Anything but a message is returned unchanged, so that `send` reports the mistake.
-    """
-    if not isinstance(message, Message):
-        return message
-    kind = _prefixed_kinds.get((type(message), part)) or kind_for(type(message), part)
-    return kind(**asdict(message))
-
-
-def _without_part(message: Any) -> Any:
-    """Reverse `to_part`: return the message with the class that its sender used."""
-    message_origin = _origins.get(type(message))
-    if message_origin is None:
-        return message
-    return message_origin.kind(**asdict(message))
-
-
-# --- processes
 
 
 class Parts(dict[str, "PartProcess"]):
@@ -156,7 +100,7 @@ class PartProcess:
         self.main.send(to, to_part(message, self.path))
 
     async def call(self, to: str, message: Any, timeout: float | None) -> Any:
-        reply = _without_part(await self.main.call(to, to_part(message, self.path), timeout))
+        reply = without_part(await self.main.call(to, to_part(message, self.path), timeout))
         if type(reply) is Error:
             raise RemoteError(reply.code, reply.text)
         return reply
@@ -168,7 +112,7 @@ class PartProcess:
 
     def deliver(self, message: Any, sender: str) -> Any:
         """Run the part's handler for a message, and return its result."""
-        message = _without_part(message)
+        message = without_part(message)
         handler = self.handler(type(message))
         if handler is None:
             raise HandlerError(handlers.why_none(type(self.node), type(message)))

@@ -28,7 +28,8 @@ from labkit.engine.faulty_disk import disk_full
 from labkit.engine.isolation import intercept_standard_library, isolation
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Network
-from labkit.engine.parts import PartProcess, kind_for
+from labkit.engine.part_messages import kind_for
+from labkit.engine.parts import PartProcess
 from labkit.engine.process import Clock, Process
 from labkit.engine.timers import Timer
 from labkit.engine.values import SCALARS

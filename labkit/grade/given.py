@@ -15,7 +15,7 @@ import msgspec
 
 from labkit.cluster import Cluster
 from labkit.engine.network import Machine
-from labkit.engine.parts import kind_for
+from labkit.engine.part_messages import kind_for
 from labkit.engine.process import Process
 from labkit.message import Message, another, is_flat
 from labkit.node import Node

@@ -20,7 +20,7 @@ import msgspec
 from labkit.cluster import Cluster
 from labkit.engine.gate import Gate
 from labkit.engine.network import Machine, Network
-from labkit.engine.parts import kind_for
+from labkit.engine.part_messages import kind_for
 from labkit.engine.process import MidStepCrash
 from labkit.engine.tracebacks import ErrorDetails, describe_failure
 from labkit.engine.world import ProcessHandle
