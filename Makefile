@@ -95,6 +95,9 @@ bench-view: $(DEV) ## Measure the picture in headless Chromium: frames a second,
 notebooks: $(DEV) ## Execute the notebooks in solutions/ and write their outputs
 	@$(RUN) tests.notebooks.executor
 
+readme: $(DEV) ## Regenerate the README's table of units from course.toml
+	@$(RUN) tests.repo.unit_table
+
 check-notebooks: $(DEV) ## Execute them and compare with the outputs written
 	@$(RUN) tests.notebooks.executor --check
 

@@ -7,6 +7,7 @@ import pytest
 
 from labkit.cli import COMMANDS
 from tests.harness.suites import COURSE
+from tests.repo.unit_table import with_current_table
 
 REPOSITORY = Path(__file__).parents[2]
 README = (REPOSITORY / "README.md").read_text()
@@ -35,10 +36,8 @@ def test_every_make_target_and_command_in_the_readme_exists() -> None:
     ) <= set(COMMANDS)
 
 
-def test_the_readmes_table_links_to_every_unit_and_lab_in_order() -> None:
-    for entries, folder in ((COURSE.units, "notebooks"), (COURSE.labs, "exercises")):
-        links = re.findall(rf"\]\(({folder}/[^)]+)\)", README)
-        assert [REPOSITORY / link for link in links] == [entry.notebook for entry in entries]
+def test_the_readmes_table_of_units_is_current() -> None:
+    assert with_current_table(README) == README, "Run: make readme"
 
 
 @pytest.mark.parametrize(
