@@ -252,7 +252,9 @@ def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
 @pytest.mark.slow
 def test_audit_wrong_judges_incorrect_programs_with_other_seeds() -> None:
     result = CliRunner().invoke(main, ["audit", "--wrong", "1", "raft-election"])
-    assert " incorrect submissions get full marks" in result.output
+    count = len(RAFT.mutants) + len(RAFT.cheats)
+    assert f"raft-election: 0 of {count} incorrect submissions get full marks" in result.output
+    assert result.exit_code == 0
     assert CliRunner().invoke(main, ["audit", "--wrong", "1", "--right"]).exit_code == 3
 
 

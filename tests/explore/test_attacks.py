@@ -18,6 +18,7 @@ from labkit.explore import (
     SlowDisks,
     SystemModel,
     Twins,
+    nemeses,
 )
 
 EVERYTHING = SystemModel(faults=(Crashes(), Partitions(), MessageLoss(), Duplicates(), Delays()))
@@ -131,7 +132,7 @@ def test_other_nemeses_do_not_take_more_nodes_down_than_crashes_allow(other):
             assert down_count <= 1
 
 
-def test_the_messages_that_a_repair_releases_trigger_no_crash():
+def test_the_messages_that_a_repair_releases_trigger_no_crash(monkeypatch):
     class Echo(Node):
         def start(self):
             self.every(0.1, lambda: self.broadcast(Tick(1)))
@@ -142,11 +143,17 @@ def test_the_messages_that_a_repair_releases_trigger_no_crash():
                 self.disk["heard"] = self.now
                 self.send(sender, Rare())
 
-    for seed in (69, 328, 419):  # A crash still waits for its event when clogged links are healed.
+    def leaves_a_node_down(seed):
         s = Scenario(Cluster(Echo, size=3, seed=seed), "t", "nemeses")
         s.attack(SystemModel(faults=(Crashes(), Delays())), 0.35)
         s.wait(0.01)
-        assert s.running() == s.nodes()
+        return s.running() != s.nodes()
+
+    seeds = (69, 328, 419)  # A crash still waits for its event when clogged links are healed.
+    assert not any(map(leaves_a_node_down, seeds))
+
+    monkeypatch.setattr(nemeses, "TRIGGER_MARGIN", 0.0)
+    assert all(map(leaves_a_node_down, seeds)), "a seed has lost its race: search for another"
 
 
 def test_no_fault_makes_a_message_faster_than_a_healthy_link():

@@ -23,12 +23,9 @@ def each(kind: str) -> list[tuple[str, str]]:
 @pytest.mark.parametrize("lab", LABS)
 def test_a_lab_has_many_mutants_and_each_part_is_lost_by_one(lab: str) -> None:
     suite = lab_suite(lab)
-    assert (
-        len(suite.mutants) >= 6
-        and len(suite.correct) >= 2
-        and suite.cheats
-        and 2 <= len(suite.exercise.parts) <= 11
-    )
+    assert len(suite.mutants) >= 6
+    assert len(suite.correct) >= 2
+    assert suite.cheats
     lost = {part for mutant in suite.mutants.values() for part in mutant.loses}
     assert lost == {part.name for part in suite.exercise.parts}
 

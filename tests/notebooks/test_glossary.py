@@ -1,22 +1,13 @@
-"""The glossary has each term once, in order, in English and Chinese, and links to it resolve."""
+"""The glossary has each term once, in order, in English and Chinese."""
 
 import re
-from pathlib import Path
 from typing import NamedTuple
-
-import nbformat
-import pytest
 
 from labkit.catalog import cells
 from tests.harness.suites import COURSE
 from tests.notebooks.executor import REPOSITORY
 
 GLOSSARY = REPOSITORY / "docs" / "glossary.md"
-NOTEBOOKS = [
-    path
-    for folder in ("notebooks", "exercises", "solutions")
-    for path in (REPOSITORY / folder).rglob("*.ipynb")
-]
 ROW = re.compile(
     r'\| <a id="([a-z0-9-]+)"></a>\*\*([^*|]+)\*\* \| ([^|]+) \| ([^|]+) \| ([^|]+) \|'
 )
@@ -81,16 +72,3 @@ def test_the_course_uses_every_term() -> None:
         and not re.search(rf"\b{re.escape(entry.term.casefold())}", prose)
     ]
     assert not unused_terms, ", ".join(unused_terms)
-
-
-@pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: f"{path.parent.name}/{path.stem}")
-def test_every_link_to_the_glossary_resolves(path: Path) -> None:
-    anchors = {entry.anchor for entry in entries()}
-    text = "\n".join(
-        cell.source
-        for cell in nbformat.read(path, as_version=4).cells
-        if cell.cell_type == "markdown"
-    )
-    for file, anchor in LINK.findall(text):
-        assert (path.parent / file).resolve() == GLOSSARY, file
-        assert not anchor or anchor in anchors, f"there is no {anchor} in the glossary"

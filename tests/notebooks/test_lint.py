@@ -1,6 +1,9 @@
 """What a notebook in the repository must look like on disk."""
 
+import json
 import re
+from collections.abc import Callable, Iterator
+from functools import cache
 from pathlib import Path
 
 import nbformat
@@ -10,6 +13,7 @@ from nbformat import NotebookNode
 from labkit.catalog import read_course
 from labkit.course.release import START
 from tests.notebooks.executor import PLAYER, REPOSITORY
+from tests.notebooks.test_glossary import GLOSSARY, entries
 
 FOLDERS = ["notebooks", "exercises", "solutions"]
 NOTEBOOKS = [
@@ -18,66 +22,85 @@ NOTEBOOKS = [
     for path in sorted((REPOSITORY / folder).glob("**/*.ipynb"))
     if ".ipynb_checkpoints" not in path.parts
 ]
-WITHOUT_OUTPUTS = [
-    path
-    for path in NOTEBOOKS
-    if path.relative_to(REPOSITORY).parts[0] != "solutions" and path != REPOSITORY / START
-]
 ABSOLUTE_PATH = re.compile(
     r"(?<![\w./:\-])(?:/(?:home|Users|root|work|tmp|var|opt|usr|mnt|srv|private)/\w|[A-Z]:\\\w)"
 )
-
-every_notebook = pytest.mark.parametrize(
-    "path", NOTEBOOKS, ids=lambda path: str(path.relative_to(REPOSITORY))
-)
+LINK_TO_FILE = re.compile(r"\]\((?!https?:|mailto:|#)([^()\s#]+)(?:#([^()\s]*))?\)")
 
 
+@cache
 def read(path: Path) -> NotebookNode:
-    return nbformat.read(path, as_version=4)
+    """Read a notebook as it is. `nbformat.read` would repair missing and duplicate cell ids."""
+    return nbformat.v4.to_notebook(json.loads(path.read_bytes()))
 
 
-@every_notebook
-def test_a_notebook_is_valid_and_every_cell_has_an_id_of_its_own(path: Path) -> None:
+def invalid_format(path: Path) -> Iterator[str]:
     notebook = read(path)
-    nbformat.validate(notebook)
-    assert (notebook.nbformat, notebook.nbformat_minor) >= (4, 5), "older formats have no cell ids"
-    ids = [cell.id for cell in notebook.cells]
-    assert len(set(ids)) == len(ids)
+    for error in nbformat.validator.iter_validate(notebook):
+        yield error.message
+    if (notebook.nbformat, notebook.nbformat_minor) < (4, 5):
+        yield "its format is too old to have cell ids"
+    if len({cell.get("id") for cell in notebook.cells}) < len(notebook.cells):
+        yield "two cells have the same id"
+    if notebook.metadata.kernelspec.name != "python3":
+        yield "its kernel is not python3"
 
 
-@every_notebook
-def test_a_notebook_contains_no_absolute_path(path: Path) -> None:
+def absolute_paths(path: Path) -> Iterator[str]:
     for cell in read(path).cells:
-        outputs = str(cell.get("outputs", ""))
-        assert not ABSOLUTE_PATH.search(cell.source + outputs), f"cell {cell.id}"
+        if match := ABSOLUTE_PATH.search(cell.source + str(cell.get("outputs", ""))):
+            yield f"cell {cell.id} contains {match.group()}"
 
 
-@every_notebook
-def test_a_notebook_asks_for_the_plain_kernel(path: Path) -> None:
-    assert read(path).metadata.kernelspec.name == "python3"
-
-
-@every_notebook
-def test_a_notebook_holds_no_players_no_widgets_and_no_timings(path: Path) -> None:
+def players_widgets_or_timings(path: Path) -> Iterator[str]:
     notebook = read(path)
-    assert "widgets" not in notebook.metadata
+    if "widgets" in notebook.metadata:
+        yield "it holds the state of widgets"
     for cell in notebook.cells:
-        assert "execution" not in cell.metadata, f"cell {cell.id}"
+        if "execution" in cell.metadata:
+            yield f"cell {cell.id} holds timings"
         for output in cell.get("outputs", []):
             kinds = output.get("data", {})
-            assert not any("widget" in kind for kind in kinds), f"cell {cell.id}"
-            html = "".join(kinds.get("text/html", ""))
-            assert not PLAYER.search(html), f"cell {cell.id}"
-            assert 'class="labkit-replay"' not in html, f"cell {cell.id}"
+            if any("widget" in kind for kind in kinds):
+                yield f"cell {cell.id} holds a widget"
+            html = kinds.get("text/html", "")
+            if PLAYER.search(html) or 'class="labkit-replay"' in html:
+                yield f"cell {cell.id} holds a player"
+
+
+def outputs_in_a_learners_copy(path: Path) -> Iterator[str]:
+    if path.is_relative_to(REPOSITORY / "solutions") or path == REPOSITORY / START:
+        return
+    for cell in read(path).cells:
+        if cell.get("outputs") or cell.get("execution_count") is not None:
+            yield f"cell {cell.id} has been run"
+
+
+def dead_links(path: Path) -> Iterator[str]:
+    glossary_anchors = {entry.anchor for entry in entries()}
+    text = "\n".join(cell.source for cell in read(path).cells if cell.cell_type == "markdown")
+    for file, anchor in LINK_TO_FILE.findall(text):
+        target = (path.parent / file).resolve()
+        if not target.exists():
+            yield f"there is no {file}"
+        elif target == GLOSSARY and anchor and anchor not in glossary_anchors:
+            yield f"there is no {anchor} in the glossary"
 
 
 @pytest.mark.parametrize(
-    "path", WITHOUT_OUTPUTS, ids=lambda path: str(path.relative_to(REPOSITORY))
+    "find_flaws",
+    [
+        invalid_format,
+        absolute_paths,
+        players_widgets_or_timings,
+        outputs_in_a_learners_copy,
+        dead_links,
+    ],
 )
-def test_the_learners_copies_have_no_outputs(path: Path) -> None:
-    for cell in read(path).cells:
-        if cell.cell_type == "code":
-            assert (cell.outputs, cell.execution_count) == ([], None), f"cell {cell.id}"
+def test_no_notebook_has_a_flaw(find_flaws: Callable[[Path], Iterator[str]]) -> None:
+    assert NOTEBOOKS
+    flaws = [f"{path}: {flaw}" for path in NOTEBOOKS for flaw in find_flaws(path)]
+    assert not flaws, "\n".join(flaws)
 
 
 def test_the_start_page_links_to_every_notebook_and_names_the_plans_before_it_is_run() -> None:

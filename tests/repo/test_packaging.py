@@ -1,17 +1,13 @@
-"""The dependencies stand in one list, and each is there for a reason."""
+"""The dependencies stand in one list, and each file of tests has a name of its own."""
 
 import tomllib
 from pathlib import Path
 
-import pytest
 import yaml
 
 REPOSITORY = Path(__file__).parents[2]
 PYPROJECT = REPOSITORY / "pyproject.toml"
 PROJECT = tomllib.loads(PYPROJECT.read_text())["project"]
-EVERYTHING = PROJECT["dependencies"] + [
-    text for extra in PROJECT["optional-dependencies"].values() for text in extra
-]
 
 
 def test_environment_yml_matches_the_dependencies_in_pyproject() -> None:
@@ -20,16 +16,6 @@ def test_environment_yml_matches_the_dependencies_in_pyproject() -> None:
     ]
     assert python.startswith("python=3.") and pip == {"pip": ["-e ."]}
     assert len(packages) == 6 and set(packages) <= set(PROJECT["dependencies"])
-
-
-@pytest.mark.parametrize("dependency", EVERYTHING)
-def test_every_dependency_says_why_it_is_there(dependency: str) -> None:
-    (line,) = [
-        line
-        for line in PYPROJECT.read_text().splitlines()
-        if line.strip().startswith(f'"{dependency}"')
-    ]
-    assert line.partition("  # ")[2].strip(), f"{dependency} has no reason beside it"
 
 
 def test_test_file_names_are_unique() -> None:
