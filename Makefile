@@ -109,6 +109,8 @@ $(DEV): pyproject.toml | $(VENV)/bin/python
 	@echo "Installing labkit and what its tests need into $(VENV)."
 	@$(PIP) --editable '.[dev]'
 	@for version in $(KERNELS); do $(PIP) --no-deps --upgrade --target $(VENV)/kernels/$$version ipykernel==$$version || exit 1; done
+	@# If jsonschema finds this optional package, every process that reads a notebook spends two seconds on grammars that it never uses.
+	@$(RUN) pip uninstall --quiet --yes rfc3987-syntax
 	@touch $@
 
 $(BENCH): pyproject.toml | $(VENV)/bin/python
