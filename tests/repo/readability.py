@@ -38,6 +38,8 @@ VARIADIC_FUNCTIONS = {
 }
 # The `for` and `if` clauses that a comprehension may have: enough for two loops and a filter.
 MAX_COMPREHENSION_CLAUSES = 3
+# Most nodes are of these kinds, which no rule is about. Skipping them saves most of the time.
+SIMPLE_NODES = (ast.Name, ast.Attribute, ast.Constant, ast.expr_context)
 
 
 class Problem(NamedTuple):
@@ -53,6 +55,8 @@ def find_problems(source: str) -> list[Problem]:
     tree = compile(source, "<source>", "exec", flags)
     problems = set(_skipped_formatting(tree, source))
     for node in ast.walk(tree):
+        if isinstance(node, SIMPLE_NODES):
+            continue
         for rule in RULES:
             if advice := rule(node):
                 # The `for` clause of a comprehension has no line number of its own.
@@ -138,6 +142,8 @@ RULES = (
 
 def _skipped_formatting(tree: ast.AST, source: str) -> Iterator[Problem]:
     """Report every `fmt: skip` that does not end the assignment of a table."""
+    if "# fmt:" not in source:
+        return
     table_ends = {
         node.end_lineno
         for node in ast.walk(tree)
