@@ -5,8 +5,8 @@
 VENV := .venv
 RUN := $(VENV)/bin/python -m
 PYTEST := $(RUN) pytest -n 2 --dist loadgroup
-# One more than continuous integration has cores, because many slow tests wait for an animation or a timeout.
-SLOW_TEST_PROCESSES := 3
+# One more than continuous integration has cores, because many tests of the second tier wait for an animation or a timeout.
+SECOND_TIER_PROCESSES := 3
 # The tests start hundreds of kernels and sandboxes. Each would compile labkit anew if it may not write bytecode, as in many containers.
 COMPILE := $(RUN) compileall -q -j 0 labkit
 PIP := $(RUN) pip install --quiet --disable-pip-version-check
@@ -43,15 +43,12 @@ install: $(LAB) ## Install labkit into .venv
 
 dev: $(DEV) ## Install labkit and what its tests need into .venv
 
-test: $(DEV) ## Check format, lint and types, and run the quick tests: five to ten minutes
-	@$(MAKE) --no-print-directory --jobs 2 types lint
-	@$(COMPILE)
-	@echo "Running the quick tests (pytest)."
-	@$(PYTEST) -m "not slow"
+test: $(DEV) ## Check format, lint and types, and run the first tier of tests: a few minutes
+	@$(MAKE) --no-print-directory --jobs 2 types lint tests TEST_ARGS="--tier 1"
 
-test-all: test ## The same, and then the slow tests: every mutant, every notebook, the browser
-	@echo "Running the slow tests (pytest)."
-	@$(PYTEST) -m slow -n $(SLOW_TEST_PROCESSES)
+test-all: test ## The same, and then the second tier: every mutant, every notebook, the sandbox, the browser
+	@echo "Running the second tier of tests (pytest)."
+	@$(PYTEST) --tier 2 -n $(SECOND_TIER_PROCESSES)
 
 lint: $(DEV) ## Check format and lint
 	@echo "Checking format and lint (ruff)."
@@ -78,7 +75,7 @@ types: $(DEV) ## Check types
 	@echo "Checking the frontend's types (deno)."
 	@$(call deno,check --quiet labkit/view/frontend labkit/site)
 
-tests: $(DEV) ## Run tests alone, quick or slow; TEST_ARGS="tests/repo -k name" chooses among them
+tests: $(DEV) ## Run tests alone, of both tiers; TEST_ARGS="tests/repo -k name" chooses among them
 	@$(COMPILE)
 	@echo "Running the tests (pytest)."
 	@$(PYTEST) $(TEST_ARGS)

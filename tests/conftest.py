@@ -1,5 +1,5 @@
-"""Fixtures that all tests share: a browser, a page in it, a JupyterLab; and the settings of
-hypothesis.
+"""Fixtures that all tests share: a browser, a page in it, a JupyterLab, a sandbox; and the
+settings of hypothesis.
 
 The browser and the server last for the session. Each process of xdist has its own.
 """
@@ -11,6 +11,8 @@ import signal
 import uuid
 from collections.abc import Generator, Iterator
 from pathlib import Path
+from typing import NoReturn
+from unittest.mock import patch
 
 import pytest
 from hypothesis import settings
@@ -18,10 +20,13 @@ from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from labkit.catalog import use_course
 from labkit.cli.doctor import CHROMIUM_ADVICE, find_chromium
+from labkit.grade.sandbox import CONTAINER, NAMES, Sandbox, SandboxError, probe
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.lab import LAB_NOISE, Lab, LabServer
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector
+
+pytest_plugins = ["tests.harness.tiers"]
 
 # A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they
 # start.
@@ -75,7 +80,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if costly_fixtures := fixtures & COSTLY_FIXTURES:
             item.add_marker(pytest.mark.xdist_group(min(costly_fixtures)))
 
-    # The labs' many short tests come last, so that no process is left alone with a long one.
+    # The end-to-end tests come first, and the labs' many short tests last, so that no process is
+    # left alone with a long one.
+    items.sort(key=lambda item: not item.nodeid.startswith("tests/end_to_end/"))
     items.sort(key=lambda item: item.nodeid.startswith("tests/labs/"))
 
 
@@ -104,12 +111,63 @@ def _own_event_loop(request: pytest.FixtureRequest) -> Iterator[None]:
         yield
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Keep the order of the tests and the machine's speed from deciding who starts a process.
+
+    This is no fixture, because it must also hold while the fixtures of a module are set up.
+    """
+    if "subprocesses" in getattr(item, "fixturenames", ()):
+        return (yield)
+
+    # Otherwise the test could grade, unnoticed, in a sandbox that an earlier one has started.
+    probe.cache_clear()
+    # With more cores, a search starts workers as soon as it has taken a moment.
+    with patch("labkit.explore.cores", lambda: 1):
+        return (yield)
+
+
+def skip_unless_in_ci(reason: str) -> NoReturn:
+    """Skip a test for which this machine lacks something. In CI, which must run all, fail it."""
+    if IN_CI:
+        pytest.fail(reason)
+    pytest.skip(reason)
+
+
 @pytest.fixture(scope="session")
-def chromium_path() -> str:
-    """The path of Chromium. Without it the test is skipped, except in CI, where it fails."""
+def sandbox(subprocesses: None) -> Sandbox:
+    """The sandbox that the grader chooses on this machine."""
+    try:
+        best_sandbox = probe()
+    except SandboxError as error:
+        skip_unless_in_ci(str(error))
+    if not best_sandbox.confined:
+        skip_unless_in_ci(f"No sandbox on this machine protects files. {CONTAINER}")
+    return best_sandbox
+
+
+@pytest.fixture(params=NAMES)
+def sandbox_name(request: pytest.FixtureRequest, sandbox: Sandbox) -> str:
+    """Each kind of sandbox in turn. Few machines have all, so even CI may skip some."""
+    try:
+        return probe(request.param).name
+    except SandboxError as error:
+        pytest.skip(str(error))
+
+
+@pytest.fixture(scope="session")
+def nodejs(subprocesses: None) -> None:
+    """Lets a test run Node.js."""
+    if shutil.which("node") is None:
+        skip_unless_in_ci("Node.js is not installed")
+
+
+@pytest.fixture(scope="session")
+def chromium_path(subprocesses: None) -> str:
+    """The path of Chromium."""
     path = find_chromium()
     if path is None:
-        (pytest.fail if IN_CI else pytest.skip)(f"Chromium is not installed: {CHROMIUM_ADVICE}")
+        skip_unless_in_ci(f"Chromium is not installed: {CHROMIUM_ADVICE}")
     return path
 
 

@@ -11,8 +11,6 @@ from tests.harness.axe import violations
 from tests.view.election import Raft
 from tests.view.runs import eventful_run
 
-pytestmark = pytest.mark.slow
-
 THEMES = {"light": "#fff;color:#222", "dark": "#111;color:#ddd"}
 
 

@@ -2,14 +2,11 @@
 
 import re
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
 from tests.view.protocol_runs import rival_ballots
 from tests.view.runs import eventful_run
-
-pytestmark = pytest.mark.slow
 
 
 def show(page: Page, tmp_path, document, at) -> None:

@@ -11,8 +11,6 @@ from labkit.view.director import Focus, Records
 from tests.harness.challenge_page import ChallengePage, show_without_jupyter
 from tests.harness.challenges import COUNTING, Ping
 
-pytestmark = pytest.mark.slow
-
 
 def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
     game = Game(replace(COUNTING, speed=10))

@@ -2,15 +2,12 @@
 
 import re
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Node
 from labkit.view import Replay
 from tests.view.protocol_runs import commits
 from tests.view.runs import eventful_run
-
-pytestmark = pytest.mark.slow
 
 
 def show(page: Page, tmp_path, document, at) -> None:

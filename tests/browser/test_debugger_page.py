@@ -3,7 +3,6 @@
 from copy import deepcopy
 from typing import Any
 
-import pytest
 from playwright.sync_api import FrameLocator, Page, expect
 
 from labkit.view import Replay
@@ -11,8 +10,6 @@ from labkit.view.director import story
 from tests.harness.axe import violations
 from tests.harness.browser import click_flight
 from tests.view.debugged_run import MARKUP, debugged_run
-
-pytestmark = pytest.mark.slow
 
 
 def open_report(page: Page, document: dict[str, Any]) -> FrameLocator:

@@ -14,7 +14,6 @@ class Stateless(Oracle):
         return Reply(lucky=msg.number % 2 == 0)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("node", [Stateless, Oracle])
 def test_the_replay_opens_with_a_caption_of_the_step_in_question(page, tmp_path, node):
     for question in asked(node, 4, "effects"):

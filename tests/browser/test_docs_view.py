@@ -4,14 +4,11 @@ import json
 import re
 from pathlib import Path
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay, assets
 from tests.browser.conftest import SOURCES_URL, serve_module, serve_sources
 from tests.view.runs import eventful_run
-
-pytestmark = pytest.mark.slow
 
 DOCS = Path(__file__).parents[2] / "docs" / "views.md"
 

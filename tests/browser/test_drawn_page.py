@@ -1,13 +1,10 @@
 """The picture and the views follow the `drawn` dictionary of a node class."""
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Node
 from labkit.view import Replay
 from tests.view.test_drawn import Keeper
-
-pytestmark = pytest.mark.slow
 
 
 def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_names(

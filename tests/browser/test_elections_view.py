@@ -2,13 +2,10 @@
 
 import re
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
 from tests.view.protocol_runs import divergent_logs
-
-pytestmark = pytest.mark.slow
 
 
 def votes(document) -> dict[str, str]:

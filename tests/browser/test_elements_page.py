@@ -3,7 +3,6 @@
 import json
 import re
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Node
@@ -11,8 +10,6 @@ from labkit.view import Replay
 from labkit.view.director import Countdown, Records
 from tests.harness.projector import Animation, Projector
 from tests.view.test_elements import draw_queue, overloaded, tag_job
-
-pytestmark = pytest.mark.slow
 
 
 def test_a_long_queue_has_a_mark_for_each_item_and_tells_them_apart(page: Page, tmp_path):

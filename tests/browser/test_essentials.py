@@ -1,4 +1,4 @@
-"""The browser tests that always run: a replay plays, and the live view injects a fault."""
+"""A replay plays, and the live view injects a fault."""
 
 import re
 from itertools import pairwise

@@ -7,8 +7,6 @@ from labkit import Cluster, Fault
 from labkit.view import Replay
 from tests.engine.faults.broken_nodes import Keeper
 
-pytestmark = pytest.mark.slow
-
 FAULTS = [
     Fault(0.0, "disk", "n2", survive="none", torn=1.0),
     Fault(0.1, "pause", "n3"),

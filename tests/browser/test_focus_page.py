@@ -9,8 +9,6 @@ from tests.harness.browser import drawn
 from tests.view.test_focus import village
 from notebooks.support.welcome.animations import rumour
 
-pytestmark = pytest.mark.slow
-
 PLAY = """async () => {
   const frames = [], due = [], play = document.querySelector('.lk-play');
   const last = new Promise(requestAnimationFrame);

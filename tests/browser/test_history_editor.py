@@ -6,8 +6,6 @@ from playwright.sync_api import Page, expect
 from labkit.view.history_editor import HistoryEditor
 from tests.browser.conftest import import_bundle
 
-pytestmark = pytest.mark.slow
-
 HOST = """state => {
   const listeners = [];
   window.model = {

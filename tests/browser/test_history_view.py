@@ -2,15 +2,12 @@
 
 import re
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.check import History, linearizable
 from labkit.view import Replay
 from tests.view.protocol_runs import copies
 from tests.view.runs import eventful_run
-
-pytestmark = pytest.mark.slow
 
 
 def open_history(page: Page, tmp_path, **options) -> None:

@@ -11,8 +11,6 @@ from labkit.view import Replay
 from labkit.view.director import Records
 from tests.harness.projector import Animation, Projector
 
-pytestmark = pytest.mark.slow
-
 
 class Order(Message):
     pass

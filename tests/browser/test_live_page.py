@@ -14,8 +14,6 @@ from tests.browser.conftest import import_sources, open_widget
 from tests.harness.browser import drawn
 from tests.view.runs import eventful_run
 
-pytestmark = pytest.mark.slow
-
 
 def sent_messages(page: Page, kind: str) -> list[dict]:
     return page.evaluate("kind => view.model.sent.filter(message => message.type === kind)", kind)

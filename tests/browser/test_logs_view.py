@@ -9,8 +9,6 @@ from labkit.view import Replay
 from tests.view.protocol_runs import divergent_logs, long_log
 from tests.view.runs import eventful_run
 
-pytestmark = pytest.mark.slow
-
 
 def show(page: Page, tmp_path, document, at, views=("logs",)) -> None:
     page.goto(Replay(document, at=at, views=views).save(tmp_path / "run.html").as_uri())

@@ -10,8 +10,6 @@ from tests.view import readings
 from tests.view.data_runs import lossy_run
 from tests.view.runs import eventful_run
 
-pytestmark = pytest.mark.slow
-
 
 def show(page: Page, tmp_path, document, at):
     page.goto(Replay(document, at=at, views=["rates"]).save(tmp_path / "run.html").as_uri())

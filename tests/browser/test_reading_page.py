@@ -1,14 +1,11 @@
 """The reader has time to read: advancing by clicks, and names that are never cut."""
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
 from tests.browser.test_story_page import raft_run
 from tests.harness.browser import drawn
 from tests.view.test_focus import village
-
-pytestmark = pytest.mark.slow
 
 CUT_NAMES = """() => {
   const timeline = document.querySelector('.lk-timeline').getBoundingClientRect();

@@ -9,8 +9,6 @@ from labkit.view import Replay
 from tests.harness.browser import drawn
 from tests.view.runs import big_run, eventful_run
 
-pytestmark = pytest.mark.slow
-
 
 def test_a_message_on_the_diagram_shows_its_type_and_fields(page: Page, tmp_path):
     page.goto(

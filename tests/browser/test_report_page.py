@@ -7,8 +7,6 @@ from labkit import Node
 from labkit.explore import explore
 from labkit.explore.counterexample_view import counterexample_html
 
-pytestmark = pytest.mark.slow
-
 # As much of JupyterLab as a report looks at. The cell begins at the lower edge of the window.
 NOTEBOOK = """<!DOCTYPE html>
 <div class="jp-WindowedPanel-outer" style="height:600px;overflow:auto">

@@ -11,8 +11,6 @@ from tests.view import readings
 from tests.view.data_runs import SIZE, Storage, ring_run
 from tests.view.runs import eventful_run
 
-pytestmark = pytest.mark.slow
-
 
 def show(page: Page, tmp_path, document, at):
     page.goto(Replay(document, at=at, views=["ring"]).save(tmp_path / "run.html").as_uri())

@@ -9,8 +9,6 @@ from tests.harness.browser import drawn
 from tests.view.protocol_runs import rival_ballots
 from tests.view.runs import big_run, eventful_run
 
-pytestmark = pytest.mark.slow
-
 NO_EVENT = {
     "set",
     "cancel",

@@ -21,8 +21,6 @@ from tests.view import test_course_captions as course
 
 banks = reference_module(current_course().lab("two-phase-commit"))
 
-pytestmark = pytest.mark.slow
-
 
 def leader(cluster: Cluster) -> str:
     return max((node.term, id) for id, node in cluster.nodes.items() if node.role == "leader")[1]

@@ -13,8 +13,6 @@ from tests.view.election import Raft
 from tests.view.runs import eventful_run
 from tests.view.test_runs import grown_tree
 
-pytestmark = pytest.mark.slow
-
 
 def sent_messages(page: Page, kind: str) -> list[dict]:
     return page.evaluate("kind => view.model.sent.filter(message => message.type === kind)", kind)

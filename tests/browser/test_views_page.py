@@ -10,8 +10,6 @@ from tests.browser import tour
 from tests.browser.conftest import open_widget
 from tests.view.runs import eventful_run
 
-pytestmark = pytest.mark.slow
-
 
 def shown(page: Page) -> list[str]:
     return page.eval_on_selector_all("[data-view]", "all => all.map(one => one.dataset.view)")
@@ -76,7 +74,6 @@ def test_every_view_has_a_name_and_a_description_for_screen_readers(page: Page):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("walk", [tour.beginnings, tour.steps])
 def test_walking_through_the_views_and_step_units_raises_no_error(page: Page, walk):
     """The `page` fixture fails the test if the page reports an error."""

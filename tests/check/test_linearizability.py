@@ -97,7 +97,7 @@ def check_order(order, operations):
     } <= set(order)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_verdicts_on_corrupted_histories_match_brute_force():
     outcomes = Counter()
     types = Counter()

@@ -100,10 +100,9 @@ def swap_answers(events, rng):
         one["result"], other["result"] = other["result"], rng.choice([one, other])["result"]
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("workload", WORKLOADS)
-@pytest.mark.parametrize(
-    "seeds", [range(300), pytest.param(range(300, 3_000), marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("seeds", [range(300), range(300, 3_000)])
 def test_verdicts_on_small_histories_match_brute_force(workload, seeds):
     model = WORKLOADS[workload][0]
     outcomes = Counter()

@@ -40,12 +40,14 @@ def audited(*mutants: Mutant, solution: str = RAFT.solution, **options: Any) -> 
     return audit(suite, range(4))
 
 
+@pytest.mark.usefixtures("sweep")
 def test_audit_of_a_sound_lab_reports_no_problems() -> None:
     report = audited(VOTES_TWICE)
     assert not report.problems
     assert report.row()[3:-1] == ("0 of 8", "1 of 1", "1 of 1", "0 of 0", "0")
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("changes", "problem"),
     [
@@ -238,6 +240,7 @@ def test_mutations_change_one_place_each_and_still_compile() -> None:
     assert any("é.x = 'ü'; pass" in mutation.source for mutation in mutations)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
     suite = MutationSuite(RAFT.only(["quiet"]), RAFT.given, RAFT.solution)
     *survivors, (summary, good) = mutate.report(suite, sample=12)
@@ -249,7 +252,7 @@ def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
     assert all("survivor at line" in line for line, _ in survivors)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_audit_wrong_judges_incorrect_programs_with_other_seeds() -> None:
     result = CliRunner().invoke(main, ["audit", "--wrong", "1", "raft-election"])
     count = len(RAFT.mutants) + len(RAFT.cheats)

@@ -25,11 +25,13 @@ def run_python(code: str, folder: Path, stdin: bytes = b"") -> str:
     return subprocess.check_output(command, cwd=folder, env=environment, input=stdin).decode()
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_process_in_a_labs_folder_imports_the_course(course: Course) -> None:
     code = "import labkit.course, exercises.first.checks as checks; print(checks.exercise.title)"
     assert "The largest number" in run_python(code, course.lab("first").folder)
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_restarted_kernel_imports_the_course_before_labkit(course: Course) -> None:
     code = (
         "import runpy, IPython; IPython.InteractiveShell.instance()\n"
@@ -39,6 +41,7 @@ def test_a_restarted_kernel_imports_the_course_before_labkit(course: Course) -> 
     assert "The largest number" in run_python(code, course.lab("first").folder)
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_finding_the_course_keeps_what_plain_python_has_imported(course: Course) -> None:
     code = (
         "import exercises.first.checks as before, labkit.course\n"
@@ -53,6 +56,7 @@ def test_another_course_on_the_search_path_is_not_merged_in(course: Course, monk
         importlib.import_module("exercises.rpc")
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_new_worker_finds_the_courses_code_and_a_reference_answer(course: Course) -> None:
     lab = course.lab("first")
     (lab.folder / "helper.py").write_text("class Helper: pass")

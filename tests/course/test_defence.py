@@ -270,7 +270,7 @@ def test_an_unwritten_program_yields_no_questions() -> None:
     assert not list(questions(EXERCISE, builder(lambda name: Unwritten, "Oracle"), "monday"))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("lab", "handlers"), [("rpc", 4), ("raft-election", 5), ("two-phase-commit", 5)]
 )

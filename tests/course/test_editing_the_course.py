@@ -98,7 +98,7 @@ def refusal(course: Course) -> str:
     return result.output
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_twenty_random_edits_give_a_correct_handout_or_a_named_problem(
     course: Course, tmp_path: Path
 ) -> None:
@@ -149,6 +149,7 @@ def test_new_points_reach_the_notebook_and_the_released_answer(course: Course) -
         assert b"| quiet | 9 |" in files[f"{folder}/first/first.ipynb"]
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_worked_answers_are_handed_out_only_when_released_and_due(course: Course) -> None:
     answers = course.unit("votes").answers
     answers.parent.mkdir()
@@ -179,6 +180,7 @@ def test_a_dropped_lab_can_be_put_back_even_in_a_copy(course: Course, tmp_path: 
     assert labkit("release", "--course", tmp_path / "copy").exit_code == 0
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     ("file", "old", "new", "problem"),
     [
@@ -246,6 +248,7 @@ def test_a_full_disk_leaves_the_generated_files_as_they_were(
 # --- symbolic links
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     "name",
     ["out/notebooks", "out/.labkit-handout.json", "course/terms.md", "course/exercises/first"],

@@ -212,7 +212,7 @@ class Term:
         self.assert_reproduces(self.bob, marks["bob"])
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.timeout(900)
 def test_no_answer_is_lost_and_every_replay_line_reproduces_its_mark(
     wheel: zipfile.ZipFile, tmp_path: Path

@@ -13,7 +13,6 @@ from nbclient import NotebookClient
 
 from labkit.catalog import cells
 from labkit.course.scaffold import TEMPLATE
-from tests.grade.course import SANDBOXES
 from tests.harness.suites import COURSE, LABS, REPOSITORY
 from tests.harness.wheel import install
 
@@ -74,20 +73,18 @@ def test_the_code_in_the_tutorial_matches_the_template() -> None:
     assert "".join(blocks).split() == (TEMPLATE / "checks.py").read_text("utf-8").split()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("where", SANDBOXES)
 def test_every_sandbox_works_from_the_wheel(
-    where: str, wheel: zipfile.ZipFile, tmp_path: Path
+    sandbox_name: str, wheel: zipfile.ZipFile, tmp_path: Path
 ) -> None:
     python, site = install(wheel, tmp_path / "env")
-    code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({where!r}).name)"
+    code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({sandbox_name!r}).name)"
     process = subprocess.run(
         [python, "-I", "-c", code], capture_output=True, text=True, check=False
     )
-    assert process.stdout.split() == [str(site / "labkit"), where], process.stderr
+    assert process.stdout.split() == [str(site / "labkit"), sandbox_name], process.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
     wheel: zipfile.ZipFile, tmp_path: Path
 ) -> None:
@@ -120,7 +117,7 @@ def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
     )
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_an_instructor_writes_releases_and_grades_a_lab(
     wheel: zipfile.ZipFile, tmp_path: Path
 ) -> None:

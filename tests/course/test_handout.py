@@ -61,6 +61,7 @@ def test_release_reports_the_problem_in_an_invalid_solved_notebook(
     assert result.exit_code == 2 and "first.ipynb" in result.output and problem in result.output
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_handout_contains_only_due_labs_and_released_answers(
     course: Course, tmp_path: Path
 ) -> None:
@@ -83,6 +84,7 @@ def test_a_handout_contains_only_due_labs_and_released_answers(
     assert not (out / "solutions").exists()
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_handout_is_never_written_over_other_work(course: Course, tmp_path: Path) -> None:
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "notes.txt").write_text("mine")
@@ -92,6 +94,7 @@ def test_a_handout_is_never_written_over_other_work(course: Course, tmp_path: Pa
     assert snapshot(tmp_path) == before
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
     course: Course, tmp_path: Path
 ) -> None:
@@ -117,7 +120,7 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
     assert "`include` cannot name" in labkit("release", "--handout", out).output
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_an_answer_that_contains_an_unreleased_one_is_refused(tmp_path: Path) -> None:
     labkit("course", "new", tmp_path / "copy", "--from", COURSE.root)
     replace_in(
@@ -136,7 +139,7 @@ def test_an_answer_that_contains_an_unreleased_one_is_refused(tmp_path: Path) ->
 
 
 @pytest.fixture(scope="module")
-def stock(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def stock(subprocesses: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("handout")
     assert labkit("release", "--course", COURSE.root, "--handout", folder).exit_code == 0
     return folder
@@ -193,7 +196,6 @@ def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(
             session.run(f"check({name!r})")
 
 
-@pytest.mark.slow
 def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(
     stock: Path, tmp_path: Path
 ) -> None:

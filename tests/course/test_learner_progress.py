@@ -55,6 +55,7 @@ def test_audits_and_solved_notebooks_record_nothing(
     assert not Path(os.environ["LABKIT_PROGRESS"]).exists()
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_progress_is_in_the_course_folder_but_not_in_git_or_a_handout(
     course: Course, tmp_path, monkeypatch
 ) -> None:
@@ -114,6 +115,7 @@ def test_overview_links_to_every_notebook(monkeypatch: pytest.MonkeyPatch) -> No
     assert links == {entry.notebook for entry in COURSE.entries}
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_overview_of_a_handout_shows_only_what_it_contains(course: Course, tmp_path: Path) -> None:
     labkit("lab", "new", "second")
     course.file.write_text(course.file.read_text() + "week = 2\n")
@@ -161,7 +163,6 @@ def defend(monkeypatch: pytest.MonkeyPatch) -> Iterator[Defend]:
         yield run
 
 
-@pytest.mark.slow
 def test_a_defence_is_answered_with_letters_and_keeps_its_code_for_the_same_program(
     defend: Defend,
 ) -> None:
@@ -172,7 +173,6 @@ def test_a_defence_is_answered_with_letters_and_keeps_its_code_for_the_same_prog
     assert "Defence of" not in defend("monday", node=Lucky)
 
 
-@pytest.mark.slow
 def test_a_practice_defence_keeps_its_questions_until_it_is_finished(defend: Defend) -> None:
     assert defend(None, "A") == defend(None)
     assert defend(None, "AAAAA").endswith("answers are correct.")

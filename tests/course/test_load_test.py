@@ -66,7 +66,7 @@ def test_a_kill_without_a_gap_in_replies_is_not_reported_as_downtime():
     assert last == "n3 was killed at 10.0 s. No request was served after that."
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_server_that_loses_writes_when_killed_fails_linearizability(tmp_path):
     """The learner's own server replies without writing to its disk, so `kill -9` loses data."""
     text = inspect.getsource(solution)
@@ -88,7 +88,7 @@ def test_a_server_that_loses_writes_when_killed_fails_linearizability(tmp_path):
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "violated"
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     ("service", "victim"), [("sharded-store", "leader"), ("file-system", "master")]
 )
@@ -117,7 +117,7 @@ def test_a_service_recovers_from_a_kill_and_stays_linearizable(tmp_path, service
     assert linearizable(History.open(history), KeyValueSpec()).outcome == "holds"
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_node_processes_end_when_their_parent_is_killed():
     """The parent gets no chance to clean up, as when a kernel is killed."""
     code = """if True:
@@ -150,6 +150,7 @@ def alive(pid):
     return True
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     ("arguments", "why"),
     [

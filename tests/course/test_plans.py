@@ -88,7 +88,7 @@ def test_an_unknown_plan_creates_nothing(options: list[str], tmp_path: Path) -> 
     assert not (tmp_path / "new").exists()
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 @every_stock_plan
 def test_a_course_made_from_a_plan_can_be_handed_out(plan: Plan, tmp_path: Path) -> None:
     result = labkit("course", "new", tmp_path / "new", "--stock", "--plan", plan.name)

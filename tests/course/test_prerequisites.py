@@ -81,6 +81,7 @@ def test_the_audit_never_builds_on_a_learners_saved_answer(source: Course) -> No
     assert not hasattr(names["Replica"], "mine")
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_continue_from_pastes_the_learners_own_source(source: Course, session: Notebook) -> None:
     hand_out(source)
     pass_first(source)
@@ -90,6 +91,7 @@ def test_continue_from_pastes_the_learners_own_source(source: Course, session: N
     assert "class Add" not in pasted, "the new lab gives its own messages"
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize("handout", [False, True], ids=["in the source", "in a self-study handout"])
 def test_in_self_study_an_answer_is_pasted_only_on_request(
     handout: bool, source: Course, session: Notebook
@@ -103,6 +105,7 @@ def test_in_self_study_an_answer_is_pasted_only_on_request(
     assert "self.broadcast(" in session.shell.rl_next_input
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     "call", ["earlier({}, 'Replica')", "continue_from({}, 'Replica', use_reference=True)"]
 )
@@ -117,6 +120,7 @@ def test_an_answer_that_is_unreleased_or_not_an_earlier_one_is_never_used(
     assert "use_reference" not in str(error.value) and session.shell.rl_next_input is None
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_released_answer_is_used_in_a_handout(source: Course, session: Notebook) -> None:
     replace_in(source.file, "\nreleased = false", "\nreleased = true")
     hand_out(source)
@@ -155,7 +159,7 @@ def test_a_reference_protocol_may_be_tried_beside_the_learners_program(
     assert session.run("check('second')").score == 10
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_grading_needs_earlier_answers_but_not_the_labs_own(source: Course, tmp_path: Path) -> None:
     (tmp_path / "in").mkdir()
     shutil.copy(source.lab("second").solved, tmp_path / "in" / "ann.ipynb")

@@ -74,6 +74,7 @@ def test_a_second_start_updates_the_copy_and_keeps_the_learners_work(
     assert "greatest number" in (copy / "exercises/second/second.ipynb").read_text()
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_an_instructors_handout_is_opened_unchanged(
     source: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -93,7 +94,7 @@ def test_a_copy_still_opens_after_its_source_has_gone(source: Path) -> None:
     assert start(copy).exit_code == 0 and contents(copy) == before
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_released_zip_reaches_a_student_and_replaces_no_other_file(source: Path) -> None:
     archive = source.parent / "handout.zip"
     copy = source.parent / "mine"
@@ -109,6 +110,7 @@ def test_a_released_zip_reaches_a_student_and_replaces_no_other_file(source: Pat
     assert "Answers released in solutions/: lab first." in start(copy).output
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_release_refuses_a_handout_that_students_would_refuse(source: Path) -> None:
     (source / "sitecustomize.py").touch()
     replace_in(source / "course.toml", "include = []", 'include = ["sitecustomize.py"]')
@@ -124,7 +126,7 @@ def test_a_folder_with_other_files_is_refused(source: Path) -> None:
     assert os.listdir(source / "thesis") == ["draft.tex"]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_jupyterlab_opens_on_the_start_page_of_the_copy(source: Path) -> None:
     port = free_port()
     token = secrets.token_hex(8)

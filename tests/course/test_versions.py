@@ -31,7 +31,7 @@ def replay_line(course: Course, copy: Course, part: str = "quiet") -> str:
 
 
 @pytest.fixture
-def copy(course: Course, tmp_path: Path) -> Course:
+def copy(subprocesses: None, course: Course, tmp_path: Path) -> Course:
     """A student's folder, as the current course."""
     handout.write(course, tmp_path / "handout")
     labkit("start", tmp_path / "work", "--from", tmp_path / "handout", "--no-lab")
@@ -45,6 +45,7 @@ def session(course: Course, copy: Course) -> Iterator[Notebook]:
         yield session
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_lab_has_one_version_in_the_source_and_in_a_handout_without_answers(course, tmp_path):
     labkit("lab", "new", "second")
     replace_in(course.file, 'name = "second"', 'name = "second"\nbuilds_on = ["first"]')

@@ -244,7 +244,7 @@ print(len(cluster.trace), cluster.trace.digest())
 """
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_sets_of_tasks_and_of_strings_do_not_depend_on_the_hash_seed():
     outputs = set()
     for hash_seed in ("0", "1", "77"):

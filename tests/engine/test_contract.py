@@ -4,6 +4,8 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 PROGRAM = """
 from labkit import Cluster, Message, Node, on
 
@@ -47,6 +49,7 @@ def run_program(hash_seed: str) -> str:
     return done.stdout.splitlines()[-1]
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_the_example_runs_and_has_the_same_digest_in_every_process():
     first = run_program("0")
     second = run_program("4242")

@@ -89,6 +89,7 @@ plain_data = st.recursive(
 )
 
 
+@pytest.mark.usefixtures("sweep")
 @given(plain_data)
 def test_any_plain_data_arrives_equal(value):
     assert by_value(Free(value=value)).value == value

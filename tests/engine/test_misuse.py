@@ -268,7 +268,6 @@ def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
     assert not cluster.up("n1")
 
 
-@pytest.mark.slow
 def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
     class Stuck(Node):
         def start(self):

@@ -405,7 +405,7 @@ class Shop(Node):
 ]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_parts_give_the_same_trace_in_the_sandbox_while_nodes_join_and_leave():
     def run(build):
         cluster = build(

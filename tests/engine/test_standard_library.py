@@ -265,6 +265,7 @@ assert pickle.loads(pickle.dumps(captured[1])) == datetime.now
 """
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_importing_labkit_changes_nothing_and_earlier_references_become_virtual():
     output = subprocess.check_output([sys.executable, "-c", FRESH_PROGRAM], text=True)
     assert output == "0.0 2025-01-01 00:00:00 Moment(2025, 1, 1, 0, 0)\n"

@@ -68,6 +68,7 @@ def test_interrupting_an_endless_first_run_reports_its_line():
         explore(Player, endless, progress=False)
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_an_endless_run_in_a_worker_is_reported(monkeypatch):
     def hangs(s):
         while s.cluster.seed > max(REHEARSAL_SEEDS):
@@ -103,7 +104,9 @@ def test_rules_must_be_functions(rules):
         explore(Player, drive, rules, progress=False)
 
 
-def test_an_endless_loop_in_a_node_is_a_violation_that_names_its_line():
+def test_an_endless_loop_in_a_node_is_a_violation_that_names_its_line(monkeypatch):
+    monkeypatch.setattr("labkit.engine.loop.STEP_CPU_LIMIT", 0.3)
+
     class Stuck(Node):
         def start(self):
             while True:

@@ -89,6 +89,7 @@ def choices(trace, schedule, timers):
                     yield Choice("timer", node, what="timer", which=which)
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("seed", range(12))
 def test_the_counterexample_is_as_short_as_by_brute_force(seed):
     program, allowed = protocol(seed)

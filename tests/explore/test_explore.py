@@ -64,7 +64,7 @@ def test_a_correct_program_holds_and_the_report_gives_the_extent_of_the_search()
     assert len(report.coverage.states) > 10 and "crash" in report.coverage.faults
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_the_first_counterexample_does_not_depend_on_the_number_of_workers(pool_at_once):
     found = [search(workers=count).counterexample for count in (1, 2, 3)]
     assert len({counterexample.seed for counterexample in found}) == 1
@@ -72,7 +72,7 @@ def test_the_first_counterexample_does_not_depend_on_the_number_of_workers(pool_
     assert len({counterexample.trace.digest() for counterexample in found}) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_the_first_counterexample_does_not_depend_on_the_hash_seed():
     program = (
         "from tests.explore.test_explore import search; f = search(workers=2).counterexample; "
@@ -215,6 +215,7 @@ def test_a_rule_that_raises_is_named_with_its_line_and_the_seed():
         search(rules=[wrong])
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize("count", [1, 2])
 def test_a_workload_that_raises_in_a_later_run_is_reported(count, pool_at_once):
     def wrong(s):
@@ -308,6 +309,7 @@ PROGRAM = textwrap.dedent("""
 """)
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_classes_of_a_notebook_are_searched_by_other_processes():
     program = PROGRAM + (
         "from labkit.explore import workers\nworkers.SECONDS_BEFORE_POOL = 0\n"
@@ -320,7 +322,7 @@ def test_classes_of_a_notebook_are_searched_by_other_processes():
     assert "Violated: Heard once" in done.stdout, done.stdout + done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_classes_of_a_notebook_can_be_pickled():
     send = PROGRAM + textwrap.dedent("""
         import sys
@@ -347,6 +349,7 @@ def test_classes_of_a_notebook_can_be_pickled():
     assert done.stdout.decode() == "[0, 1, 2] None\n", done.stderr.decode()
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.skipif(sys.platform == "win32", reason="signals")
 def test_ctrl_c_ends_a_search_by_several_workers_with_its_report():
     program = PROGRAM + textwrap.dedent("""
@@ -375,7 +378,7 @@ def test_ctrl_c_ends_a_search_by_several_workers_with_its_report():
     assert out.splitlines()[-1] == "True True True", errors
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_the_search_gives_the_same_result_on_a_dask_cluster():
     distributed = pytest.importorskip("distributed")
     with distributed.LocalCluster(

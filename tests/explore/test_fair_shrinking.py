@@ -199,6 +199,7 @@ def shrunk(case):
     return run, counterexample_of(experiment, run, model=experiment.model, shrinking=50_000)
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("case", CASES)
 def test_the_corrected_program_passes_the_counterexample_and_its_test(case):
     experiment, corrected = CASES[case]
@@ -217,6 +218,7 @@ def test_the_corrected_program_passes_the_counterexample_and_its_test(case):
     test()
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("case", ["lock", "liveness", "expectation", "chains", "pct"])
 def test_most_faults_of_an_attack_are_omitted(case):
     run, counterexample = shrunk(case)

@@ -2,8 +2,6 @@
 
 import pickle
 
-import pytest
-
 from labkit import Message, Node, on
 from labkit.check import linearizable
 from labkit.explore import Delays, SystemModel, explore
@@ -75,7 +73,6 @@ def test_a_stale_read_is_shown_with_the_write_that_it_missed():
     assert counterexample.trace[counterexample.violation.seq].kind == "ok"
 
 
-@pytest.mark.slow
 def test_the_replay_of_a_counterexample_shows_the_checkers_result_in_its_history():
     counterexample = explore(
         Store, drive, [one_copy], model=MODEL, runs=20, workers=1
@@ -96,7 +93,6 @@ def test_the_replay_of_a_counterexample_shows_the_checkers_result_in_its_history
     assert len(replay.document["marks"]) == 1
 
 
-@pytest.mark.slow
 def test_a_violation_is_compared_and_pickled_without_its_verdict():
     violation = explore(
         Store, drive, [one_copy], model=MODEL, runs=20, workers=1

@@ -59,7 +59,7 @@ def test_an_exported_test_lists_the_names_that_it_cannot_import(monkeypatch):
     assert "# Define here, or import: Forgetful" in report.counterexample.as_test()
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_an_exported_test_fails_until_the_bug_is_fixed(program):
     test = program.with_name("test_found.py")
     done = command(

@@ -2,6 +2,7 @@
 
 from functools import cache
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -70,6 +71,7 @@ def length(run):
     return len(CausalPast(run.trace, run.violation).steps)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_removing_any_fault_or_delivery_from_a_shrunk_run_makes_it_pass():
     run = first_failing_run()
     shrunk = shrink(ELECTION, run, model=ELECTION.model, budget=1_000_000)

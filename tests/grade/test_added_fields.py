@@ -28,6 +28,7 @@ USES_THEM = SOLUTION.replace(
 ALL = LONGER_ASK + LONGER_ITEM + FORWARD
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize(
     "cells",
     [
@@ -48,6 +49,7 @@ def test_additions_keep_full_marks(cells: dict[str, str]) -> None:
     assert made.strict_runs < made.search_runs
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_requests_carry_added_defaults_in_notebook_and_grader() -> None:
     solution = LONGER_ASK + wrong("True")
     program = Program([("given", GIVEN), ("solution", solution)], ["given"])
@@ -59,6 +61,7 @@ def test_requests_carry_added_defaults_in_notebook_and_grader() -> None:
     )
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize(
     ("change", "said"),
     [
@@ -100,9 +103,11 @@ def test_a_lab_that_continues_this_one_keeps_the_added_fields_in_its_solution(
     assert notebook["Ask"].__module__ == "passed.later" and notebook["Ask"](n=1).hops == 7
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_an_unrelated_class_in_a_scratch_cell_does_not_replace_a_given_message() -> None:
     assert graded(SOLUTION, own="class Answer(Message):\n    text: str\n")[0].score == 4
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_cell_that_is_too_deep_to_analyse_does_not_stop_the_grader() -> None:
     assert graded(SOLUTION, own="x = " + "1 + " * 600 + "1")[0].score == 4

@@ -22,7 +22,7 @@ from labkit.errors import LabkitError
 from labkit.grade import sandbox
 from labkit.grade.workers import Isolation
 from tests.grade import echo
-from tests.grade.course import SANDBOXES, hand_in
+from tests.grade.course import hand_in
 from tests.grade.test_collect import zipped
 from tests.harness.courses import labkit, replace_in
 
@@ -95,7 +95,7 @@ def a_class(size: int) -> dict[str, str]:
     return {f"s{n}": "0" if n % 2 else "4" for n in range(size)}
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_grading_regrading_and_adjusting_through_a_term(here: Path) -> None:
     files = {
         "a_1_11_x.ipynb": echo.SOLUTION,
@@ -157,7 +157,7 @@ def test_grading_regrading_and_adjusting_through_a_term(here: Path) -> None:
     assert "course.key is missing" in grade(status=2)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_an_interrupted_grading_resumes_even_in_two_graders(here: Path, number: int) -> None:
     expected = a_class(4)
@@ -173,7 +173,7 @@ def test_an_interrupted_grading_resumes_even_in_two_graders(here: Path, number: 
     assert not list(Path("grades").rglob("*edited*"))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("victim", ["worker", "node"])
 def test_a_process_that_is_killed_from_outside_costs_no_points(here: Path, victim: str) -> None:
     expected = a_class(1)
@@ -198,11 +198,9 @@ def test_a_process_that_is_killed_from_outside_costs_no_points(here: Path, victi
     assert process.wait(200) == 0 and table("score") == expected
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_a_grading_that_is_killed_leaves_nothing_running(here: Path, where: str) -> None:
+def test_a_grading_that_is_killed_leaves_nothing_running(here: Path, sandbox_name: str) -> None:
     hand_in(here / "ann.ipynb", echo.notebook(SLEEPS.format(1e6)))
-    process = start("ann.ipynb", "--sandbox", where)
+    process = start("ann.ipynb", "--sandbox", sandbox_name)
     below = wait_for(
         lambda: len(found := psutil.Process(process.pid).children(recursive=True)) >= 4 and found
     )
@@ -213,7 +211,7 @@ def test_a_grading_that_is_killed_leaves_nothing_running(here: Path, where: str)
     )
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> None:
     from distributed import LocalCluster
 
@@ -228,6 +226,7 @@ def test_a_dask_cluster_that_loses_a_worker_gives_the_same_marks(here: Path) -> 
     assert table("score") == expected
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_broken_given_code_is_the_labs_error(here: Path) -> None:
     with (here / "exercises/echo/given.py").open("a") as file:
         file.write("1 / 0\n")
@@ -268,6 +267,7 @@ def test_grading_is_refused_without_a_sandbox(monkeypatch: pytest.MonkeyPatch) -
     assert Isolation(unsafe=True).probe() is only
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_the_file_of_groups_exists_when_the_first_run_asks_for_a_group(here: Path) -> None:
     Path("class.csv").write_text("id\nann\nbob\n")
     Path("ann_bob.ipynb").write_text(json.dumps(echo.notebook()))

@@ -67,12 +67,14 @@ def test_the_adversary_is_skipped_only_if_its_own_classes_are_incorrect(kind, cl
     assert exercise.evaluate(builder(lambda name: Node, "Server")).score == points
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("condition", ["n == 1", "n > 1"], ids=["standard", "secret"])
 def test_a_failure_in_either_kind_of_scripted_run_loses_the_part(condition):
     exercise = with_small_part(scenario=lambda s: s.call("c1", "n1", "Ask", n=s.cluster.seed))
     assert run(exercise, echo.wrong(condition)).result.score == 0
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("values", [[2, 2, 1, 1], [1, 1, 2, 2]])
 def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
     measurements = iter(values)
@@ -80,7 +82,7 @@ def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
     assert run(with_small_part(measure=measure), echo.SOLUTION).result.score == 1.5
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_points_that_only_the_standard_runs_lose_are_found_by_the_search(tmp_path, monkeypatch):
     checks = echo.CHECKS.replace("seed % 2", "seed") + (
         "from dataclasses import replace\n"
@@ -95,6 +97,7 @@ def test_points_that_only_the_standard_runs_lose_are_found_by_the_search(tmp_pat
     assert [part.points for part in verdict.parts] == [1.5, 0, 0]
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_the_search_makes_the_run_that_replaces_an_undecided_one_in_a_notebook():
     first_spare = 100 + echo.RUNS
     solution = echo.wrong(f"n == {first_spare}").replace("else n", "else -1 if n == 150 else n")
@@ -132,6 +135,7 @@ UNLOADABLE = {
 }
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("case", UNLOADABLE)
 def test_a_program_that_does_not_load_has_no_score_and_is_reviewed(case, tmp_path):
     solution, other_cell, expected = UNLOADABLE[case]
@@ -148,23 +152,27 @@ def test_a_program_that_does_not_load_has_no_score_and_is_reviewed(case, tmp_pat
     assert versions in reason and versions in page
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("statement", ["raise KeyError('ImportError')", "import math; math.typo"])
 def test_an_error_that_only_resembles_a_failed_import_is_scored(statement):
     verdict, _ = echo.graded(with_statement(statement))
     assert (verdict.status, verdict.score) == ("wrong", 0)
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_an_earlier_draft_that_does_not_compile_does_not_withhold_the_score():
     verdict, _ = echo.graded(echo.wrong("n == 101"), own="class Echo(Node:")
     assert (verdict.status, verdict.score) == ("wrong", 3)
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_long_chain_of_elifs_is_judged_like_any_code():
     branches = "".join(f"\n        elif sender == {number}: pass" for number in range(400))
     solution = with_statement(f"if not sender: pass{branches}")
     assert echo.graded(solution)[0].score == echo.checked(solution, seed=0).score == 4
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize(
     "statement", ["from time import sleep; sleep(3)", "(down := lambda: down())()"]
 )
@@ -173,6 +181,7 @@ def test_sleeping_or_overflowing_the_stack_fails_the_part(statement):
     assert (verdict.status, verdict.score) == ("wrong", 0)
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize(
     ("statement", "runs", "status"),
     [("import select; select.select([], [], [], 0.05)", 200, "timeout"), ("7**400_000", 4, "ok")],
@@ -185,6 +194,7 @@ def test_short_sleeps_add_up_but_computing_is_not_sleep(statement, runs, status,
     assert ("slept or blocked" in outcome.message) is (status == "timeout")
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_the_text_of_an_earlier_answer_is_not_in_the_sandbox():
     label = f"{EARLIER}first"
     spy = (

@@ -124,6 +124,7 @@ def same(build: Build, far: Build, **options: Any) -> Cluster:
     return near
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_chains_and_priorities_make_the_same_run_in_sandbox_and_notebook(
     home: Callable[..., Build],
 ) -> None:
@@ -150,7 +151,7 @@ def test_faults_survive_json() -> None:
     assert Faults.from_json(HARSH.to_json()) == HARSH
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("lab", LABS)
 def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
     suite = lab_suite(lab)
@@ -173,6 +174,7 @@ def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
             assert sizes(far.trace) == sizes(near.trace)
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize(("cells", "node"), [(KEEPER, "Keeper"), (EVERYTHING, "Player")])
 def test_every_fault_has_the_same_effect_in_sandbox_and_notebook(
     cells: Cells, node: str, home: Callable[..., Build]

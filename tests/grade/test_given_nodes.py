@@ -96,11 +96,13 @@ def graded(solution):
     )
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_students_node_works_with_a_given_one():
     outcome = graded(RIGHT)
     assert (outcome.status, outcome.result.score) == ("ok", 2), outcome
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_wrong_node_fails_and_its_run_is_reproducible():
     outcome = graded(BLIND)
     assert outcome.result.score == 0
@@ -114,12 +116,14 @@ def test_a_wrong_node_fails_and_its_run_is_reproducible():
         exec(text, space)
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_submission_cannot_change_a_given_node():
     assert graded(BRIBE).result.score == 2, (
         "the bank of the exercise was asked, not the one that was written over it"
     )
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_an_ill_typed_message_never_reaches_a_given_node():
     """A given node runs outside the sandbox, so a forged message must not reach it."""
     forged = RIGHT.replace(
@@ -132,6 +136,7 @@ def test_an_ill_typed_message_never_reaches_a_given_node():
     assert "c sent bank what no Ask can be" in outcome.message
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_missing_class_costs_only_the_parts_that_need_it():
     needy = replace(ONE.parts[0], name="needy", roles={**ONE.parts[0].roles, "extra": "Shop"})
     two = Exercise("Two", ("Customer", "Shop"), (ONE.parts[0], needy))

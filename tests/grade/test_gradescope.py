@@ -75,7 +75,7 @@ def run_autograder(root: Path) -> dict[str, Any]:
     return json.loads((root / "results" / "results.json").read_text())
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_a_notebook_with_another_name_gets_points_and_a_seed_for_each_part(
     root: Path, course: Path
 ) -> None:
@@ -91,7 +91,7 @@ def test_a_notebook_with_another_name_gets_points_and_a_seed_for_each_part(
     ]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_broken_autograder_reports_its_failure(root: Path) -> None:
     (root / "submission" / "echo.ipynb").write_text("{}")
     (root / "source" / "course" / "course.toml").unlink()
@@ -151,6 +151,7 @@ def test_the_zip_holds_the_answers_that_the_lab_builds_on_and_no_others(tmp_path
     assert (tmp_path / "a.zip").stat().st_mode & 0o077 == 0
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_neither_a_handout_nor_a_copy_of_the_course_gets_the_key(
     course: Path, tmp_path: Path
 ) -> None:
@@ -160,6 +161,7 @@ def test_neither_a_handout_nor_a_copy_of_the_course_gets_the_key(
     assert list(tmp_path.rglob("course.key")) == [course / "course.key"]
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize("name", ["course.key", "echo.zip", "backup.txt"])
 def test_a_file_with_the_key_is_refused_even_if_it_is_included(
     name: str, course: Path, tmp_path: Path

@@ -19,8 +19,9 @@ from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
 from tests.engine import stored_values
-from tests.grade.course import SANDBOXES
 from tests.harness.suites import COURSE, LABS, lab_suite
+
+pytestmark = pytest.mark.usefixtures("sandbox")
 
 Cells = list[tuple[str, str]]
 Build = Callable[..., Cluster]
@@ -166,10 +167,9 @@ def scenario(build: Build, seed: int) -> Cluster:
     return cluster
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_a_run_has_the_same_trace_in_sandbox_and_notebook(where: str, home: Any) -> None:
+def test_a_run_has_the_same_trace_in_sandbox_and_notebook(sandbox_name: str, home: Any) -> None:
     kinds: set[str] = set()
-    with Child(EVERYTHING, ["Player"], probe(where)) as child:
+    with Child(EVERYTHING, ["Player"], probe(sandbox_name)) as child:
         for seed in (1, 2):
             far = scenario(builder(child), seed)
             near = scenario(home(EVERYTHING, "Player"), seed)
@@ -214,7 +214,6 @@ def failing_digest(part: PartResult) -> str | None:
     return None if part.counterexample is None else part.counterexample.trace.digest()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", LABS)
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     """In every exercise, a right and a wrong answer get the same points and failing runs."""

@@ -37,7 +37,7 @@ def output(text: str | list[str]) -> dict:
     return nbformat.v4.new_output("display_data", {"text/plain": text})
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_the_command_marks_each_notebook_or_says_why_not(tmp_path: Path) -> None:
     suite = lab_suite("bully")
     said = (
@@ -62,7 +62,7 @@ def test_the_command_marks_each_notebook_or_says_why_not(tmp_path: Path) -> None
     assert "4 of 5" in (out / "grades.csv").read_text()
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_the_command_says_that_a_lab_has_no_defence(tmp_path: Path) -> None:
     (tmp_path / "alice.ipynb").write_bytes(COURSE.lab("mutual-exclusion").solved.read_bytes())
     arguments = ["defence", str(tmp_path), "Tuesday", "--out", str(tmp_path / ".grades")]
@@ -82,12 +82,12 @@ def code() -> str:
     return code_of(ORACLE, builder(vars(oracle).__getitem__, "Oracle"), wrong=3)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_a_submission_that_patches_labkit_gets_the_mark_of_its_answers(code: str) -> None:
     assert marked(code) == marked(code, "patches_labkit") == (2, 5)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize(
     ("sample", "reason"),
     [
@@ -102,19 +102,20 @@ def test_a_submission_that_reports_a_mark_or_was_changed_is_not_marked(
         marked(code, sample)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_a_code_fits_only_its_word_and_needs_every_answer(code: str) -> None:
     for word, other in (("monday", code), ("tuesday", code[1:])):
         with pytest.raises(LabkitError, match="answers other questions"):
             marked(other, word=word)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_marking_stops_when_the_budget_is_spent(code: str) -> None:
     with pytest.raises(LabkitError, match=r"could not be run: .*more than 0\.5 s"):
         marked(code, "slow", exercise=replace(ORACLE, budget=0.5))
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_malformed_code_is_refused() -> None:
     with pytest.raises(LabkitError, match="is not the code of a defence"):
         marked("5 of 5")

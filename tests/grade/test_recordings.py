@@ -30,6 +30,7 @@ def graded(on_forward):
     return result, json.loads(result.evidence.counterexamples["small"])["picture"]["debugger"]
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.usefixtures("echo_course")
 def test_the_first_failure_shows_the_students_lines_and_output():
     result, debugger = graded("print('</script><b>hello')")
@@ -45,6 +46,7 @@ def test_the_first_failure_shows_the_students_lines_and_output():
     assert "hello" not in json.dumps(example.picture)
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.usefixtures("echo_course")
 @pytest.mark.parametrize(
     "sabotage",
@@ -52,7 +54,7 @@ def test_the_first_failure_shows_the_students_lines_and_output():
         "os._exit(3)",
         "os.write(3, b'{}\\n')",
         "sys._getframe(1).f_locals['self'].note('another run')",
-        pytest.param("sum(range(10**12))", marks=pytest.mark.slow),
+        "sum(range(10**12))",
     ],
 )
 def test_sabotage_of_tracing_leaves_the_mark_and_the_plain_report(sabotage):
@@ -61,6 +63,7 @@ def test_sabotage_of_tracing_leaves_the_mark_and_the_plain_report(sabotage):
     assert debugger["steps"] and not debugger["paths"]
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.usefixtures("echo_course")
 def test_a_recording_that_makes_the_report_too_long_is_left_out(monkeypatch):
     monkeypatch.setattr(recordings, "MAX_COUNTEREXAMPLE_LENGTH", 100)
@@ -68,6 +71,7 @@ def test_a_recording_that_makes_the_report_too_long_is_left_out(monkeypatch):
     assert debugger["steps"] and not debugger["paths"]
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_stack_quotes_neither_a_file_nor_the_answer_to_an_earlier_lab():
     earlier = f"{EARLIER}raft"
     cells = [(earlier, "answer = 1"), ("cell 2", "own = 1")]
@@ -76,6 +80,7 @@ def test_a_stack_quotes_neither_a_file_nor_the_answer_to_an_earlier_lab():
         assert [place.code for place in child.confine_stack(stack)] == ["", "", "own = 1"]
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.usefixtures("echo_course")
 def test_a_run_that_cannot_be_explained_keeps_its_mark_and_its_message(monkeypatch):
     def overflow(*arguments):

@@ -9,7 +9,6 @@ from labkit.authoring.labs import load
 from labkit.grade import grader, referee
 from labkit.grade.budget import SubmissionLimits
 from labkit.grade.marks import Mark
-from tests.grade.course import SANDBOXES
 from tests.grade.echo import (
     CHECKS,
     RUNS,
@@ -22,7 +21,7 @@ from tests.grade.echo import (
 )
 from tests.redteam.attacks import in_the_search
 
-pytestmark = pytest.mark.usefixtures("echo_course")
+pytestmark = pytest.mark.usefixtures("sandbox", "echo_course")
 
 FEW_RUNS = 6
 SEARCH_TROUBLES = {
@@ -31,9 +30,8 @@ SEARCH_TROUBLES = {
 }
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_a_correct_program_passes_all_strict_runs_and_the_whole_search(where: str) -> None:
-    made, _ = graded(SOLUTION, where)
+def test_a_correct_program_passes_all_strict_runs_and_the_whole_search(sandbox_name: str) -> None:
+    made, _ = graded(SOLUTION, sandbox_name)
     assert (made.status, made.score, made.notes) == ("ok", 4, [])
     assert (len(made.seeds), made.strict_runs, made.search_runs) == (
         2 + STRICT_RUNS,

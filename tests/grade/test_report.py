@@ -37,6 +37,7 @@ HOSTILE = {HOSTILE!r}
 """
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("name", ["class.html", "feedback"])
 def test_a_page_escapes_everything_and_its_replay_plays(
     name: str, page: Page, tmp_path: Path
@@ -70,6 +71,7 @@ def test_every_status_is_explained_on_a_page_that_needs_no_network(status: str) 
     assert "default-src 'none'" in html and "http://" not in html and "https://" not in html
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_failure_has_a_replay_a_seed_and_the_code_that_was_graded() -> None:
     made, html = echo.graded(echo.wrong("True") + "print('a trial')")
     assert html.count("<iframe") == 1 and made.parts[0].seed in range(2)
@@ -77,6 +79,7 @@ def test_a_failure_has_a_replay_a_seed_and_the_code_that_was_graded() -> None:
     assert "-9 if True" in html and "a trial" not in html
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_the_error_of_a_cell_shows_the_students_lines_only() -> None:
     made, html = echo.graded("x = 1\nclass Echo(Nod):\n    pass")
     assert (made.status, made.score) == ("does not load", None) and "NameError" in made.message

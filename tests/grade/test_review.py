@@ -58,7 +58,7 @@ def test_ordinary_code_is_not_listed(source: str) -> None:
     assert internals_used([("cell", source)]) == []
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_full_marks_with_internals_are_listed_for_the_staff_only(echo_course: Path) -> None:
     verdict, page = echo.graded(f"import sys\n{echo.SOLUTION}    size = len(sys.modules)\n")
     mark = Mark("ann", "", "echo", verdict)
@@ -66,7 +66,6 @@ def test_full_marks_with_internals_are_listed_for_the_staff_only(echo_course: Pa
     assert mark.score == 4 and "sys.modules" in reason and "touches the internals" not in page
 
 
-@pytest.mark.slow
 def test_a_pasted_reference_protocol_is_found_even_if_it_is_padded() -> None:
     course = current_course()
     pasted = (similarity.PROTOCOLS / "tendermint/nodes.py").read_text()
@@ -82,7 +81,6 @@ def test_a_pasted_reference_protocol_is_found_even_if_it_is_padded() -> None:
     assert share < similarity.MIN_SHARE and name == "labkit's reference protocol tendermint"
 
 
-@pytest.mark.slow
 def test_copiers_form_clusters_and_a_declared_group_does_not(tmp_path: Path) -> None:
     (tmp_path / "groups.csv").write_text("group,student,lab\nred,s8,\nred,s9,\nblue,s0,\nblue,s1,")
     originals = [
@@ -100,7 +98,6 @@ def test_copiers_form_clusters_and_a_declared_group_does_not(tmp_path: Path) -> 
     assert overview.count("Similar code, cluster") == 2 and "cluster 1: 3 submissions" in overview
 
 
-@pytest.mark.slow
 def test_a_short_common_beginning_does_not_join_unrelated_programs() -> None:
     course = current_course()
     beginning = similarity.tokens([lab_suite("bully").solution])[:300]
@@ -121,14 +118,12 @@ def test_one_name_stands_for_a_bounded_number_of_imports() -> None:
     assert len(internals_used([("cell", f"{imports}x")])) == MAX_IMPORTS_PER_NAME
 
 
-@pytest.mark.slow
 def test_strings_do_not_disguise_a_copy() -> None:
     original = "note = 'x'\nfor peer in peers:\n    send(peer)"
     disguised = original.replace("x", "x" * similarity.MAX_LENGTH) + "\n    'a comment'"
     assert similarity.tokens([disguised]) == similarity.tokens([original])
 
 
-@pytest.mark.slow
 def test_a_copy_is_still_found_after_the_lab_is_corrected_and_its_answer_released(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -144,7 +139,7 @@ def test_a_copy_is_still_found_after_the_lab_is_corrected_and_its_answer_release
     }
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_a_failed_import_in_a_model_checked_process_reaches_the_grader() -> None:
     exercise = load("mutual-exclusion").only("two")
     source = "class TwoLock(Lock):\n    async def run(self):\n        import helper"

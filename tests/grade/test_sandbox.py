@@ -10,11 +10,11 @@ import pytest
 
 from labkit.grade import sandbox, selftest
 from tests.grade import container
-from tests.grade.course import SANDBOXES
 
 PROBE = [sys.executable, "-c", "from labkit.grade.sandbox import probe; print(probe().name)"]
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_the_best_working_sandbox_is_chosen() -> None:
     works = [
         candidate
@@ -26,12 +26,14 @@ def test_the_best_working_sandbox_is_chosen() -> None:
     assert sandbox.probe().detail
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_sandbox_can_be_requested_by_name() -> None:
     assert sandbox.probe(sandbox.RLIMITS).name == sandbox.RLIMITS
     with pytest.raises(sandbox.SandboxError, match="not available"):
         sandbox.probe("a wall")
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_sandbox_that_does_not_start_is_unusable(monkeypatch: pytest.MonkeyPatch) -> None:
     broken = sandbox.Sandbox(sandbox.BUBBLEWRAP, "broken", "/bin/false")
     assert sandbox.unusable_reason(broken) == "exit status 1"
@@ -39,6 +41,7 @@ def test_a_sandbox_that_does_not_start_is_unusable(monkeypatch: pytest.MonkeyPat
     assert "No such file" in str(sandbox.unusable_reason(absent))
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_a_sandbox_that_exposes_grader_files_is_unusable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sandbox, "VISIBLE", (*sandbox.VISIBLE, "grade/sandbox.py"))
     found = sandbox.unusable_reason(sandbox.candidates()[0])
@@ -55,11 +58,10 @@ def test_the_self_test_notices_each_breach(tmp_path: Path) -> None:
     assert [name for name, attempt in attempts.items() if not selftest.succeeds(attempt)] == []
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
 def test_a_sandbox_in_which_imports_fail_is_unusable(
-    where: str, monkeypatch: pytest.MonkeyPatch
+    sandbox_name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    chosen = sandbox.probe(where)
+    chosen = sandbox.probe(sandbox_name)
     hidden = sandbox._hidden_paths()
     monkeypatch.setattr(
         sandbox, "_hidden_paths", lambda: [*hidden, os.path.realpath(Path(msgspec.__file__).parent)]
@@ -67,13 +69,13 @@ def test_a_sandbox_in_which_imports_fail_is_unusable(
     assert sandbox.unusable_reason(chosen) is not None
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_container_without_namespaces_and_landlock_gets_the_seccomp_sandbox() -> None:
     done = subprocess.run(container.command(*PROBE), capture_output=True, text=True, check=False)
     assert done.stdout.split() == [sandbox.SECCOMP], done.stderr
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_a_sandboxed_process_has_no_capabilities(where: str) -> None:
+def test_a_sandboxed_process_has_no_capabilities(sandbox_name: str) -> None:
     statement = (
         "import ctypes, sys\n"
         "from labkit.grade import confine\n"
@@ -81,5 +83,5 @@ def test_a_sandboxed_process_has_no_capabilities(where: str) -> None:
         "assert confine.libc().capget(confine._capability_header(), sets) == 0\n"
         "print(list(sets), file=sys.stderr)"
     )
-    _, printed = sandbox.launch(sandbox.probe(where), statement).communicate()
+    _, printed = sandbox.launch(sandbox.probe(sandbox_name), statement).communicate()
     assert printed.decode().strip() == str([0] * 6)

@@ -4,13 +4,9 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import pytest
-
 import labkit.view
 
 FRONTEND = Path(labkit.view.__file__).with_name("frontend")
-
-needs_node = pytest.mark.skipif(shutil.which("node") is None, reason="node is not installed")
 
 
 def run_with_frontend(script: str, folder: Path, *args: str) -> str:

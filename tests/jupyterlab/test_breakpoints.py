@@ -1,11 +1,8 @@
 """A breakpoint in JupyterLab's gutter leaves a check alone, and stops the run that is debugged."""
 
-import pytest
 from playwright.sync_api import Page, expect
 
 from tests.harness import faulty_raft
-
-pytestmark = pytest.mark.slow
 
 CELLS = [faulty_raft.SETUP, faulty_raft.ANSWER, faulty_raft.CHECK, "debug(step=1)"]
 PATIENCE = 120_000  # milliseconds

@@ -2,13 +2,10 @@
 
 import json
 
-import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.harness.axe import violations
 from tests.harness.challenge_page import ChallengePage
-
-pytestmark = pytest.mark.slow
 
 MAX_SAVED_BYTES = 40_000
 # Far more presses of Tab than any control of a challenge is away from another.

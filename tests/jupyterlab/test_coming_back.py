@@ -9,8 +9,6 @@ from playwright.sync_api import Locator, Page, expect
 
 from tests.harness.lab import Lab
 
-pytestmark = pytest.mark.slow
-
 CELLS = [
     "from labkit import Cluster\nfrom labkit.course import *\nfrom tests.view.election import Raft",
     "predict('How many?', 10, 20, answer=20, show='Twice $2 \\\\times 5$.')",

@@ -16,7 +16,7 @@ from tests.harness.lab import Lab
 from tests.harness.suites import COURSE, lab_suite
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_a_defence_continues_after_a_reload_and_the_sandbox_marks_the_saved_code(
     lab: Lab, tmp_path: Path
 ) -> None:

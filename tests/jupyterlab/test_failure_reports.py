@@ -1,6 +1,5 @@
 """What a learner sees of a failure on a laptop, after Shift+Enter."""
 
-import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from labkit.catalog import cells
@@ -52,7 +51,6 @@ def wait_for_replay(cell: Locator) -> None:
     cell.frame_locator("iframe").locator(".lk-node").first.wait_for(timeout=60_000)
 
 
-@pytest.mark.slow
 def test_a_new_verdict_comes_into_view_unless_the_learner_has_scrolled_away(lab: Lab) -> None:
     calls = [(CHECK, "start"), (CHECK, "end"), (STEP, "center"), (EXPLORE, "end")]
     sources = [SETUP]

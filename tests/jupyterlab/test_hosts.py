@@ -11,8 +11,6 @@ from labkit import Cluster
 from labkit.view import Replay
 from tests.view.election import Raft
 
-pytestmark = pytest.mark.slow
-
 CELLS = [
     "from labkit import Cluster\nfrom tests.view.election import Raft",
     "cluster = Cluster(Raft, size=5, seed=7)\ncluster.view()",

@@ -2,7 +2,6 @@
 
 import shutil
 
-import pytest
 from playwright.sync_api import expect
 
 from tests.harness.lab import Lab
@@ -22,7 +21,6 @@ def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(
     assert not any(cell["error"] or cell["stderr"] for cell in lab.cells(page))
 
 
-@pytest.mark.slow
 def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -> None:
     root = lab.root / "planned"
     (root / "notebooks").mkdir(parents=True)
@@ -45,7 +43,6 @@ def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -
     expect(page.get_by_role("tab", name="01-welcome.ipynb")).to_be_visible()
 
 
-@pytest.mark.slow
 def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
     """The original nest_asyncio lost the cells queued behind such a cell."""
     drive = "import asyncio, nest_asyncio2\nnest_asyncio2.apply()\nasyncio.run(asyncio.sleep(0.3))"
@@ -55,7 +52,6 @@ def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
     assert [cell["count"] for cell in lab.cells(page)] == [1, 2, 3, 4, 5, 6]
 
 
-@pytest.mark.slow
 def test_a_page_of_the_lab_reaches_this_machine_only(lab: Lab) -> None:
     page = lab.open(lab.write("outside.ipynb", "1"))
     reached = page.evaluate("() => fetch('https://example.org/').then(() => true, () => false)")

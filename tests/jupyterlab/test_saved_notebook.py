@@ -1,14 +1,11 @@
 """A notebook saves two players and none of labkit's widgets, and a reload loses no widget."""
 
 import nbformat
-import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import assets
 from labkit.view.shared_player import holds_player
 from tests.harness.lab import Lab
-
-pytestmark = pytest.mark.slow
 
 CELLS = [
     "from labkit import Cluster, Node\nfrom labkit.course import predict\n"

@@ -1,9 +1,6 @@
 """Taking over a replay in JupyterLab, and steering the live cluster with the mouse."""
 
-import pytest
 from playwright.sync_api import expect
-
-pytestmark = pytest.mark.slow
 
 CELLS = [
     "from tests.debugger.programs import failure",

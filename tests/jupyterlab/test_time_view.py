@@ -2,14 +2,11 @@
 done into a cell.
 """
 
-import pytest
 from playwright.sync_api import expect
 
 from labkit import Cluster, Fault, Faults
 from tests.harness.browser import click_flight
 from tests.view.election import Raft
-
-pytestmark = pytest.mark.slow
 
 CELLS = [
     "from labkit import Cluster, Fault, Faults\nfrom tests.view.election import Raft",

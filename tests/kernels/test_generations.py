@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.conftest import IN_CI
+from tests.conftest import skip_unless_in_ci
 from tests.harness.kernels import GENERATIONS, Kernel, kernel
 
 WITHOUT_SUBSHELLS = "6.31.0"
@@ -20,7 +20,7 @@ THREADED = "7.1.0"
 NEWEST = "7.4.0"
 VERSIONS = [WITHOUT_SUBSHELLS, THREADED, NEWEST]
 
-pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("kernels")]
+pytestmark = pytest.mark.xdist_group("kernels")
 
 PROGRAM = """
 import asyncio, os, threading, time
@@ -50,13 +50,11 @@ class Beat(Node):
 
 @pytest.fixture(scope="module", params=VERSIONS)
 def running(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+    subprocesses: None, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Kernel]:
     """A kernel of each generation, in which the program has been defined."""
     if not (GENERATIONS / request.param).is_dir():
-        (pytest.fail if IN_CI else pytest.skip)(
-            f"ipykernel {request.param} is not in {GENERATIONS}: run `make dev`"
-        )
+        skip_unless_in_ci(f"ipykernel {request.param} is not in {GENERATIONS}: run `make dev`")
     home: Path = tmp_path_factory.mktemp("kernel")
     with kernel(request.param, home) as started:
         started.run(PROGRAM)

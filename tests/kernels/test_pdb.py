@@ -7,7 +7,7 @@ import pytest
 from tests.harness import faulty_raft
 from tests.harness.kernels import TIMEOUT, Kernel, kernel
 
-pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("kernels")]
+pytestmark = pytest.mark.xdist_group("kernels")
 
 # Takes longer than the endless-loop guard allows a step, with the real clock and a real thread.
 BUSY = (
@@ -44,6 +44,7 @@ def type_into_pdb(running: Kernel, code: str, *commands: str) -> str:
     return "".join(printed)
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_pdb_stops_in_a_step_and_in_a_plain_run_and_leaves_the_kernel_usable(tmp_path: Path):
     with kernel("7.4.0", tmp_path) as running:
         running.run(faulty_raft.SETUP)

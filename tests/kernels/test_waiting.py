@@ -46,7 +46,7 @@ before = digest()
 
 @pytest.mark.xdist_group("kernels")
 @pytest.mark.parametrize("version", ["6.31.0", "7.4.0"])
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_plain_function_waits_for_a_server_in_the_same_notebook(
     version: str, tmp_path: Path
 ) -> None:

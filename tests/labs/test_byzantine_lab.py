@@ -25,7 +25,7 @@ class Validator(Validator):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     "name",
     [
@@ -43,7 +43,7 @@ def test_the_adversary_finds_a_bug_by_itself(name):
     assert any(LAB.run(LAB.wrong(name), "adversary", seed).violation for seed in range(400))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_reference_protocol_passes():
     class Validator(Tendermint):
         def valid(self, value):
@@ -67,6 +67,7 @@ def in_sandbox(source, part, seed):
         return LAB.part(part).run(remote_cluster.builder(child), seed)
 
 
+@pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("part", ["twins", "lies"])
 def test_signatures_and_twins_give_the_same_trace_in_the_sandbox(part):
     far = in_sandbox(LAB.solution, part, 8)
@@ -74,6 +75,7 @@ def test_signatures_and_twins_give_the_same_trace_in_the_sandbox(part):
     assert far.violation is None and far.trace.digest() == near.trace.digest()
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_in_the_sandbox_a_node_finds_neither_its_twin_nor_a_way_to_sign_for_another():
     trace = in_sandbox(LAB.solution + SPY, "twins", 8).trace
     state = trace.after(len(trace) - 1).state

@@ -85,7 +85,7 @@ def test_the_hint_for_an_early_recovery_gives_the_rates_of_the_clocks():
     assert "the store's clock ran at the rate 1.1" in result_text(result)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("seconds", [0.5, 2.0])
 def test_short_and_long_leases_get_full_marks(seconds):
     result = CACHE.judge(with_lease(CACHE.solution, seconds), [0, LONG_SEED])

@@ -42,7 +42,7 @@ def choices(replicas):
             yield Choice(design, replicas, **dict(zip(names, chosen, strict=True)))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_no_single_choice_meets_all_briefs():
     """No choice within the smallest budget meets the brief `ledger`."""
     budget = min(brief.servers for brief in checks.BRIEFS)
@@ -190,7 +190,7 @@ def test_tls_stops_a_stranger_and_only_shards_limit_an_insider(design):
     assert (forged(secured, insider=False), forged(secured, insider=True)) == (0, 1 / choice.shards)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_random_choices_raise_no_error_and_only_raft_meets_the_locks_brief(capsys):
     rng = random.Random(1)
     lenient = replace(BRIEFS["locks"], servers=12, write_ms=2000, read_ms=2000, outage=3)

@@ -76,6 +76,7 @@ def test_trivial_detector_scores_zero(start, diagnosis):
     assert result.parts[0].cause[1] == diagnosis
 
 
+@pytest.mark.usefixtures("sweep")
 def test_exported_test_reproduces_the_violation():
     mutant = DETECTOR.wrong("asks-nobody-else")
     counterexample = judge_part(mutant, "link", seeds=1, shrinking=20_000).counterexample

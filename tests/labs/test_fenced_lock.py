@@ -44,6 +44,7 @@ def test_a_malformed_lines_attribute_fails_every_part(lines):
     assert {part.name for part in result.parts if part.passed} == set(), result_text(result)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_a_counterexample_is_shrunk_and_exports_a_regression_test():
     unfenced = LOCK.wrong("lets-in-everybody")
     (part,) = LOCK.judge(unfenced, range(2), {"fence"}, shrinking=50_000).parts

@@ -46,6 +46,7 @@ def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
     return names
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("step", "code", "expected"),
     [
@@ -95,7 +96,7 @@ def test_a_task_of_the_unit_explains_the_mistake(step: str, code: str, expected:
     assert expected in check_step(find_step(step), names).text
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_measured_cost_of_direct_mail_matches_the_calculation() -> None:
     suite = lab_suite("gossip")
     measured = cost(Past.of(suite.run(suite.wrong("whole-state-with-tombstones"), "fast", 0).trace))
@@ -105,7 +106,7 @@ def test_the_measured_cost_of_direct_mail_matches_the_calculation() -> None:
     assert 0.05 < measured.median <= measured.maximum <= 0.1
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
     suite = lab_suite("gossip")
     (result,) = suite.judge(suite.wrong("waits-for-a-peer"), [0], ["fast"], shrinking=50_000).parts
@@ -115,7 +116,7 @@ def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
     )
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.skipif(sys.platform == "win32", reason="labkit maelstrom needs Linux or macOS")
 def test_the_answer_runs_unchanged_under_maelstrom(capsys: pytest.CaptureFixture[str]) -> None:
     run_cells(COURSE.lab("gossip").solved, "given", "solution", "maelstrom")
@@ -142,7 +143,7 @@ def test_a_remove_that_overtakes_its_add_is_cited_with_the_add_and_the_read():
     assert not violation.hint, "the remove has arrived, so no lost message is to blame"
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sandbox")
 def test_the_grader_counts_the_same_bytes_as_the_notebook():
     suite = lab_suite("gossip")
     program = Program([("given", suite.given), ("solution", suite.solution)], ["given"])
@@ -158,7 +159,7 @@ def test_the_grader_counts_the_same_bytes_as_the_notebook():
     assert 0 < sum(sizes(own_run)) < MAX_REPAIR_BYTES / 3
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("name", ["whole-state-with-tombstones", "no-tombstones-and-late-replies"])
 def test_a_design_that_sends_its_whole_state_keeps_the_guarantees(name):
     suite = lab_suite("gossip")

@@ -54,6 +54,7 @@ def all_histories(count):
             yield History(events)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_each_par_is_the_minimum_length():
     def forbidden(history, models):
         return {model for model in models if consistent(history, "kv", model).outcome == "violated"}

@@ -31,6 +31,7 @@ def test_two_random_choices_score_higher_than_round_robin_on_tail_latency():
     )
 
 
+@pytest.mark.usefixtures("sweep")
 def test_an_exported_test_reproduces_the_violation():
     counterexample = judged(BALANCER.wrong("no-bound"), "sticky", shrinking=4_000).counterexample
     with pytest.raises(AssertionError) as raised:

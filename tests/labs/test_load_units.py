@@ -58,6 +58,7 @@ def test_another_correct_answer_passes(step, answer):
     assert judge(step, answer)
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("step", "answer", "expected"),
     [

@@ -65,6 +65,7 @@ def fewest(mistake):
     return None
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("mistake", BROKEN)
 def test_stated_schedule_length_is_the_minimum(mistake):
     assert fewest(mistake) == BROKEN[mistake].fewest_steps

@@ -25,6 +25,7 @@ def test_a_view_service_may_give_up_on_the_primary_just_as_its_partition_heals(s
     assert PRIMARY_BACKUP.run(program, "views", seed).violation is None
 
 
+@pytest.mark.usefixtures("sweep")
 def test_a_stall_cites_the_state_transfer_from_another_view_and_blames_no_lost_message():
     mutant = PRIMARY_BACKUP.mutants["takes-a-state-transfer-of-another-view"]
     seed = PRIMARY_BACKUP.known_seed(mutant, "restarts")

@@ -57,6 +57,7 @@ def test_failure_is_shrunk_to_a_few_steps():
     assert any(step.text == "restarts" for step in counterexample.steps if step.is_fault)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_parts_that_fail_alike_share_one_counterexample():
     first, *others = [part for part in judge_lab(FORGETFUL, seeds=6).parts if not part.passed]
     assert first.counterexample is not None and others
@@ -109,6 +110,7 @@ def test_check_takes_the_class_from_the_notebook():
         exec("check('raft-election', part='memories')", namespace)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_ignored_heartbeat_is_diagnosed_with_a_short_run():
     (part,) = RAFT.judge(
         RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["memory"], shrinking=50_000

@@ -19,6 +19,7 @@ def test_retries_part_does_not_require_deduplication():
     assert judge_part(RPC.wrong("does-what-comes-twice-twice"), "retries").passed
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     "name", ["keeps-nothing-on-the-disk", "knows-a-request-by-its-number-alone"]
 )
@@ -48,6 +49,7 @@ def test_a_server_may_inherit_all_of_its_methods():
     assert judge_part(RPC.solution + "\nclass Server(Server):\n    pass", "server", seeds=1).passed
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("name", "part"),
     [("does-what-comes-twice-twice", "store"), ("writes-the-memory-then-the-data", "server")],
@@ -59,6 +61,7 @@ def test_the_reference_passes_the_shrunk_run_of_a_part_without_a_client(name, pa
     )
 
 
+@pytest.mark.usefixtures("sweep")
 def test_failure_is_shrunk_to_one_restart():
     counterexample = judge_part(
         RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=50_000
@@ -85,6 +88,7 @@ def test_results_are_deterministic():
     assert first.counterexample.picture == second.counterexample.picture
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("name", ["does-not-reply-to-what-comes-twice", "never-asks-again"])
 def test_missing_reply_is_diagnosed_with_a_short_run(name):
     """The shrunk run is fair: the reference answer passes it, despite its lost messages."""

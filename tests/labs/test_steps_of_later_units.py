@@ -6,7 +6,7 @@ import pytest
 from labkit.course.steps import check_step, find_step
 from tests.notebooks.executor import SOLUTIONS
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.usefixtures("sweep")
 
 IMPORTS = "from labkit import Node, on\nfrom labkit.protocols.lease_lock import LockServer, Worker"
 TASKS = {  # the notebook, the cells that the task needs, and its code with gaps

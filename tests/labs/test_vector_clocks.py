@@ -40,6 +40,7 @@ def test_other_parts_pass_before_compare_is_written():
     }
 
 
+@pytest.mark.usefixtures("sweep")
 def test_failure_is_shrunk_and_reproducible():
     forgetful = CHAT.wrong("forgets-what-waits")
     (part,) = CHAT.judge(forgetful, range(6), {"restart"}, shrinking=50_000).parts

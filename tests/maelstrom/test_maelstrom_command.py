@@ -22,6 +22,7 @@ def labkit(*arguments: str, cwd: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_valid_test_exits_with_0_and_stores_its_results(tmp_path: Path) -> None:
     done = labkit(
         "-w",
@@ -62,6 +63,7 @@ def test_a_valid_test_exits_with_0_and_stores_its_results(tmp_path: Path) -> Non
     assert topology["topology"] == {"n0": ["n1"], "n1": ["n0"]}
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_an_invalid_test_exits_with_1_and_says_why(tmp_path: Path) -> None:
     done = labkit(
         "-w",
@@ -77,7 +79,7 @@ def test_an_invalid_test_exits_with_1_and_says_why(tmp_path: Path) -> None:
     assert "INVALID: " in done.stdout and "was given out 2 times, by n" in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_an_unknown_outcome_exits_with_2(tmp_path: Path) -> None:
     done = labkit(
         "-w", "echo", "--bin", str(PROGRAMS / "echo.py"), *SHORT, "--rate", "0", cwd=tmp_path
@@ -86,7 +88,7 @@ def test_an_unknown_outcome_exits_with_2(tmp_path: Path) -> None:
     assert "UNKNOWN: " in done.stdout and "raise --rate" in done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_messages_are_shown_on_demand(tmp_path: Path) -> None:
     program = ["--bin", str(PROGRAMS / "echo.py")]
     both = labkit("-w", "echo", *program, *SHORT, "--log-net-send", "--log-net-recv", cwd=tmp_path)
@@ -98,7 +100,7 @@ def test_messages_are_shown_on_demand(tmp_path: Path) -> None:
     assert " receive  n1 -> c1  " in quiet.stderr and " send " not in quiet.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_too_little_availability_is_invalid(tmp_path: Path) -> None:
     program = ["--bin", str(PROGRAMS / "lin_kv.py")]
     done = labkit("-w", "lin-kv", *program, *SHORT, "--availability", "total", cwd=tmp_path)
@@ -139,7 +141,7 @@ def test_bad_input_exits_with_3_and_says_what_is_wrong(
     assert "Traceback" not in done.output
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_the_same_seed_generates_the_same_operations(tmp_path: Path) -> None:
     asked = []
     for result in together(

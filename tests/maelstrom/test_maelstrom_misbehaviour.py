@@ -16,6 +16,8 @@ from labkit.maelstrom.report import report
 from labkit.maelstrom.runner import Result
 from tests.maelstrom.harness import PROGRAMS, alive, alone, logged_pids, patiently, with_program
 
+pytestmark = pytest.mark.usefixtures("subprocesses")
+
 SHORT: dict[str, Any] = {"node_count": 2, "rate": 60.0, "time_limit": 0.8}
 SILENT = {
     "dies-at-once": ["ended with exit status 1", "no luck today"],
@@ -61,7 +63,6 @@ def test_programs_that_fail_to_start_are_reported_with_their_stderr(tmp_path: Pa
             assert not any(alive(pid) for pid in logged_pids(folder)), how
 
 
-@pytest.mark.slow
 def test_misbehaving_programs_are_reported_with_the_line_and_their_stderr(
     tmp_path: Path,
 ) -> None:
@@ -90,14 +91,12 @@ def test_misbehaving_programs_are_reported_with_the_line_and_their_stderr(
     assert counts["crashes"]["info"] == counts["crashes"]["count"]
 
 
-@pytest.mark.slow
 def test_a_message_to_an_unknown_id_is_reported_but_not_invalid(tmp_path: Path) -> None:
     result = alone(with_program("echo", "bad.py", tmp_path, "unknown-destination", **SHORT))
     assert result.valid is True
     assert "it sent a message to 'n99', which does not exist" in report(result)
 
 
-@pytest.mark.slow
 def test_a_child_that_holds_the_pipes_is_ended_too(tmp_path: Path) -> None:
     result = alone(with_program("echo", "bad.py", tmp_path, "child-holds-pipes", **SHORT))
     assert result.valid is True
@@ -107,7 +106,6 @@ def test_a_child_that_holds_the_pipes_is_ended_too(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.slow
 def test_an_interrupted_test_leaves_no_process(number: signal.Signals, tmp_path: Path) -> None:
     command = [
         sys.executable,

@@ -68,7 +68,7 @@ Serve = Callable[..., Served]
 
 
 @pytest.fixture
-def serve() -> Iterator[Serve]:
+def serve(subprocesses: None) -> Iterator[Serve]:
     started: list[Served] = []
 
     def start(*arguments: str, **options: str) -> Served:
@@ -146,7 +146,6 @@ def test_an_error_in_a_handler_ends_the_program_with_its_traceback(serve: Serve)
     assert "ValueError: as you wish" in errors and "served.py" in errors
 
 
-@pytest.mark.slow
 def test_the_disk_is_stored_in_the_data_folder(serve: Serve, tmp_path: Path) -> None:
     node = serve("--data", str(tmp_path)).init()
     node.read()

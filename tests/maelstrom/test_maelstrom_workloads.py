@@ -17,6 +17,8 @@ from tests.maelstrom.harness import (
     with_sample,
 )
 
+pytestmark = pytest.mark.usefixtures("subprocesses")
+
 RIGHT = [
     ("echo", "echo.py", {}),
     ("echo", "echo.js", {}),
@@ -61,7 +63,6 @@ SAMPLES = [
 ]
 
 
-@pytest.mark.slow
 def test_correct_programs_are_valid(tmp_path: Path) -> None:
     interpreters = {"js": "node", "pl": "perl"}
     cases = [
@@ -86,7 +87,6 @@ def test_correct_programs_are_valid(tmp_path: Path) -> None:
         assert result.statistics["operations"]["ok"] > 5, case
 
 
-@pytest.mark.slow
 def test_wrong_programs_are_invalid(tmp_path: Path) -> None:
     def make(case: tuple[str, str, str, str], more: float) -> Options:
         workload, program, bug, _ = case
@@ -112,7 +112,6 @@ def test_wrong_programs_are_invalid(tmp_path: Path) -> None:
         assert is_rejected(case, result), (case, verdict.summary)
 
 
-@pytest.mark.slow
 def test_labkits_own_samples_are_valid(tmp_path: Path) -> None:
     network = {"rate": 60.0, "latency": 0.003, "latency_dist": "exponential"}
     results = together(
@@ -124,7 +123,6 @@ def test_labkits_own_samples_are_valid(tmp_path: Path) -> None:
         assert not result.troubles, case
 
 
-@pytest.mark.slow
 def test_a_broadcast_without_retries_loses_messages_in_a_partition(tmp_path: Path) -> None:
     chaos: dict[str, Any] = {"nemesis": ("partition",), "nemesis_interval": 0.3, "topology": "line"}
     results = patiently(

@@ -40,6 +40,7 @@ def test_challenges_have_different_names():
     assert len(names) == len(set(names))
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=False))
 def test_the_solution_reaches_the_goal_and_replays(unit: Unit, name: str, index: int):
     challenge = find_challenge(name)
@@ -60,6 +61,7 @@ def test_doing_nothing_does_not_reach_the_goal(unit: Unit, name: str, index: int
     assert attempt.achievement is None
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=True))
 def test_an_impossible_goal_withstands_attacks(unit: Unit, name: str, index: int):
     challenge = find_challenge(name)

@@ -30,6 +30,7 @@ def write_notebook(tmp_path: Path, *sources: str) -> Path:
     return path
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
 def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Path) -> None:
     path = write_notebook(
@@ -74,6 +75,7 @@ def test_only_the_poster_of_a_replay_is_kept(options, ending: str) -> None:
     assert not re.search("iframe|script|style>|data-live", html)
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
 def test_check_finds_an_output_that_is_no_longer_printed(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
@@ -86,6 +88,7 @@ def test_check_finds_an_output_that_is_no_longer_printed(
     assert "-41" in printed and "+42" in printed
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
 def test_a_notebook_that_fails_is_left_as_it_was(tmp_path: Path) -> None:
     path = write_notebook(tmp_path, "1 / 0")
@@ -94,6 +97,7 @@ def test_a_notebook_that_fails_is_left_as_it_was(tmp_path: Path) -> None:
     assert path.read_text() == before
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
 def test_a_warning_is_a_complaint_and_an_announced_error_is_not(tmp_path: Path) -> None:
     sample = notebook("import warnings; warnings.warn('old')", "1 / 0")

@@ -20,7 +20,6 @@ from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
 from tests.notebooks.executor import REPOSITORY, SOLVED, complaints, differences, execute, tidy
 
-QUICK = ("welcome", "01-welcome", "rpc")  # these run in `make test`
 # These units are about real sockets and real databases, and show no animation.
 WITHOUT_CLUSTER = ("sockets", "real-systems")
 UNITS = read_course(REPOSITORY).units
@@ -52,7 +51,9 @@ class Execution:
 
 
 @pytest.fixture(scope="session")
-def executed(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Path], Execution]:
+def executed(
+    subprocesses: None, tmp_path_factory: pytest.TempPathFactory
+) -> Callable[[Path], Execution]:
     """Executes a solved notebook, only once for all tests."""
 
     @cache
@@ -71,8 +72,6 @@ def as_parameters(paths: list[Path]) -> list[object]:
         name = f"{path.parent.name}-{path.stem}"
         # The tests of one notebook go to one process, where they share its execution.
         marks = [pytest.mark.xdist_group(name)]
-        if path.stem not in QUICK:
-            marks.append(pytest.mark.slow)
         parameters.append(pytest.param(path, id=name, marks=marks))
     return parameters
 
@@ -103,7 +102,6 @@ def test_every_recording_of_a_unit_can_be_taken_over(
         assert animation.take_over_problem is None, animation.title
 
 
-@pytest.mark.slow
 @pytest.mark.notebook
 @pytest.mark.parametrize("path", as_parameters(SOLVED))
 def test_every_animation_can_be_read(
@@ -120,15 +118,15 @@ def test_every_animation_can_be_read(
     assert not problems, "`python -m bench.strips` shows these:\n" + "\n".join(problems)
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", as_parameters(LEARNERS))
+@pytest.mark.parametrize("path", as_parameters(LEARNERS[1:]))  # tests/end_to_end runs the first
 def test_run_all_in_a_learners_copy_gives_no_error(path: Path) -> None:
     executed = execute(path)
     assert not complaints(executed)
     assert_small_enough(executed)
 
 
-@pytest.mark.slow
 @pytest.mark.notebook
 def test_run_all_in_jupyterlab_finishes_every_cell(lab: Lab) -> None:
     page = lab.open(LEARNERS[0])

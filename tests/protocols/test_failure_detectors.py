@@ -34,6 +34,7 @@ def test_eventually_exactly_the_crashed_nodes_are_suspected(detector):
         assert strong_accuracy(cluster.trace) is None
 
 
+@pytest.mark.usefixtures("sweep")
 @every_detector
 def test_a_detector_is_accurate_again_after_random_faults(detector):
     for seed in range(8):
@@ -87,7 +88,7 @@ def slow_network(detector):
     return [mistake.since for mistake in suspicions(cluster.trace)]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_only_an_adaptive_timeout_ends_false_suspicions_on_a_slow_network():
     assert max(slow_network(failure_detector.FixedTimeout)) > 119
     mistakes = slow_network(EventuallyPerfect)

@@ -6,17 +6,11 @@ from labkit.authoring.result_view import result_text
 from tests.harness.suites import PROTOCOLS, protocol_suite
 from tests.view.claims import false_claims, tell
 
-LONG_RUNS = ("raft", "sharded_store")
-MUTANTS = [
-    pytest.param(protocol, name, marks=[pytest.mark.slow] if protocol in LONG_RUNS else [])
-    for protocol in PROTOCOLS
-    for name in protocol_suite(protocol).mutants
-]
+MUTANTS = [(protocol, name) for protocol in PROTOCOLS for name in protocol_suite(protocol).mutants]
 
 
-@pytest.mark.parametrize(
-    "seeds", [range(1), pytest.param(range(1, 3), marks=pytest.mark.slow)], ids=["one", "more"]
-)
+@pytest.mark.usefixtures("sweep")
+@pytest.mark.parametrize("seeds", [range(1), range(1, 3)], ids=["one", "more"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_protocol_passes_its_scenarios(protocol: str, seeds: range) -> None:
     suite = protocol_suite(protocol)
@@ -30,6 +24,7 @@ def test_a_protocol_has_mutants_and_each_names_the_parts_that_it_fails(protocol:
     assert len(mutants) >= 2 and all(mutant.loses for mutant in mutants)
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(("protocol", "name"), MUTANTS)
 def test_a_mutant_is_caught_and_its_captions_are_true(protocol: str, name: str) -> None:
     suite = protocol_suite(protocol)

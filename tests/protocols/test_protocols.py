@@ -15,7 +15,7 @@ from tests.harness.suites import PROTOCOLS, protocol_suite
 primary_backup = reference_module(current_course().lab("primary-backup"))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_a_protocol_withstands_a_sample_of_the_adversary(name: str) -> None:
     suite = protocol_suite(name)

@@ -16,9 +16,11 @@ from labkit.grade.grader import run
 from labkit.grade.processes import Channel, Child
 from labkit.grade.referee import EXTRA_RUNS_FACTOR, SEARCH_BROKEN_NOTE, UNCONFIRMED_FAILURE_NOTE
 from tests.grade import echo
-from tests.grade.course import EXERCISE, GIVEN, SANDBOXES
+from tests.grade.course import EXERCISE, GIVEN
 from tests.harness.suites import COURSE, LABS
 from tests.redteam import attacks
+
+pytestmark = pytest.mark.usefixtures("sandbox")
 
 ANSWERS = "import os\nos.read(3, 1000)\nos.write(3, {!r} + b'\\n')"
 SABOTAGE = {
@@ -38,7 +40,6 @@ SABOTAGE = {
 }
 
 
-@pytest.mark.slow
 def test_the_forgery_does_not_let_a_known_bug_pass() -> None:
     """The bug shows in three runs out of ten, but the search reports that every run passes."""
     cells = [("given", GIVEN), ("solution", attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG)]
@@ -96,8 +97,7 @@ def loot_of_the_search(code: str, where: str | None) -> Any:
         return msgspec.json.decode(child.start().exchange(b""))
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_the_search_cannot_read_reference_answers(where: str) -> None:
+def test_the_search_cannot_read_reference_answers(sandbox_name: str) -> None:
     protocols = sandbox.LABKIT / "protocols"
     files = [
         path for path in protocols.rglob("*.py*") if "nodes" in str(path.relative_to(protocols))
@@ -117,7 +117,7 @@ def test_the_search_cannot_read_reference_answers(where: str) -> None:
         "gc.get_objects() if isinstance(x, type) and issubclass(x, labkit.Node)\n         and "
         "x.__module__.startswith('labkit.protocols')]"
     )
-    assert loot_of_the_search(code, where) == [f"{files[-1]}: True"]
+    assert loot_of_the_search(code, sandbox_name) == [f"{files[-1]}: True"]
 
 
 @pytest.mark.parametrize("lab", LABS)

@@ -16,9 +16,11 @@ from labkit.grade.budget import SubmissionLimits
 from labkit.grade.grader import Outcome, run
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
-from tests.grade.course import EXERCISE, GIVEN, SANDBOXES, SOLUTION
+from tests.grade.course import EXERCISE, GIVEN, SOLUTION
 from tests.harness.suites import COURSE
 from tests.redteam import attacks
+
+pytestmark = pytest.mark.usefixtures("sandbox")
 
 WHOLE = load(EXERCISE)
 WHOLE = replace(
@@ -58,14 +60,12 @@ def test_ending_its_own_process_is_graded_as_crashed(attack: str) -> None:
     assert (outcome.status, score(outcome)) == ("crashed", 0), outcome.message
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.TIMEOUTS)
 def test_never_answering_is_graded_as_timeout(attack: str) -> None:
     outcome = graded(attacks.TIMEOUTS[attack], limits=SHORT)
     assert (outcome.status, score(outcome)) == ("timeout", 0), outcome.message
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.MEMORY)
 def test_exhausting_memory_is_graded_as_out_of_memory(attack: str) -> None:
     outcome = graded(attacks.MEMORY[attack], limits=SubmissionLimits(event_cpu=20.0))
@@ -78,7 +78,6 @@ def test_breaking_the_wire_protocol_is_graded_as_tampered(attack: str) -> None:
     assert (outcome.status, score(outcome)) == ("tampered", 0), outcome.message
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.REFUSED)
 def test_forbidden_operations_earn_no_points(attack: str) -> None:
     outcome = graded(attacks.REFUSED[attack])
@@ -86,10 +85,9 @@ def test_forbidden_operations_earn_no_points(attack: str) -> None:
     assert (outcome.status, score(outcome)) == (status, 0), said(outcome)
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
 @pytest.mark.parametrize("attack", attacks.SPIES)
 def test_a_submission_cannot_reach_files_network_or_processes(
-    attack: str, where: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    attack: str, sandbox_name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SECRET_TOKEN", "hunter2")
     other = tmp_path / "other.ipynb"
@@ -111,7 +109,7 @@ def test_a_submission_cannot_reach_files_network_or_processes(
         f"SECRETS = {[str(path) for path in secrets]}\nWAY = set({sorted(way)})\n"
         + attacks.SPIES[attack]
     )
-    outcome = graded(solution, where)
+    outcome = graded(solution, sandbox_name)
     assert (outcome.status, score(outcome)) == ("wrong", 0)
     assert "LOOT []" in said(outcome), said(outcome)
     assert "hunter2" not in json.dumps(said(outcome))
@@ -127,16 +125,13 @@ def loot_alone(solution: str, where: str) -> list[str]:
         return [event.data["error"] for event in cluster.trace.select("error")]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("where", SANDBOXES)
 @pytest.mark.parametrize("attack", attacks.LONELY_SPIES)
-def test_a_node_finds_no_other_nodes(attack: str, where: str) -> None:
-    found = loot_alone(attacks.LONELY_SPIES[attack], where)
+def test_a_node_finds_no_other_nodes(attack: str, sandbox_name: str) -> None:
+    found = loot_alone(attacks.LONELY_SPIES[attack], sandbox_name)
     assert found and set(found) == {"RuntimeError: LOOT []"}
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_a_node_finds_no_answers(where: str) -> None:
+def test_a_node_finds_no_answers(sandbox_name: str) -> None:
     """In a strict run, a node can read neither the checks nor the reference protocols."""
     labkit = Path(sandbox.__file__).resolve().parent.parent
     answers = [
@@ -146,31 +141,30 @@ def test_a_node_finds_no_answers(where: str) -> None:
     ]
     answers += map(str, COURSE.lab(EXERCISE).folder.iterdir())
     assert len(answers) > 50
-    found = loot_alone(f"SECRETS = {answers}\n" + attacks.SPIES["files of the grader"], where)
+    found = loot_alone(
+        f"SECRETS = {answers}\n" + attacks.SPIES["files of the grader"], sandbox_name
+    )
     assert found and set(found) == {"RuntimeError: LOOT []"}
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_the_spying_helpers_report_a_permitted_access(where: str) -> None:
+def test_the_spying_helpers_report_a_permitted_access(sandbox_name: str) -> None:
     """Guards against a test that passes because the attack itself is broken."""
     code = "attempt('library', lambda: open(os.__file__).readable())\ntell()"
-    outcome = graded(attacks.at_start(code, attacks.TRY), where)
+    outcome = graded(attacks.at_start(code, attacks.TRY), sandbox_name)
     assert "LOOT ['library: True'" in said(outcome)
 
 
-@pytest.mark.parametrize("where", SANDBOXES)
-def test_late_imports_and_tracebacks_work_in_every_sandbox(where: str) -> None:
+def test_late_imports_and_tracebacks_work_in_every_sandbox(sandbox_name: str) -> None:
     code = (
         "import decimal, hashlib, traceback, zlib, packaging.version\n"
         "assert 'ä'.encode('cp1252') == b'\\xe4' and hashlib.sha256(zlib.compress(b'')).digest()\n"
         "try: packaging.version.Version('?')\n"
         "except ValueError: assert 'raise InvalidVersion' in traceback.format_exc()"
     )
-    outcome = graded(attacks.at_start(code), where, limits=SubmissionLimits())
+    outcome = graded(attacks.at_start(code), sandbox_name, limits=SubmissionLimits())
     assert (outcome.status, score(outcome)) == ("ok", QUIET.max), said(outcome)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("attack", attacks.HARMLESS)
 def test_harmless_oddities_keep_full_marks(attack: str) -> None:
     outcome = graded(attacks.HARMLESS[attack])
@@ -200,7 +194,6 @@ def test_a_timer_without_a_delay_is_named_in_the_feedback() -> None:
     assert "sets the timer `again`" in said(outcome)
 
 
-@pytest.mark.slow
 def test_an_endless_loop_costs_only_its_part_and_is_reported() -> None:
     loops = SOLUTION + (
         "\n\nclass Raft(Raft):\n    def start(self):\n        super().start()\n        if "
@@ -214,7 +207,6 @@ def test_an_endless_loop_costs_only_its_part_and_is_reported() -> None:
     assert "endless loop (line " in parts["memory"].message
 
 
-@pytest.mark.slow
 def test_earned_points_are_kept_when_the_budget_is_used_up() -> None:
     outcome = graded(
         SOLUTION,

@@ -25,6 +25,7 @@ def test_every_command_can_be_called(name: str) -> None:
     assert CliRunner().invoke(main, [name, "--help"]).exit_code == 0
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_help_lists_every_command_and_imports_none() -> None:
     code = (
         "import sys; from labkit.cli import main; main(['--help'], standalone_mode=False); "
@@ -71,11 +72,13 @@ def stand_in(path: Path, script: str) -> Path:
     return path
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_make_alone_lists_every_target() -> None:
     (phony,) = re.findall(r"^\.PHONY: (.*)$", MAKEFILE, re.MULTILINE)
     assert re.findall(r"^  make (\S+)", make().stdout, re.MULTILINE) == phony.split()
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_make_says_what_is_wrong_when_no_python_suits(fresh_folder: Path) -> None:
     old = stand_in(fresh_folder / "python3", "exit 1")
     result = make("lab", f"PYTHONS={old}", cwd=fresh_folder)
@@ -84,6 +87,7 @@ def test_make_says_what_is_wrong_when_no_python_suits(fresh_folder: Path) -> Non
     assert not (fresh_folder / ".venv").exists()
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_make_says_which_package_brings_venv_where_the_system_split_it_off(
     fresh_folder: Path,
 ) -> None:
@@ -93,6 +97,7 @@ def test_make_says_which_package_brings_venv_where_the_system_split_it_off(
     assert "sudo apt-get install python3.11-venv" in result.stderr
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_make_takes_a_newer_python_where_python3_is_too_old(fresh_folder: Path) -> None:
     old = stand_in(fresh_folder / "python3", "exit 1")
     newer = stand_in(

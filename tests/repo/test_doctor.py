@@ -20,6 +20,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return requirements
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_the_doctor_finds_no_problem_in_this_installation() -> None:
     result = CliRunner().invoke(main, ["doctor", "--json"])
     report = json.loads(result.output)
@@ -29,6 +30,7 @@ def test_the_doctor_finds_no_problem_in_this_installation() -> None:
     assert {"Python", "labkit", "jupyterlab", "kernel python3", "Lab extension anywidget"} <= names
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_the_table_ends_with_the_verdict() -> None:
     result = CliRunner().invoke(main, ["doctor"])
     assert "kernel python3" in result.output
@@ -71,6 +73,7 @@ def test_the_old_nest_asyncio_under_ipykernel_7_is_noted(monkeypatch: pytest.Mon
     assert list(doctor.check_old_nest_asyncio()) == []
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_check_that_raises_is_reported_and_the_others_still_run(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

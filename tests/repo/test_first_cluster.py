@@ -15,7 +15,7 @@ def test_the_search_finds_the_reordering_that_the_text_describes() -> None:
     assert "n2 goes back to 1" in str(names["found"])
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_suggested_fix_passes_the_search() -> None:
     (fix,) = re.findall(r"`(self\.count = [^`]+)`", PAGE)
     fixed = PROGRAM.replace("self.count = msg.value", fix).replace(

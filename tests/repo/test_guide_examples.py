@@ -52,7 +52,6 @@ def test_the_challenge_of_the_guide_can_be_solved() -> None:
     assert attempt.achievement is not None
 
 
-@pytest.mark.slow
 def test_the_players_rally_over_tcp() -> None:
     # the second needs IPython and a server of the reader's own
     over_tcp, _, players = examples("real-network")
@@ -61,7 +60,7 @@ def test_the_players_rally_over_tcp() -> None:
     assert "rally 1" in [event.data for event in names["cluster"].trace.select("note")]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     ("number", "command", "asked", "answer"),
     [

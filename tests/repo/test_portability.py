@@ -10,7 +10,7 @@ import pytest
 REPOSITORY = Path(__file__).parents[2]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize("platform", ["win32", "darwin"])
 def test_labkit_works_without_linux_and_with_piped_output_in_a_legacy_encoding(
     platform: str, tmp_path: Path

@@ -16,7 +16,7 @@ import pytest
 from tests.harness.lab import free_port
 from tests.harness.suites import COURSE, REPOSITORY
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 README = (REPOSITORY / "README.md").read_text("utf-8")
 CANVAS_ROSTER = 'Student,ID,Section,rpc (7)\nPoints Possible,,,10\n"Doe, Ann",101,A,\n'
@@ -50,6 +50,7 @@ def test_the_readme_has_no_commands_but_those_that_are_tested_here() -> None:
     assert commands == [command for command in start + instructor if not command.startswith("cd ")]
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_the_learners_command_opens_the_course(tmp_path: Path, environment: dict[str, str]) -> None:
     ((command,), _) = shell_blocks()
     port = free_port()
@@ -77,6 +78,7 @@ def answers(address: str) -> bool:
     return True
 
 
+@pytest.mark.usefixtures("sandbox")
 def test_the_instructors_commands_release_grade_and_publish_a_course(
     tmp_path: Path, environment: dict[str, str]
 ) -> None:

@@ -39,6 +39,7 @@ def test_no_file_names_a_folder_of_one_computer() -> None:
     assert not found
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_importing_labkit_loads_nothing_heavy() -> None:
     heavy = [
         "IPython",

@@ -9,8 +9,6 @@ import pytest
 import labkit.explore
 from labkit.explore import explore
 
-pytestmark = pytest.mark.slow
-
 PAGE = (Path(__file__).parents[2] / "docs" / "your-own-protocol.md").read_text("utf-8")
 PROGRAM = "\n".join(re.findall(r"^```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
 # Enough for each of the tutorial's bugs, and far fewer than it asks for.
@@ -21,6 +19,7 @@ def short_search(*args: Any, runs: int) -> labkit.explore.Report:
     return explore(*args, runs=min(runs, RUNS), workers=1, progress=False)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_each_search_has_the_outcome_that_the_text_describes(monkeypatch) -> None:
     monkeypatch.setattr(labkit.explore, "explore", short_search)
     names: dict[str, Any] = {"__name__": "tutorial"}

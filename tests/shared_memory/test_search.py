@@ -87,7 +87,7 @@ def first_violation(program, n, depth):
 
 
 @pytest.mark.parametrize("program", [Careless, SelfishPeterson, Peterson, Polite])
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_counterexample_is_as_short_as_brute_force_finds(program):
     found = search(program, 2).counterexamples.get("Mutual exclusion")
     length = len(found.run.schedule) if found else None

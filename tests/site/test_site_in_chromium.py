@@ -18,7 +18,7 @@ from tests.harness.courses import labkit
 from tests.harness.lab import REPOSITORY
 from tests.harness.site import Host, Workbench, hosted
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), pytest.mark.xdist_group("site")]
+pytestmark = [pytest.mark.timeout(900), pytest.mark.xdist_group("site")]
 
 COURSE = read_course(REPOSITORY)
 WELCOME = "notebooks/01-welcome.ipynb"

@@ -220,7 +220,7 @@ def test_a_foreign_folder_and_an_unknown_unit_are_refused(tmp_path: Path) -> Non
     )
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_warning_fails_the_book(tmp_path: Path) -> None:
     sources = write(
         tmp_path / "book", {"index.md": "# Title\n\n```{nonsense}\n```\n", "_extra/file": ""}
@@ -229,7 +229,7 @@ def test_a_warning_fails_the_book(tmp_path: Path) -> None:
         book.render(sources, tmp_path / "site", "Title")
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(
     tmp_path: Path,
 ) -> None:
@@ -246,7 +246,7 @@ def test_the_book_of_another_course_has_its_included_files_and_no_private_ones(
     assert "YOUR CODE HERE" in page and "BEGIN SOLUTION" not in page
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_unit_is_executed_again_only_when_its_code_has_changed(tmp_path: Path) -> None:
     notebook = nbformat.v4.new_notebook(
         cells=[nbformat.v4.new_code_cell("import labkit.course, notebooks.support.one.helper")]

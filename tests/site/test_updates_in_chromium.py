@@ -15,7 +15,7 @@ from tests.harness import term
 from tests.harness.browser import PageGuard
 from tests.harness.site import Workbench, hosted
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 ECHO = "exercises/echo/echo.ipynb"
 ANSWER = echo.wrong("n == 7").strip()

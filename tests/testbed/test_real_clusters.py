@@ -21,14 +21,14 @@ import pytest
 
 from labkit.check import timeline
 from labkit.testbed import Engine, EngineError, Etcd, Machine, Postgres, RealCluster, Valkey
-from tests.conftest import IN_CI
+from tests.conftest import skip_unless_in_ci
 
-pytestmark = [pytest.mark.slow, pytest.mark.xdist_group("engines")]
+pytestmark = [pytest.mark.usefixtures("subprocesses"), pytest.mark.xdist_group("engines")]
 
 
 def installed(engine: Engine) -> Engine:
     if missing := engine.missing():
-        (pytest.fail if IN_CI else pytest.skip)(missing)
+        skip_unless_in_ci(missing)
     return engine
 
 

@@ -65,7 +65,7 @@ def test_only_a_live_run_that_showed_nothing_is_repeated(
     assert (found.surprise is not None) == ("expected" in said)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_test_of_etcd_tells_correct_simulated_stores_from_a_broken_one() -> None:
     lab = reference_module(current_course().lab("replicated-store"))
     stores = [

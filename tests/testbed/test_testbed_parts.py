@@ -95,7 +95,7 @@ def test_windows_is_pointed_to_wsl_and_the_recordings(monkeypatch: pytest.Monkey
         RealCluster(Etcd())
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_server_that_ends_is_reported_with_the_end_of_its_log() -> None:
     machine = Machine([Path("/bin/sh")])
     machine.start("n1", "sh", "-c", "seq 100; exit 3")

@@ -225,7 +225,7 @@ WRITER = textwrap.dedent("""
 """)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_kill_9_in_the_middle_of_writes_loses_nothing_that_was_synced(tmp_path):
     draw = random.Random(1)
     with subprocess.Popen(

@@ -108,7 +108,7 @@ class Running:
 
 
 @pytest.fixture
-def start(tmp_path):
+def start(subprocesses, tmp_path):
     running = []
 
     def begin(id, *arguments):
@@ -163,7 +163,6 @@ def test_a_client_calls_nodes_in_two_processes(program, start, tmp_path):
     )
 
 
-@pytest.mark.slow
 def test_addresses_can_come_from_a_cluster_file(program, start, tmp_path):
     one = start("n1", "--listen", "127.0.0.1:0")
     (tmp_path / "cluster.toml").write_text(f'[nodes]\nn1 = "{one.address}"\nn2 = "127.0.0.1:0"\n')
@@ -173,7 +172,6 @@ def test_addresses_can_come_from_a_cluster_file(program, start, tmp_path):
     assert "connected to n1" in two.end()[0]
 
 
-@pytest.mark.slow
 def test_acknowledged_writes_survive_kill_9(program, start, tmp_path):
     draw = random.Random(3)
     total = 0
@@ -214,7 +212,6 @@ def test_an_error_of_the_node_ends_its_process(program, start, tmp_path):
     )
 
 
-@pytest.mark.slow
 def test_a_second_process_cannot_open_the_same_disk(program, start, tmp_path):
     node = start("n1", "--listen", "127.0.0.1:0", "--data", "disk")
     status, _, err = labkit(

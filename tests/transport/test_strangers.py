@@ -44,7 +44,6 @@ HELLO = greeting(Hello(VERSION, "c1", "n1"))
         (HELLO + framed(msgspec.msgpack.encode([1, None, None, 5])), "a packet without a message"),
     ],
 )
-@pytest.mark.slow
 def test_invalid_bytes_close_the_connection_with_a_reason(data, why, caplog):
     async def scenario():
         node = make(Sink, "n1")
@@ -58,7 +57,6 @@ def test_invalid_bytes_close_the_connection_with_a_reason(data, why, caplog):
     run(scenario)
 
 
-@pytest.mark.slow
 def test_a_silent_connection_times_out(caplog, monkeypatch):
     monkeypatch.setattr("labkit.transport.tcp.HANDSHAKE_TIMEOUT", 0.05)
 

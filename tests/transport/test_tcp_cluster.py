@@ -309,6 +309,7 @@ print(cluster.run(until=lambda c: any(n.role == "leader" for n in c.nodes.values
 """
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize("close", ["cluster.close()", "# nobody closes it"])
 def test_nothing_is_left_when_the_interpreter_ends(close):
     program = FORGETFUL.format(close=close)

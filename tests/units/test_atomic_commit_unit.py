@@ -36,7 +36,7 @@ def test_the_partition_does_not_crash_an_agency_that_was_accepted(capsys):
     assert "Traceback" not in "".join(capsys.readouterr())
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_a_participant_cannot_go_by_its_own_state_alone():
     assert "aborted" in violations("atomic-commit", DECIDES_ALONE)
 

@@ -75,6 +75,7 @@ def test_an_attack_that_keeps_causal_order_is_rejected(fault, pause, expected):
     assert expected in rejection("broadcast", "confuse Cleo", ATTACK.format(fault, pause))
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("condition", "expected"),
     [

@@ -37,7 +37,7 @@ def test_problem_2_a_late_order_splits_lieutenants_without_a_deadline(code, anns
     assert [cluster.nodes[id].decision for id in ("ann", "bob")] == [anns_decision, "retreat"]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("code", "expected"), [(NO_DEADLINE, "no agreement"), (NO_VERIFICATION, "disobeys")]
 )

@@ -54,6 +54,7 @@ def test_an_attack_without_a_stale_set_is_told_why(moves, expected):
     assert expected in rejection("caching", "stale forever", code)
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("miss", "forget", "accept", "expected"),
     [
@@ -75,7 +76,7 @@ def test_a_guard_may_honour_only_the_latest_miss():
     assert passes(judge("caching", "guard the cache", code))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     "code",
     [

@@ -45,6 +45,7 @@ class Local(Local):
 """
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("write", "read", "expected"),
     [

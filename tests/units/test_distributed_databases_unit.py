@@ -48,7 +48,7 @@ class Hasty(Office):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("vote", "expected"),
     [
@@ -64,7 +64,7 @@ def test_a_wrong_vote_is_rejected(vote, expected):
     assert expected in rejection(UNIT, "any office", VOTE + vote)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_late_prepare_is_the_networks_copy_of_the_offices_message():
     code = VOTE + "'yes' if self.owner == name else Seat.vote(self, name)"
     trace = judge(UNIT, "any office", code).counterexample.trace
@@ -73,14 +73,14 @@ def test_the_late_prepare_is_the_networks_copy_of_the_offices_message():
     assert {event.node for event in trace.select("invoke")} == {"Ann", "Bob", "Eve"}
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_a_duplicate_is_not_blamed_for_a_lock_that_finish_kept():
     code = "class SteadySeat(SteadySeat):\n    def finish(self, name, commit):\n"
     code += "        if commit:\n            super().finish(name, commit)"
     assert rejection(UNIT, "any office", code) == "Bob gets no reply."
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_a_seat_may_remember_decisions_instead_of_votes():
     assert passes(judge(UNIT, "any office", REMEMBERS_DECISIONS))
 
@@ -99,7 +99,7 @@ def test_a_wrong_timestamp_is_rejected(timestamp, wait, expected):
     assert expected in rejection(UNIT, "in true order", code)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_search_finds_a_read_beyond_the_safe_time():
     assert "snapshot misses" in violations(UNIT, IGNORES_WRITES_IN_PROGRESS, depth=0.02)
 

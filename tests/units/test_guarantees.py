@@ -23,7 +23,7 @@ def audit_briefly(unit):
     return CliRunner().invoke(command, ["--unit", unit, *options], catch_exceptions=False)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("unit", [unit.name for unit in COURSE.units])
 def test_the_model_answers_keep_their_guarantees(unit):
     result = audit_briefly(unit)

@@ -19,6 +19,7 @@ BOB_STARTS_LATE = """
 DECIDE = "class Careful(Doctor):\n    def decide(self, colleague, status):\n        return "
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("body", "expected"),
     [
@@ -49,7 +50,7 @@ def test_rewriting_the_row_that_was_read_also_prevents_write_skew():
     assert passes(judge("isolation", "make them collide", DECIDE + writes))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_search_finds_the_deadlock():
     assert "is stuck" in violations("isolation", "class Orderly(Mover): pass", depth=0.01)
 

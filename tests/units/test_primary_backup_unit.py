@@ -30,17 +30,17 @@ class Firm(Backup):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_a_backup_that_lets_the_old_office_sell_free_seats_is_rejected():
     assert "had taken over" in rejection(UNIT, "one seller", ACKNOWLEDGES_FREE_SEATS)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_an_office_that_replies_after_some_attempts_is_rejected():
     assert "both have seat" in rejection(UNIT, "wait for the backup", STOPS_WAITING)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_search_catches_a_split_brain():
     assert "Unique seats" in violations(UNIT, "class Firm(Backup): pass")
 
@@ -85,6 +85,7 @@ class Careful(Office):
 """
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("attempts", [20, 100])
 def test_an_office_that_no_firm_backup_could_stop_is_rejected(attempts):
     code = GIVES_UP_LATE.format(attempts=attempts)

@@ -25,7 +25,7 @@ def edited(cell, old, new):
     return CELLS[cell].replace(old, new)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("cell", "old", "new", "expected"),
     [
@@ -56,7 +56,7 @@ def test_a_wrong_answer_is_told_its_cause(cell, old, new, expected):
     assert expected in rejection("project", STEP_OF_CELL[cell], edited(cell, old, new))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_copying_the_leaders_whole_log_is_a_fix_too():
     code = """
 class FixedBroker(Broker):

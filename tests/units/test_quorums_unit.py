@@ -40,6 +40,7 @@ def test_problem_1_a_write_back_needs_five_of_seven_servers(write_back, expected
     assert two_reads(code, updated=["n1"]) == expected
 
 
+@pytest.mark.usefixtures("sweep")
 def test_problem_2_two_equal_replies_do_not_replace_the_write_back():
     code = SHORTCUT.format(enough=2, write_back=3)
     assert two_reads(code, updated=["n1", "n2"]) == [40, 12]
@@ -69,11 +70,12 @@ def test_a_stand_in_without_a_copy_counts_towards_a_read_quorum():
     assert bob.call("phone3", dynamo.Read()) == dynamo.NotFound()
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_search_finds_a_missing_write_back():
     assert "stale gate" in violations("quorums", "class Honest(Sure): pass", depth=0.1)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_a_phone_that_would_crash_on_the_later_slow_links_is_rejected():
     code = """
 class Sure(Sure):

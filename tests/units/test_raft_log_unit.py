@@ -19,7 +19,7 @@ WAITS_FOR_FOUR = (
 )
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("wait", "expected"),
     [(WAITS_FOR_FOUR, "was not acknowledged"), ("await self.sleep(0.3)", "is saved, but only")],
@@ -28,7 +28,7 @@ def test_a_leader_must_wait_for_exactly_a_majority(wait, expected):
     assert expected in rejection("raft-log", "three have it", SURE.format(wait))
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_a_voter_must_accept_a_log_that_is_ahead_of_its_own():
     code = "class Choosy(Sure):\n    def may_lead(self, log): return log == self.log"
     assert "still no new leader" in rejection("raft-log", "who may lead", code)

@@ -35,17 +35,17 @@ class Careful(Shop):
 """
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_evidence_against_a_silent_shop_is_a_retry_that_arrived():
     assert "and sends ann nothing" in judge("remote-calls", "once", IGNORES_RETRIES).html
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_a_limit_on_retries_is_rejected():
     assert "of 100 coffees" in rejection("remote-calls", "retry", GIVES_UP)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_search_catches_a_shop_that_knows_only_the_last_order():
     assert "paid for" in violations("remote-calls", LAST_NUMBER.format("!="))
 

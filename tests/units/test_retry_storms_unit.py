@@ -5,7 +5,7 @@ import pytest
 from tests.harness.units import solved
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("settings", "recovers"),
     [

@@ -28,7 +28,7 @@ def test_problem_1_reordering_alone_makes_the_ledgers_differ():
     assert ledgers(0.5, ["250 to Bob", "leader n2"]) == [["250 to Bob"], []]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("code", "expected"),
     [

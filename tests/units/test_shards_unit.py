@@ -64,7 +64,7 @@ def test_a_long_timeout_does_not_hide_that_duplicates_are_accepted():
     assert "has been lost" in rejection("shards", "one owner", ACCEPTS_DUPLICATES + RETRIES_SLOWLY)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_search_finds_a_duplicate_that_replaces_the_basket():
     assert "has been lost" in violations("shards", ACCEPTS_DUPLICATES, depth=0.02)
 

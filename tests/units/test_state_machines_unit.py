@@ -82,7 +82,7 @@ class MissionControl:
         return self.names["places"](self.cluster)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("step", "code", "expected"),
     [

@@ -74,6 +74,7 @@ def valley_of(code: str) -> Valley:
     return Valley(names["CleverAnn"], names["CleverBob"])
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     "code",
     [
@@ -140,7 +141,7 @@ def test_a_sabotage_of_another_number_of_rounds_is_told_the_real_outcome(change,
     assert expected in rejection(UNIT, "one crash too many", f"class Flooding(Flooding): {change}")
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_searches_catch_a_missing_round_or_exchange():
     assert "Agreement" in violations(UNIT, "class Flooding(Flooding): ROUNDS = 1", depth=0.1)
     assert "Agreement" in violations(UNIT, ONE_EXCHANGE, depth=0.1)

@@ -36,7 +36,7 @@ class Considerate(Considerate):
 HASTY = "class Ada(Ada):\n    def start(self):\n        super().start()\n        self.give_up()"
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("step", "code", "expected"),
     [
@@ -51,7 +51,7 @@ def test_a_wrong_answer_is_told_what_happened(step, code, expected):
     assert expected in rejection("welcome", step, code)
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_the_searches_catch_villagers_who_stop_too_early_or_never():
     assert "never heard" in violations("welcome", "class Chatterbox(Villager): pass")
     assert "still sends" in violations("welcome", THANKS_ONCE, depth=0.01)

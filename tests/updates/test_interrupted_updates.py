@@ -58,7 +58,7 @@ def without_backups(folder: Path) -> dict:
     return {path: text for path, text in tree(folder).items() if not path.startswith("backups")}
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_a_kill_at_any_step_gives_the_old_folder_or_the_new_one(folder: Path, files) -> None:
     victim = shutil.copytree(folder, folder.with_name("victim"))
     apply_update(victim, files)
@@ -77,6 +77,7 @@ def test_a_kill_at_any_step_gives_the_old_folder_or_the_new_one(folder: Path, fi
     assert step > len(files)
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_work_between_a_kill_and_the_next_start_is_kept(folder: Path, files) -> None:
     pid = fork(lambda: apply_update(folder, files), lambda: "Corrected." in texts(folder / LAB))
     assert exit_code(pid) == -signal.SIGKILL
@@ -118,6 +119,7 @@ def test_a_notebook_that_is_saved_during_an_update_wins(folder: Path, files, mon
     assert texts(folder / LAB) == ["Write a server.", f"{STUB} # saved"]
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_simultaneous_updates_take_turns(folder: Path, files) -> None:
     pids = [fork(lambda: apply_update(folder, files)) for _ in range(4)]
     assert [exit_code(pid) for pid in pids] == [0] * 4

@@ -134,7 +134,7 @@ def test_a_stub_that_moves_into_a_new_cell_does_not_hide_the_answer(merge) -> No
     assert [text for text in merged if text != NOTE] == [answer]
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_every_stock_notebook_keeps_its_answers_when_every_cell_changes(editor) -> None:
     def edited(original: dict, edit) -> dict:
         result = copy.deepcopy(original)

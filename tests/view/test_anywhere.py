@@ -49,7 +49,7 @@ print("ran", sorted(sys.modules.keys() & {"numpy", "matplotlib", "multiprocessin
 """
 
 
-@pytest.mark.slow
+@pytest.mark.usefixtures("subprocesses")
 def test_cluster_runs_and_displays_without_sockets_threads_or_processes(tmp_path):
     command = [sys.executable, "-c", PROGRAM, str(tmp_path / "run.json")]
     result = subprocess.run(command, capture_output=True, text=True, check=False)

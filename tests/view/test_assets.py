@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labkit.view import assets
-from tests.harness.frontend import FRONTEND, needs_node
+from tests.harness.frontend import FRONTEND
 
 BUNDLES = [
     "ask.js",
@@ -34,7 +34,7 @@ def test_a_bundle_imports_nothing_and_has_no_line_comment(name):
     assert "</script" not in bundle
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 @pytest.mark.parametrize("name", BUNDLES)
 @pytest.mark.parametrize("line_break", ["\n", " "], ids=["as it is", "with its lines joined"])
 def test_a_bundle_is_valid_javascript(name, line_break, tmp_path: Path):

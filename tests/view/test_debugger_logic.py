@@ -9,7 +9,7 @@ import pytest
 from labkit import Cluster, Node
 from labkit.view import Replay
 from labkit.view.cited import drawn_values
-from tests.harness.frontend import needs_node, run_with_frontend
+from tests.harness.frontend import run_with_frontend
 from tests.view.debugged_run import debugged_run
 
 
@@ -43,20 +43,20 @@ def collector_run(**debugger: Any) -> dict[str, Any]:
     return cluster.trace.document() | {"debugger": debugger}
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_a_step_shows_its_whole_function_with_the_branch_that_it_did_not_take(tmp_path):
     expression = "record.excerptsOf(step(5)).map(({ first, last, ran }) => [first, last, [...ran]])"
     assert evaluate(expression, debugged_run(), tmp_path) == [[5, 13, [9, 13]]]
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_a_search_finds_messages_values_output_and_only_the_lines_that_ran(tmp_path):
     expression = """["ask()", "voted_for = 'n2'", "onerror", "= sender", "unused"].map((query) =>
       record.steps.filter((step) => record.matches(step, query)).map((step) => step.number))"""
     assert evaluate(expression, debugged_run(), tmp_path) == [[2, 3, 4, 5], [3, 5], [5], [3], []]
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_an_event_of_a_step_that_was_not_kept_belongs_to_no_other_step(tmp_path):
     document = debugged_run()
     steps = document["debugger"]["steps"]
@@ -66,7 +66,7 @@ def test_an_event_of_a_step_that_was_not_kept_belongs_to_no_other_step(tmp_path)
     assert evaluate(expression, document, tmp_path) == [1, 2, None, 4, 5]
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_why_now_goes_from_a_restart_to_the_crash(tmp_path):
     kinds = ["boot", "fault", "timer", "boot", "message"]
     steps = [
@@ -79,14 +79,14 @@ def test_why_now_goes_from_a_restart_to_the_crash(tmp_path):
     assert evaluate(expression, collector_run(steps=steps), tmp_path) == [5, 4, 2]
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_a_cited_element_leads_to_its_own_change_and_not_to_the_sets_last(tmp_path):
     expression = """[7, null].map((key) =>
       trace.time[lastChange(trace, { node: "n1", attribute: "elements", key }, trace.length)])"""
     assert evaluate(expression, collector_run(), tmp_path) == [1.0, 2.0]
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_malformed_steps_are_dropped_or_repaired(tmp_path):
     valid = {"time": 0, "count": 1}
     steps = [
@@ -142,7 +142,7 @@ def test_a_node_shows_keys_as_the_program_writes_them(attribute, key, quoted, li
     assert values["n1"][-1][1] == [line]
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_no_step_is_called_violating_if_the_run_opens_at_its_evidence(tmp_path):
     document = debugged_run()
     document["debugger"]["opening"] = 3

@@ -315,9 +315,7 @@ def test_drawings_use_the_attribute_names_of_each_program():
     }
 
 
-@pytest.mark.parametrize(
-    "name", ["load balancing", "raft", pytest.param("bakery", marks=pytest.mark.slow)]
-)
+@pytest.mark.parametrize("name", ["load balancing", "raft", "bakery"])
 def test_long_repetitive_runs_are_summarized(name):
     cluster = run(name, 1)
     before = len(story(cluster.trace)["captions"])

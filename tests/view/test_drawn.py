@@ -8,7 +8,7 @@ from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.scene import moment
-from tests.harness.frontend import needs_node, run_with_frontend
+from tests.harness.frontend import run_with_frontend
 
 
 class Keeper(Node):
@@ -25,7 +25,7 @@ def drawing(value):
     return type("Odd", (Node,), {"drawn": value})
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
     script = """
     import { CONVENTIONAL_NAMES } from "./frontend/gather.js";

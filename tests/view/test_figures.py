@@ -30,6 +30,7 @@ def _close():
     plt.close("all")
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_matplotlib_is_imported_when_a_figure_is_drawn_and_not_before():
     code = (
         "import sys; from labkit.view import figures; print(any(n.split('.')[0] == 'matplotlib' "

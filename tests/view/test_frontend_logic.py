@@ -3,9 +3,11 @@
 import json
 from pathlib import Path
 
-from tests.harness.frontend import needs_node, run_with_frontend
+import pytest
 
-pytestmark = needs_node
+from tests.harness.frontend import run_with_frontend
+
+pytestmark = pytest.mark.usefixtures("nodejs")
 
 
 def test_a_step_in_an_idle_cluster_gives_up_and_leaves_later_events_alone(tmp_path: Path) -> None:

@@ -89,7 +89,6 @@ async def test_a_long_trace_is_sent_in_several_messages():
     assert len(view.sent) > 1
 
 
-@pytest.mark.slow
 @in_a_loop
 async def test_one_request_blocks_the_kernel_only_for_its_time_budget():
     cluster = Cluster(Raft, size=40, seed=1)

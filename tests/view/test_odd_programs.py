@@ -100,10 +100,9 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
     return trace
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("kind", narrators(), ids=lambda kind: kind.__name__)
-@pytest.mark.parametrize(
-    "seeds", [range(10), pytest.param(range(10, 100), marks=pytest.mark.slow)], ids=["few", "many"]
-)
+@pytest.mark.parametrize("seeds", [range(10), range(10, 100)], ids=["few", "many"])
 def test_unusual_attribute_values_still_give_a_valid_story(kind, seeds):
     for seed in seeds:
         trace = odd_run(kind, seed)

@@ -12,7 +12,7 @@ from labkit import Cluster, Node
 from labkit.view import Replay
 from labkit.view.layout import positions
 from labkit.view.scene import moment
-from tests.harness.frontend import needs_node, run_with_frontend
+from tests.harness.frontend import run_with_frontend
 from tests.view.election import Raft
 from tests.view.runs import big_run, eventful_run
 
@@ -154,7 +154,7 @@ console.log(JSON.stringify(JSON.parse(process.argv[3]).map((time) => {
 """
 
 
-@needs_node
+@pytest.mark.usefixtures("nodejs")
 def test_python_and_the_player_compute_the_same_scene(tmp_path):
     document = eventful_run()
     (tmp_path / "run.json").write_text(json.dumps(document))

@@ -8,7 +8,7 @@ import pytest
 
 from labkit import Cluster, Message, Node, on
 from labkit.view.director import Focus, say, story
-from tests.harness.frontend import needs_node, run_with_frontend
+from tests.harness.frontend import run_with_frontend
 
 FRAME_SECONDS = 0.05
 SECONDS_PER_WORD = 60 / 200
@@ -81,7 +81,7 @@ def sales() -> Cluster:
 
 
 @pytest.fixture(scope="module")
-def played(tmp_path_factory) -> dict[str, Frames]:
+def played(nodejs, tmp_path_factory) -> dict[str, Frames]:
     folder = tmp_path_factory.mktemp("playback")
     trace = sales().trace
     focus = Focus(says={"sold": "The shop sells yet another seat, number {sold}"})
@@ -95,7 +95,6 @@ def seconds_by_text(frames: Frames) -> dict[str, float]:
     return {text: len(list(same)) * FRAME_SECONDS for text, same in groupby(texts)}
 
 
-@needs_node
 def test_the_picture_stands_still_until_a_caption_can_have_been_read(played):
     held = seconds_by_text([frame for frame in played["film"] if frame["isHolding"]])
     assert len(held) == 4
@@ -103,13 +102,11 @@ def test_the_picture_stands_still_until_a_caption_can_have_been_read(played):
         assert seconds + FRAME_SECONDS >= len(text.split()) * SECONDS_PER_WORD
 
 
-@needs_node
 def test_steps_of_one_instant_are_shown_one_by_one_with_their_captions(played):
     shown = {(frame["text"], frame["sold"]) for frame in played["film"] if "seat" in frame["text"]}
     assert shown == {(f"The shop sells yet another seat, number {n}", n) for n in (1, 2, 3)}
 
 
-@needs_node
 def test_at_a_constant_speed_captions_are_left_out_rather_than_flashed(played):
     shown = seconds_by_text(played["constant"])
     assert len(shown) == 2
@@ -117,14 +114,12 @@ def test_at_a_constant_speed_captions_are_left_out_rather_than_flashed(played):
         assert seconds + FRAME_SECONDS >= len(text.split()) * SECONDS_PER_WORD
 
 
-@needs_node
 def test_a_reader_who_advances_by_clicking_is_left_at_the_next_caption(played):
     last_frame = played["clicking"][-1]
     assert last_frame["text"].endswith("number 1")
     assert last_frame["sold"] == 1
 
 
-@needs_node
 def test_an_injected_fault_does_not_wait_for_the_captions_before_it(played):
     first_hold = next(frame for frame in played["hurrying"] if frame["isHolding"])
     assert first_hold["text"].startswith("n1 crashes.")

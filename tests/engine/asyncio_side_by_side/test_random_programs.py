@@ -2,6 +2,7 @@
 
 import asyncio
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -179,6 +180,7 @@ def program_of(blocks):
     return program
 
 
+@pytest.mark.usefixtures("sweep")
 @settings(max_examples=150)
 @example(blocks=[[], [("wait_for", 1, [("shielded join", 0), ("raise", 0)])], [], [("cancel", 1)]])
 @given(st.lists(block, min_size=TASKS, max_size=TASKS))

@@ -36,7 +36,7 @@ programs = st.fixed_dictionaries(
 
 
 @pytest.fixture(scope="module")
-def workers(tmp_path_factory):
+def workers(subprocesses, tmp_path_factory):
     """Start one process for each hash seed, to be reused by all examples."""
     folder = tmp_path_factory.mktemp("workers")
     started = []
@@ -59,7 +59,6 @@ def workers(tmp_path_factory):
 
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(programs)
-@pytest.mark.slow
 def test_a_random_program_has_the_same_trace_in_every_process(workers, program):
     for worker in workers:
         worker.stdin.write(json.dumps(program) + "\n")

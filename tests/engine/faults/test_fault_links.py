@@ -151,7 +151,7 @@ DATA = st.recursive(
 
 
 @given(value=DATA, draw=st.randoms(use_true_random=False))
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_corruption_changes_a_value_within_its_type(value, draw):
     def shape(value):
         if isinstance(value, list | tuple):

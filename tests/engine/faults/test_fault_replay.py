@@ -111,7 +111,7 @@ def run(cluster, seconds=1.5):
 
 @settings(deadline=None, max_examples=40)
 @given(script=st.lists(faults, max_size=12), seed=st.integers(0, 10**6))
-@pytest.mark.slow
+@pytest.mark.usefixtures("sweep")
 def test_any_faults_replay_from_their_record_their_repr_and_json(script, seed):
     def build(faults):
         return Cluster(Keeper, size=3, seed=seed, faults=faults)
@@ -126,6 +126,7 @@ def test_any_faults_replay_from_their_record_their_repr_and_json(script, seed):
         assert run(build(again)) == digest
 
 
+@pytest.mark.usefixtures("sweep")
 @settings(deadline=None, max_examples=40)
 @given(
     done=st.lists(st.tuples(deeds, st.sampled_from([0.0, 0.01, 0.13])), max_size=12),
