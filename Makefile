@@ -43,8 +43,9 @@ install: $(LAB) ## Install labkit into .venv
 
 dev: $(DEV) ## Install labkit and what its tests need into .venv
 
+# The tests start while mypy still runs. With worksteal, the tests of a file mostly stay in one process, and share its fixtures.
 test: $(DEV) ## Check format, lint and types, and run the first tier of tests: a few minutes
-	@$(MAKE) --no-print-directory --jobs 2 types lint tests TEST_ARGS="--tier 1"
+	@$(MAKE) --no-print-directory --jobs 2 types lint tests TEST_ARGS="--tier 1 --dist worksteal"
 
 test-all: test ## The same, and then the second tier: every mutant, every notebook, the sandbox, the browser
 	@echo "Running the second tier of tests (pytest)."

@@ -77,7 +77,10 @@ def test_every_sandbox_works_from_the_wheel(
     sandbox_name: str, wheel: zipfile.ZipFile, tmp_path: Path
 ) -> None:
     python, site = install(wheel, tmp_path / "env")
-    code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({sandbox_name!r}).name)"
+    code = (
+        "from labkit.grade import sandbox\n"
+        f"print(sandbox.LABKIT, sandbox.probe({sandbox_name!r}).name)"
+    )
     process = subprocess.run(
         [python, "-I", "-c", code], capture_output=True, text=True, check=False
     )

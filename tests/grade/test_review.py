@@ -66,6 +66,7 @@ def test_full_marks_with_internals_are_listed_for_the_staff_only(echo_course: Pa
     assert mark.score == 4 and "sys.modules" in reason and "touches the internals" not in page
 
 
+@pytest.mark.usefixtures("sweep")
 def test_a_pasted_reference_protocol_is_found_even_if_it_is_padded() -> None:
     course = current_course()
     pasted = (similarity.PROTOCOLS / "tendermint/nodes.py").read_text()

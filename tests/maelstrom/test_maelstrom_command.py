@@ -108,6 +108,7 @@ def test_too_little_availability_is_invalid(tmp_path: Path) -> None:
     assert "100.00% were asked for" in done.stdout
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [

@@ -70,6 +70,7 @@ def test_a_silent_connection_times_out(caplog, monkeypatch):
     run(scenario)
 
 
+@pytest.mark.usefixtures("sweep")
 @settings(max_examples=60, deadline=None)
 @given(
     st.lists(
