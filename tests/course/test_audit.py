@@ -253,7 +253,10 @@ def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
 
 
 @pytest.mark.usefixtures("sweep")
-def test_audit_wrong_judges_incorrect_programs_with_other_seeds() -> None:
+def test_audit_wrong_judges_incorrect_programs_with_other_seeds(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.delenv("LABKIT_ADVERSARY_RUNS")  # a few runs would miss some of the mutants
     result = CliRunner().invoke(main, ["audit", "--wrong", "1", "raft-election"])
     count = len(RAFT.mutants) + len(RAFT.cheats)
     assert f"raft-election: 0 of {count} incorrect submissions get full marks" in result.output

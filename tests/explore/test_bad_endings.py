@@ -104,9 +104,7 @@ def test_rules_must_be_functions(rules):
         explore(Player, drive, rules, progress=False)
 
 
-def test_an_endless_loop_in_a_node_is_a_violation_that_names_its_line(monkeypatch):
-    monkeypatch.setattr("labkit.engine.loop.STEP_CPU_LIMIT", 0.3)
-
+def test_an_endless_loop_in_a_node_is_a_violation_that_names_its_line():
     class Stuck(Node):
         def start(self):
             while True:

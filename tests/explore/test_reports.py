@@ -102,6 +102,7 @@ def test_an_exported_test_fails_until_the_bug_is_fixed(program):
     assert mended.returncode == 0, mended.stdout
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_the_exit_status_of_the_command_gives_the_verdict(program):
     held = command(
         f"{program}:Sound",

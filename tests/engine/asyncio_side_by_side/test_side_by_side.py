@@ -52,6 +52,7 @@ def test_every_loop_method_is_implemented_or_explicitly_refused():
                 getattr(loop, name)()
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize(
     ("attempt", "words"),
     [
