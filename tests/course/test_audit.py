@@ -1,5 +1,7 @@
 """`labkit audit` on a sound lab, and on labs and programs with deliberate defects."""
 
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -252,15 +254,17 @@ def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
     assert all("survivor at line" in line for line, _ in survivors)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("subprocesses")
 def test_audit_wrong_judges_incorrect_programs_with_other_seeds(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.delenv("LABKIT_ADVERSARY_RUNS")  # a few runs would miss some of the mutants
-    result = CliRunner().invoke(main, ["audit", "--wrong", "1", "raft-election"])
+    # This process has loaded the lab with a few adversarial runs, which miss some of the mutants.
+    monkeypatch.delenv("LABKIT_ADVERSARY_RUNS")
+    command = [sys.executable, "-m", "labkit.cli", "audit", "--wrong", "1", "raft-election"]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
     count = len(RAFT.mutants) + len(RAFT.cheats)
-    assert f"raft-election: 0 of {count} incorrect submissions get full marks" in result.output
-    assert result.exit_code == 0
+    assert f"raft-election: 0 of {count} incorrect submissions get full marks" in result.stdout
+    assert result.returncode == 0
     assert CliRunner().invoke(main, ["audit", "--wrong", "1", "--right"]).exit_code == 3
 
 

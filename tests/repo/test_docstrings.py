@@ -38,6 +38,7 @@ def test_every_public_class_has_an_example(module: str) -> None:
     assert without_example == []
 
 
+@pytest.mark.usefixtures("subprocesses")
 @pytest.mark.parametrize("module", MODULES_WITH_EXAMPLES)
 def test_the_examples_in_docstrings_run(
     module: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
