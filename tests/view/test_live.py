@@ -93,8 +93,8 @@ async def test_a_long_trace_is_sent_in_several_messages():
 async def test_one_request_blocks_the_kernel_only_for_its_time_budget():
     cluster = Cluster(Raft, size=40, seed=1)
     view = view_of(cluster)
-    view.answer({"type": "advance", "to": 2000.0, "have": 0})
-    assert 0 < cluster.now < 2000
+    view.answer({"type": "advance", "to": 100.0, "have": 0})
+    assert 0 < cluster.now < 100
 
 
 @in_a_loop
