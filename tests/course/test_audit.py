@@ -1,5 +1,7 @@
 """`labkit audit` on a sound lab, and on labs and programs with deliberate defects."""
 
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -40,12 +42,14 @@ def audited(*mutants: Mutant, solution: str = RAFT.solution, **options: Any) -> 
     return audit(suite, range(4))
 
 
+@pytest.mark.usefixtures("sweep")
 def test_audit_of_a_sound_lab_reports_no_problems() -> None:
     report = audited(VOTES_TWICE)
     assert not report.problems
     assert report.row()[3:-1] == ("0 of 8", "1 of 1", "1 of 1", "0 of 0", "0")
 
 
+@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("changes", "problem"),
     [
@@ -238,6 +242,7 @@ def test_mutations_change_one_place_each_and_still_compile() -> None:
     assert any("é.x = 'ü'; pass" in mutation.source for mutation in mutations)
 
 
+@pytest.mark.usefixtures("sweep")
 def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
     suite = MutationSuite(RAFT.only(["quiet"]), RAFT.given, RAFT.solution)
     *survivors, (summary, good) = mutate.report(suite, sample=12)
@@ -249,10 +254,17 @@ def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
     assert all("survivor at line" in line for line, _ in survivors)
 
 
-@pytest.mark.slow
-def test_audit_wrong_judges_incorrect_programs_with_other_seeds() -> None:
-    result = CliRunner().invoke(main, ["audit", "--wrong", "1", "raft-election"])
-    assert " incorrect submissions get full marks" in result.output
+@pytest.mark.usefixtures("subprocesses")
+def test_audit_wrong_judges_incorrect_programs_with_other_seeds(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    # This process has loaded the lab with a few adversarial runs, which miss some of the mutants.
+    monkeypatch.delenv("LABKIT_ADVERSARY_RUNS")
+    command = [sys.executable, "-m", "labkit.cli", "audit", "--wrong", "1", "raft-election"]
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    count = len(RAFT.mutants) + len(RAFT.cheats)
+    assert f"raft-election: 0 of {count} incorrect submissions get full marks" in result.stdout
+    assert result.returncode == 0
     assert CliRunner().invoke(main, ["audit", "--wrong", "1", "--right"]).exit_code == 3
 
 

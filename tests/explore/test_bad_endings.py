@@ -68,6 +68,7 @@ def test_interrupting_an_endless_first_run_reports_its_line():
         explore(Player, endless, progress=False)
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_an_endless_run_in_a_worker_is_reported(monkeypatch):
     def hangs(s):
         while s.cluster.seed > max(REHEARSAL_SEEDS):
