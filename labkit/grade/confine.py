@@ -33,6 +33,7 @@ CAP_DAC_READ_SEARCH = 2
 LINUX_CAPABILITY_VERSION_3 = 0x20080522
 SIGKILL = 9  # The module `signal` lacks this name on Windows.
 _FD_UPPER_BOUND = 1 << 16  # All open file descriptors are assumed to be below this number.
+_CLOSE_RANGE = 436  # the number of this system call, on x86-64 and on ARM64
 
 
 @functools.cache
@@ -95,8 +96,19 @@ def close_all_except(*kept_fds: int) -> None:
     first_fd = 3
     for fd in (*sorted(kept_fds), _FD_UPPER_BOUND):
         if first_fd < fd:
-            os.closerange(first_fd, fd)
+            _close_range(first_fd, fd)
         first_fd = fd + 1
+
+
+def _close_range(first_fd: int, end_fd: int) -> None:
+    """Close the file descriptors from `first_fd` up to, but not including, `end_fd`.
+
+    If Python was built for an old C library, as conda's is, `os.closerange` makes a system call for
+    every number. That takes several times as long as all else in starting a node.
+    """
+    no_flags = 0
+    if libc().syscall(_CLOSE_RANGE, first_fd, end_fd - 1, no_flags) != 0:
+        os.closerange(first_fd, end_fd)  # Linux is older than 5.9, or a container refuses the call.
 
 
 def die_with_parent() -> None:
