@@ -271,7 +271,8 @@ def without_solution(source: str, errors: bool = True) -> str:
     if not errors:
         return _replace_regions(lines, regions, all_regions, ELLIPSIS)
 
-    function_regions = {region for region in regions if _in_function(source, line=region[0])}
+    definitions = _definitions(source) if regions else []
+    function_regions = {region for region in regions if _in_function(definitions, line=region[0])}
     stub = _replace_regions(lines, regions, function_regions)
     if _compiles(stub):
         return stub
@@ -342,16 +343,20 @@ def _is_bug(line: str) -> bool:
     return line.lstrip().startswith(BUG)
 
 
-def _in_function(source: str, line: int) -> bool:
-    """Return whether the innermost definition around a line (counted from 0) is a function."""
+def _definitions(source: str) -> list[ast.stmt]:
+    """List a cell's functions and classes. Outer ones come before those inside them."""
     try:
         tree = ast.parse(python_only(source))
     except SyntaxError as error:
         raise CellError(f"line {error.lineno}: {error.msg}") from None
+    kinds = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)
+    return [node for node in ast.walk(tree) if isinstance(node, kinds)]
+
+
+def _in_function(definitions: list[ast.stmt], line: int) -> bool:
+    """Return whether the innermost definition around a line (counted from 0) is a function."""
     innermost_definition: ast.AST | None = None
-    for node in ast.walk(tree):  # outer definitions come before those inside them
-        if not isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
-            continue
+    for node in definitions:
         if node.lineno - 1 < line < (node.end_lineno or 0):
             innermost_definition = node
     return isinstance(innermost_definition, ast.FunctionDef | ast.AsyncFunctionDef)
