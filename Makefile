@@ -80,7 +80,11 @@ tests: $(DEV) ## Run tests alone, of both tiers; TEST_ARGS="tests/repo -k name" 
 	@echo "Running the tests (pytest)."
 	@$(PYTEST) $(TEST_ARGS)
 
-audit: $(DEV) ## Test the labs and units at full depth, for hours; AUDIT_ARGS="--mutate raft-log" or "--unit quorums --depth 5" chooses
+# With AUDIT=1, every target that runs tests adds their repetitions and deep searches (tests/harness/audit.py).
+PYTEST += $(if $(AUDIT),--audit)
+
+audit: $(DEV) ## Run every test with its repetitions, and search the labs and units at full depth, for hours; AUDIT_ARGS="--mutate raft-log" or "--unit quorums --depth 5" chooses
+	@$(if $(AUDIT_ARGS),,$(MAKE) --no-print-directory tests AUDIT=1)
 	@$(VENV)/bin/labkit audit $(AUDIT_ARGS)
 
 bench: $(BENCH) ## Measure labkit beside its peers, grading, and the search for published bugs, in about 25 minutes; BENCH_ARGS="messages" prints one table alone

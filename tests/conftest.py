@@ -26,7 +26,7 @@ from tests.harness.lab import LAB_NOISE, Lab, LabServer
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector
 
-pytest_plugins = ["tests.harness.tiers"]
+pytest_plugins = ["tests.harness.audit", "tests.harness.tiers"]
 
 # A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they
 # start.

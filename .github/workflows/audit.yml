@@ -29,6 +29,22 @@ jobs:
           with open(os.environ["GITHUB_OUTPUT"], "a") as output:
               print(f"names={json.dumps(names)}", file=output)
 
+  # All tests, with the repetitions and deep searches that a pull request does not wait for.
+  repetitions:
+    runs-on: ubuntu-latest # has Chrome and npm
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs etcd, Valkey and PostgreSQL with it
+      - name: Allow user namespaces, which the grader's sandbox needs
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: bash .ci/run
+        env:
+          AUDIT: "1"
+
   audit:
     needs: subjects
     runs-on: ubuntu-latest
