@@ -7,6 +7,7 @@ from hatchling.builders.wheel import WheelBuilder
 from labkit.catalog import Course, use_course
 from tests.harness.courses import labkit
 from tests.harness.suites import REPOSITORY
+from tests.harness.wheel import Installation, install
 
 
 @pytest.fixture(scope="session")
@@ -15,6 +16,14 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
         directory=str(tmp_path_factory.mktemp("wheel")), versions=["standard"]
     )
     return zipfile.ZipFile(built)
+
+
+@pytest.fixture(scope="session")
+def installed(
+    subprocesses: None, wheel: zipfile.ZipFile, tmp_path_factory: pytest.TempPathFactory
+) -> Installation:
+    """An environment with the wheel. Tests share it, so that its modules are compiled only once."""
+    return install(wheel, tmp_path_factory.mktemp("environment"))
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ import labkit
 from tests.grade import echo
 from tests.harness import term
 from tests.harness.courses import replace_in
-from tests.harness.wheel import install
+from tests.harness.wheel import Installation, install
 
 NEXT_LABKIT = "99.0.0"
 # Ann's own answer to echo lacks the handler `forward` of the reference, so this bug shows only on
@@ -104,8 +104,7 @@ class Person:
 class Term:
     """The people, and what they do in each week."""
 
-    def __init__(self, folder: Path, wheel: zipfile.ZipFile):
-        python, _ = install(wheel, folder / "labkit")
+    def __init__(self, folder: Path, python: Path, wheel: zipfile.ZipFile):
         self.next_python, next_packages = install(wheel, folder / "next-labkit")
         replace_in(next_packages / "labkit" / "__init__.py", labkit.__version__, NEXT_LABKIT)
         self.course = term.write_course(folder / "course")
@@ -215,9 +214,9 @@ class Term:
 @pytest.mark.usefixtures("sandbox")
 @pytest.mark.timeout(900)
 def test_no_answer_is_lost_and_every_replay_line_reproduces_its_mark(
-    wheel: zipfile.ZipFile, tmp_path: Path
+    installed: Installation, wheel: zipfile.ZipFile, tmp_path: Path
 ) -> None:
-    weeks = Term(tmp_path, wheel)
+    weeks = Term(tmp_path, installed.python, wheel)
     weeks.week_1_everyone_starts()
     weeks.week_2_a_started_lab_is_corrected()
     weeks.week_3_a_unit_is_dropped_and_a_lab_is_graded()

@@ -14,7 +14,7 @@ from nbclient import NotebookClient
 from labkit.catalog import cells
 from labkit.course.scaffold import TEMPLATE
 from tests.harness.suites import COURSE, LABS, REPOSITORY
-from tests.harness.wheel import install
+from tests.harness.wheel import Installation
 
 GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
 ANSWER = """
@@ -73,10 +73,8 @@ def test_the_code_in_the_tutorial_matches_the_template() -> None:
     assert "".join(blocks).split() == (TEMPLATE / "checks.py").read_text("utf-8").split()
 
 
-def test_every_sandbox_works_from_the_wheel(
-    sandbox_name: str, wheel: zipfile.ZipFile, tmp_path: Path
-) -> None:
-    python, site = install(wheel, tmp_path / "env")
+def test_every_sandbox_works_from_the_wheel(sandbox_name: str, installed: Installation) -> None:
+    python, site = installed
     code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({sandbox_name!r}).name)"
     process = subprocess.run(
         [python, "-I", "-c", code], capture_output=True, text=True, check=False
@@ -86,9 +84,9 @@ def test_every_sandbox_works_from_the_wheel(
 
 @pytest.mark.usefixtures("sandbox")
 def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
-    wheel: zipfile.ZipFile, tmp_path: Path
+    installed: Installation, tmp_path: Path
 ) -> None:
-    python, site = install(wheel, tmp_path / "env")
+    python, site = installed
     environment = {
         name: value
         for name, value in os.environ.items()
@@ -119,11 +117,9 @@ def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
 
 @pytest.mark.usefixtures("sandbox")
 def test_an_instructor_writes_releases_and_grades_a_lab(
-    wheel: zipfile.ZipFile, tmp_path: Path
+    installed: Installation, tmp_path: Path
 ) -> None:
-    python, site = install(wheel, tmp_path / "env")
-    (python.parent / "labkit").write_text(f'#!/bin/sh\nexec "{python}" -m labkit.cli "$@"\n')
-    (python.parent / "labkit").chmod(0o755)
+    python, site = installed
     environment = {
         name: value
         for name, value in os.environ.items()
