@@ -5,10 +5,13 @@ from typing import Any
 
 import pytest
 
+from labkit.authoring.exercise import builder
+from labkit.authoring.labs import load
 from labkit.catalog import CourseError, current_course
 from labkit.course.answer import run_program
 from labkit.course.definitions import Cell
 from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
+from tests.harness.suites import COURSE, LABS
 
 GOOD = "class Bully(Elector):\n    value = 1\n"
 STUB = (
@@ -213,3 +216,16 @@ def test_a_notebook_is_read_in_any_usual_encoding(encoding: str) -> None:
 def test_data_that_is_not_a_notebook_is_refused(data: bytes) -> None:
     with pytest.raises(CourseError, match="the file is"):
         read_notebook(data)
+
+
+@pytest.mark.usefixtures("sweep")
+@pytest.mark.parametrize("name", LABS)
+def test_the_answer_in_a_solved_notebook_is_found_and_passes_the_first_part(name: str) -> None:
+    lab = COURSE.lab(name)
+    exercise = load(name)
+    saved = saved_program(lab, exercise.nodes, read_notebook(lab.solved.read_bytes()))
+    assert not [*saved.missing, *saved.objections, *saved.notes]
+
+    build = builder(run_program(saved, own_earlier_labs=False), exercise.nodes[0])
+    result = exercise.only(exercise.parts[0].name).evaluate(build, [0])
+    assert result.score == result.max

@@ -11,7 +11,7 @@ import re
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 import nbformat
@@ -47,7 +47,16 @@ FIGURE = re.compile(r'<img class="figure"[^>]*>')  # a figure inside a predictio
 ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
 
 
-def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> NotebookNode:
+def read(path: Path, *, without: Collection[str] = ()) -> NotebookNode:
+    """Read a notebook, and leave out the cells with these ids."""
+    notebook = nbformat.read(path, as_version=4)
+    notebook.cells = [cell for cell in notebook.cells if cell.id not in without]
+    return notebook
+
+
+def execute(
+    path: Path, starts: int = 3, *, animations: Path | None = None, without: Collection[str] = ()
+) -> NotebookNode:
     """Run a notebook in a clean kernel, in its own folder, and return it with its outputs.
 
     In a solved notebook, predictions show their answers at once.
@@ -57,6 +66,7 @@ def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> N
         starts: How often to try starting the kernel, which occasionally never answers on a busy
             machine. A cell is never run twice.
         animations: A folder into which the notebook's animations are written.
+        without: The ids of cells to leave out.
     """
     environment = {
         **os.environ,
@@ -64,7 +74,7 @@ def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> N
     }
     environment["LABKIT_ADVERSARY_RUNS"] = "5"  # or each lab would search for half a minute
     environment["LABKIT_RECORDINGS"] = "1"  # no two runs of a real database are the same
-    notebook = nbformat.read(path, as_version=4)
+    notebook = read(path, without=without)
     cell_count = len(notebook.cells)
     kernel_arguments = []
     if animations is not None:
@@ -90,7 +100,7 @@ def execute(path: Path, starts: int = 3, *, animations: Path | None = None) -> N
         except RuntimeError:
             if client.code_cells_executed or starts == 1:
                 raise
-    return execute(path, starts - 1, animations=animations)
+    return execute(path, starts - 1, animations=animations, without=without)
 
 
 def tidy(notebook: NotebookNode) -> NotebookNode:
@@ -226,7 +236,7 @@ def main(arguments: list[str]) -> int:
             continue
         problems = complaints(fresh)
         if check:
-            if difference := differences(nbformat.read(path, as_version=4), fresh):
+            if difference := differences(read(path), fresh):
                 problems.append(difference)
         elif not problems:
             nbformat.write(fresh, path)

@@ -1,6 +1,7 @@
 """Solved notebooks print what is committed, with animations that can be read and taken over.
 
-The learners' copies run without error.
+The learners' copies run without error. They are generated from the same code, so most of them run
+only in the audit.
 """
 
 from collections.abc import Callable
@@ -15,16 +16,28 @@ from labkit.catalog import read_course
 from labkit.view import assets
 from labkit.view.shared_player import COPIES, holds_player
 from tests.course.test_failure_report import MAX_BYTES_IN_NOTEBOOK as FAILURE_BYTES
+from tests.harness.audit import sampled
 from tests.harness.lab import Lab
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
-from tests.notebooks.executor import REPOSITORY, SOLVED, complaints, differences, execute, tidy
+from tests.notebooks.executor import (
+    REPOSITORY,
+    SOLVED,
+    complaints,
+    differences,
+    execute,
+    read,
+    tidy,
+)
 
 # These units are about real sockets and real databases, and show no animation.
 WITHOUT_CLUSTER = ("sockets", "real-systems")
 UNITS = read_course(REPOSITORY).units
 SOLVED_UNITS = [unit.solved for unit in UNITS]
-LEARNERS = [unit.notebook for unit in UNITS]
+LEARNERS = {unit.name: unit.notebook for unit in UNITS}
+# `submit` repeats all runs of the `check` above it. These labs make them even outside the audit:
+# one's answer is a program, and the other's is data.
+ALWAYS_SUBMITTED = ("bully", "history-golf")
 # By default nginx refuses to save a larger file.
 MAX_NOTEBOOK_BYTES = 1_000_000
 
@@ -44,24 +57,28 @@ def assert_small_enough(executed: nbformat.NotebookNode) -> None:
 
 @dataclass(frozen=True)
 class Execution:
-    """An executed notebook, and the folder with its animations."""
+    """An executed notebook, the same cells as they are committed, and its animations' folder."""
 
     notebook: nbformat.NotebookNode
+    committed: nbformat.NotebookNode
     animations: Path
 
 
 @pytest.fixture(scope="session")
 def executed(
-    subprocesses: None, tmp_path_factory: pytest.TempPathFactory
+    subprocesses: None, tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config
 ) -> Callable[[Path], Execution]:
     """Executes a solved notebook, only once for all tests."""
 
     @cache
     def execute_once(path: Path) -> Execution:
         folder = tmp_path_factory.mktemp("animations")
+        submits = pytestconfig.getoption("audit") or path.stem in ALWAYS_SUBMITTED
+        omitted_cells = () if submits else ("submit",)
         with no_running_loop():
-            notebook = execute(path, animations=folder)
-        return Execution(notebook, folder)
+            notebook = execute(path, animations=folder, without=omitted_cells)
+        committed = read(path, without=omitted_cells)
+        return Execution(notebook=notebook, committed=committed, animations=folder)
 
     return execute_once
 
@@ -85,7 +102,7 @@ def test_a_solved_notebook_prints_what_is_committed(
     assert_small_enough(notebook)
     fresh = tidy(notebook)
     assert not complaints(fresh)
-    difference = differences(nbformat.read(path, as_version=4), fresh)
+    difference = differences(executed(path).committed, fresh)
     assert not difference, (
         f"{path.name} prints something else now; if it should, run `make notebooks`:\n{difference}"
     )
@@ -118,18 +135,20 @@ def test_every_animation_can_be_read(
     assert not problems, "`python -m bench.strips` shows these:\n" + "\n".join(problems)
 
 
+# tests/end_to_end runs the first unit, and building the site runs two more. The project differs
+# most from its solved notebook: it hands out a program with a bug.
 @pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", as_parameters(LEARNERS[1:]))  # tests/end_to_end runs the first
-def test_run_all_in_a_learners_copy_gives_no_error(path: Path) -> None:
-    executed = execute(path)
+@pytest.mark.parametrize("unit", sampled(list(LEARNERS)[1:], always=["project"]))
+def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
+    executed = execute(LEARNERS[unit])
     assert not complaints(executed)
     assert_small_enough(executed)
 
 
 @pytest.mark.notebook
 def test_run_all_in_jupyterlab_finishes_every_cell(lab: Lab) -> None:
-    page = lab.open(LEARNERS[0])
+    page = lab.open(UNITS[0].notebook)
     lab.run_all(page)
     lab.wait_idle(page)
     cells = [cell for cell in lab.cells(page) if cell["source"].strip()]
