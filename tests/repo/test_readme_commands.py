@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.harness.audit import in_audit
 from tests.harness.lab import free_port
 from tests.harness.suites import COURSE, REPOSITORY
 
@@ -79,8 +80,9 @@ def answers(address: str) -> bool:
 
 
 @pytest.mark.usefixtures("sandbox")
+@pytest.mark.parametrize("builds_site", [False, in_audit(True)], ids=["without site", "with site"])
 def test_the_instructors_commands_release_grade_and_publish_a_course(
-    tmp_path: Path, environment: dict[str, str]
+    builds_site: bool, tmp_path: Path, environment: dict[str, str]
 ) -> None:
     _, commands = shell_blocks()
     folder = tmp_path
@@ -89,6 +91,9 @@ def test_the_instructors_commands_release_grade_and_publish_a_course(
             folder = folder / command.split()[1]
             add_canvas_downloads(folder)
             continue
+        if command.startswith("labkit site") and not builds_site:
+            # tests/site builds one. With --help, an unknown option is still an error.
+            command = command.replace("labkit site", "labkit site --help")
         result = subprocess.run(
             command, shell=True, cwd=folder, env=environment, capture_output=True, text=True
         )
@@ -96,7 +101,7 @@ def test_the_instructors_commands_release_grade_and_publish_a_course(
 
     assert (tmp_path / "handout/notebooks/01-welcome.ipynb").is_file()
     assert "Doe, Ann" in (folder / "grades/grades.csv").read_text("utf-8")
-    assert (folder / "build/site/notebooks/01-welcome.html").is_file()
+    assert (folder / "build/site/notebooks/01-welcome.html").is_file() == builds_site
 
 
 def add_canvas_downloads(folder: Path) -> None:

@@ -90,6 +90,7 @@ def test_a_corrected_lab_and_a_renumbered_unit_keep_the_learners_work(
     page: Page, guard: PageGuard, tmp_path: Path, pytestconfig: pytest.Config
 ) -> None:
     guard.allow(r"404.*/(lite/api|lite/files|_media)/")  # stored folders, removed files, the book
+    page.emulate_media(reduced_motion="reduce")  # less to draw
     cache = pytestconfig.cache.mkdir("user-cache") / "labkit"
     course = term.write_course(tmp_path / "course")
     with hosted(publish(course, 1, cache)) as host:
