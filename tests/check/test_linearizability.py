@@ -13,6 +13,7 @@ from labkit import LabkitError
 from labkit.check import History, consistent, linearizable
 from labkit.check.explain import explain_violation
 from tests.check.oracle import ASKED, corrupted, events_of, linearizable_by_brute_force
+from tests.harness.audit import in_audit
 
 
 def parse_history(text):
@@ -98,11 +99,12 @@ def check_order(order, operations):
 
 
 @pytest.mark.usefixtures("sweep")
-def test_verdicts_on_corrupted_histories_match_brute_force():
+@pytest.mark.parametrize("count", [2_000, in_audit(10_000)])
+def test_verdicts_on_corrupted_histories_match_brute_force(count):
     outcomes = Counter()
     types = Counter()
     models = list(ASKED)
-    for seed in range(10_000):
+    for seed in range(count):
         rng = Random(seed)
         model = models[seed % len(models)]
         history = History(
@@ -115,7 +117,9 @@ def test_verdicts_on_corrupted_histories_match_brute_force():
         )
         outcomes[verdict.outcome] += 1
         types.update(op.type for op in history)
-    assert outcomes["violated"] > 500 and types["info"] > 5_000 and types["fail"] > 1_000
+    assert outcomes["violated"] > count / 20
+    assert types["info"] > count / 2
+    assert types["fail"] > count / 10
 
 
 @given(

@@ -13,6 +13,7 @@ from labkit.check.models import KeyValueModel, QueueModel, resolve_model, start_
 from labkit.check.operation import UNKNOWN
 from tests.check.oracle import linearizable_by_brute_force
 from tests.check.test_linearizability import check_order, parse_history
+from tests.harness.audit import in_audit
 
 WORDS = ["", "a", "a", "b", "ab", "ba"]
 SMALL = [0, 1, 2, 3, None, "", True]
@@ -102,7 +103,7 @@ def swap_answers(events, rng):
 
 @pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("workload", WORKLOADS)
-@pytest.mark.parametrize("seeds", [range(300), range(300, 3_000)])
+@pytest.mark.parametrize("seeds", [range(300), in_audit(range(300, 3_000))])
 def test_verdicts_on_small_histories_match_brute_force(workload, seeds):
     model = WORKLOADS[workload][0]
     outcomes = Counter()

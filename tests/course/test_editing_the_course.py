@@ -13,6 +13,7 @@ from labkit.catalog import Course, cells, use_course
 from labkit.course import generated, handout
 from labkit.course.text import CourseText
 from tests.course.edited_courses import markdown, read_toml, try_random_edits, write_toml
+from tests.harness.audit import in_audit
 from tests.harness.courses import labkit, replace_in, snapshot
 from tests.harness.suites import COURSE
 
@@ -99,11 +100,12 @@ def refusal(course: Course) -> str:
 
 
 @pytest.mark.usefixtures("subprocesses")
-def test_twenty_random_edits_give_a_correct_handout_or_a_named_problem(
-    course: Course, tmp_path: Path
+@pytest.mark.parametrize("count", [6, in_audit(20)])
+def test_random_edits_give_a_correct_handout_or_a_named_problem(
+    count: int, course: Course, tmp_path: Path
 ) -> None:
-    outcomes = try_random_edits(course.root, tmp_path / "out")
-    assert min(outcomes["written"], outcomes["refused"]) >= 5
+    outcomes = try_random_edits(course.root, tmp_path / "out", count)
+    assert min(outcomes["written"], outcomes["refused"]) >= count / 4
 
 
 def test_a_reference_is_a_link_only_while_its_target_is_handed_out(course: Course) -> None:

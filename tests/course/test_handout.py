@@ -2,6 +2,7 @@
 
 import ast
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import nbformat
@@ -9,6 +10,8 @@ import pytest
 
 from labkit import LabkitError
 from labkit.catalog import Course, cells, use_course
+from labkit.course import handout
+from tests.harness.audit import in_audit
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE, LABS, lab_suite
 
@@ -122,17 +125,10 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
 
 @pytest.mark.usefixtures("subprocesses")
 def test_an_answer_that_contains_an_unreleased_one_is_refused(tmp_path: Path) -> None:
-    labkit("course", "new", tmp_path / "copy", "--from", COURSE.root)
-    replace_in(
-        tmp_path / "copy/course.toml",
-        '["raft-election"]\nreleased = false',
-        '["raft-election"]\nreleased = true',
-    )
-    result = labkit("release", "--handout", tmp_path / "out")
-    assert (
-        "builds on the solution to raft-election" in result.output
-        and not (tmp_path / "out").exists()
-    )
+    labs = [replace(lab, released=lab.name == "raft-log") for lab in COURSE.labs]
+    with pytest.raises(LabkitError, match="builds on the solution to raft-election"):
+        handout.write(replace(COURSE, labs=tuple(labs)), tmp_path / "out")
+    assert not (tmp_path / "out").exists()
 
 
 # --- the stock course, with no answer released
@@ -196,11 +192,15 @@ def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(
             session.run(f"check({name!r})")
 
 
-def test_a_student_can_pass_every_lab_of_the_stock_handout_in_order(
-    stock: Path, tmp_path: Path
+@pytest.mark.parametrize(
+    "names", [["raft-election", "raft-log"], in_audit(LABS)], ids=["two", "all"]
+)
+def test_a_student_can_pass_the_labs_of_the_stock_handout_in_order(
+    names: list[str], stock: Path, tmp_path: Path
 ) -> None:
-    answers = {name: lab_suite(name).solution for name in LABS}
-    labs = use_course(shutil.copytree(stock, tmp_path / "mine")).labs
+    answers = {name: lab_suite(name).solution for name in names}
+    own_copy = use_course(shutil.copytree(stock, tmp_path / "mine"))
+    labs = [own_copy.lab(name) for name in names]
     built_on = {name for lab in labs for name in lab.builds_on}
     for lab in labs:
         with notebook() as session:

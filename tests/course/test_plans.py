@@ -10,6 +10,7 @@ from labkit.catalog.schedule import describe_workload, weeks_of
 from labkit.course import overview
 from labkit.course.overview import link_after
 from labkit.course.plans import choose_plan, chosen_plan
+from tests.harness.audit import sampled
 from tests.harness.courses import labkit
 from tests.harness.suites import COURSE
 
@@ -89,8 +90,9 @@ def test_an_unknown_plan_creates_nothing(options: list[str], tmp_path: Path) -> 
 
 
 @pytest.mark.usefixtures("subprocesses")
-@every_stock_plan
-def test_a_course_made_from_a_plan_can_be_handed_out(plan: Plan, tmp_path: Path) -> None:
+@pytest.mark.parametrize("name", sampled((plan.name for plan in COURSE.plans), always=["survey"]))
+def test_a_course_made_from_a_plan_can_be_handed_out(name: str, tmp_path: Path) -> None:
+    plan = COURSE.plan(name)
     result = labkit("course", "new", tmp_path / "new", "--stock", "--plan", plan.name)
     assert result.exit_code == 0, result.output
     course = read_course(tmp_path / "new")

@@ -15,6 +15,7 @@ from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
 from tests.grade.test_identity import EVERYTHING, Build, Cells, home
+from tests.harness.audit import in_audit
 from tests.harness.faults import random_faults
 from tests.harness.suites import COURSE, LABS, lab_suite
 
@@ -153,7 +154,8 @@ def test_faults_survive_json() -> None:
 
 @pytest.mark.usefixtures("sandbox")
 @pytest.mark.parametrize("lab", LABS)
-def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
+@pytest.mark.parametrize("seeds", [range(1), in_audit(range(1, 6))], ids=["one", "more"])
+def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str, seeds: range) -> None:
     suite = lab_suite(lab)
     if not isinstance(adversary := suite.exercise.parts[-1], Adversary):
         return
@@ -161,7 +163,7 @@ def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str) -> None:
     program = Program([*given, ("solution", suite.solution)], [name for name, _ in given])
     with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
         child.load()
-        for seed in range(6):
+        for seed in seeds:
             near, far = (
                 adversary.run(build, seed)
                 for build in (suite.build(suite.solution), builder(child))

@@ -19,6 +19,7 @@ from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import probe
 from tests.engine import stored_values
+from tests.harness.audit import sampled
 from tests.harness.suites import COURSE, LABS, lab_suite
 
 pytestmark = pytest.mark.usefixtures("sandbox")
@@ -214,7 +215,19 @@ def failing_digest(part: PartResult) -> str | None:
     return None if part.counterexample is None else part.counterexample.trace.digest()
 
 
-@pytest.mark.parametrize("name", LABS)
+# `test_faults_identity.py` takes the adversary of every lab through the sandbox.
+LABS_OF_EACH_KIND = (
+    "rpc",  # several classes, and clients
+    "primary-backup",  # builds on another lab
+    "raft-election",  # invariants on the nodes' state
+    "byzantine",  # signatures, and given nodes
+    "mutual-exclusion",  # model checking
+    "history-golf",  # the answers are histories
+    "choose",  # the answers are designs
+)
+
+
+@pytest.mark.parametrize("name", sampled(LABS, always=LABS_OF_EACH_KIND))
 def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     """In every exercise, a right and a wrong answer get the same points and failing runs."""
     suite = lab_suite(name)

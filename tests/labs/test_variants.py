@@ -4,6 +4,8 @@ stub gets nothing.
 `labkit audit` does the same with many more runs.
 """
 
+from collections.abc import Iterator
+
 import pytest
 
 from labkit.authoring.audit import lacks_evidence
@@ -11,6 +13,7 @@ from labkit.authoring.mutation import REFERENCE
 from labkit.authoring.parts import Adversary, Part
 from labkit.authoring.result_view import result_text
 from labkit.authoring.soak import outcomes
+from tests.harness.audit import in_audit
 from tests.harness.suites import LABS, lab_suite
 from tests.view.claims import false_claims, tell
 
@@ -18,6 +21,13 @@ from tests.view.claims import false_claims, tell
 def each(kind: str) -> list[tuple[str, str]]:
     """The lab and the name of each of the "correct" programs, the "mutants" or the "cheats"."""
     return [(lab, name) for lab in LABS for name in getattr(lab_suite(lab), kind)]
+
+
+def correct_programs_and_runs() -> Iterator[object]:
+    for lab, name in each("correct"):
+        if name != REFERENCE:  # The solved notebook checks that one.
+            yield lab, name, 1
+        yield in_audit(lab, name, 3)
 
 
 @pytest.mark.parametrize("lab", LABS)
@@ -31,11 +41,10 @@ def test_a_lab_has_many_mutants_and_each_part_is_lost_by_one(lab: str) -> None:
 
 
 @pytest.mark.usefixtures("sweep")
-@pytest.mark.parametrize(("lab", "name"), each("correct"))
-def test_a_correct_program_passes_on_further_seeds(lab: str, name: str) -> None:
-    result = lab_suite(lab).judge(
-        lab_suite(lab).correct[name], [0, 2] if name == REFERENCE else range(3)
-    )
+@pytest.mark.parametrize(("lab", "name", "runs"), list(correct_programs_and_runs()))
+def test_a_correct_program_passes_every_part(lab: str, name: str, runs: int) -> None:
+    suite = lab_suite(lab)
+    result = suite.judge(suite.correct[name], range(runs))
     assert result.score == result.max, result_text(result)
 
 

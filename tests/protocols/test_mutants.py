@@ -3,6 +3,7 @@
 import pytest
 
 from labkit.authoring.result_view import result_text
+from tests.harness.audit import in_audit
 from tests.harness.suites import PROTOCOLS, protocol_suite
 from tests.view.claims import false_claims, tell
 
@@ -10,7 +11,7 @@ MUTANTS = [(protocol, name) for protocol in PROTOCOLS for name in protocol_suite
 
 
 @pytest.mark.usefixtures("sweep")
-@pytest.mark.parametrize("seeds", [range(1), range(1, 3)], ids=["one", "more"])
+@pytest.mark.parametrize("seeds", [range(1), in_audit(range(1, 3))], ids=["one", "more"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_protocol_passes_its_scenarios(protocol: str, seeds: range) -> None:
     suite = protocol_suite(protocol)

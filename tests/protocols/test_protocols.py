@@ -10,6 +10,7 @@ from labkit.protocols import abd
 from labkit.protocols.lease_lock import Add, LockServer, Storage, Worker
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Get, Put, Refused, Value
+from tests.harness.audit import in_audit
 from tests.harness.suites import PROTOCOLS, protocol_suite
 
 primary_backup = reference_module(current_course().lab("primary-backup"))
@@ -17,9 +18,10 @@ primary_backup = reference_module(current_course().lab("primary-backup"))
 
 @pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("name", PROTOCOLS)
-def test_a_protocol_withstands_a_sample_of_the_adversary(name: str) -> None:
+@pytest.mark.parametrize("seeds", [range(3, 7), in_audit(range(7, 20))], ids=["few", "many"])
+def test_a_protocol_withstands_a_sample_of_the_adversary(name: str, seeds: range) -> None:
     suite = protocol_suite(name)
-    for seed in range(3, 20):
+    for seed in seeds:
         assert suite.run(suite.solution, "adversary", seed).violation is None, seed
 
 

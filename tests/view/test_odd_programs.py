@@ -8,6 +8,7 @@ import pytest
 
 from labkit.engine.trace import Trace
 from labkit.view.director import Narrator, narrators, say, story
+from tests.harness.audit import in_audit
 
 NAMES = sorted(
     {name for kind in narrators() for names in kind.names.values() for name in names}
@@ -102,7 +103,7 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
 
 @pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("kind", narrators(), ids=lambda kind: kind.__name__)
-@pytest.mark.parametrize("seeds", [range(10), range(10, 100)], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(10), in_audit(range(10, 100))], ids=["few", "many"])
 def test_unusual_attribute_values_still_give_a_valid_story(kind, seeds):
     for seed in seeds:
         trace = odd_run(kind, seed)
