@@ -75,7 +75,10 @@ def test_the_code_in_the_tutorial_matches_the_template() -> None:
 
 def test_every_sandbox_works_from_the_wheel(sandbox_name: str, installed: Installation) -> None:
     python, site = installed
-    code = f"from labkit.grade import sandbox; print(sandbox.LABKIT, sandbox.probe({sandbox_name!r}).name)"
+    code = (
+        "from labkit.grade import sandbox\n"
+        f"print(sandbox.LABKIT, sandbox.probe({sandbox_name!r}).name)"
+    )
     process = subprocess.run(
         [python, "-I", "-c", code], capture_output=True, text=True, check=False
     )
