@@ -218,8 +218,7 @@ def failing_digest(part: PartResult) -> str | None:
 # `test_faults_identity.py` takes the adversary of every lab through the sandbox.
 LABS_OF_EACH_KIND = (
     "rpc",  # several classes, and clients
-    "primary-backup",  # builds on another lab
-    "raft-election",  # invariants on the nodes' state
+    "raft-log",  # builds on another lab, and has invariants on the nodes' state
     "byzantine",  # signatures, and given nodes
     "mutual-exclusion",  # model checking
     "history-golf",  # the answers are histories
