@@ -53,14 +53,21 @@ class Log(list):
         self.append((round(self._clock() * 1000), " ".join(str(word) for word in words)))
 
 
+async def run_with_timeout(program, log):
+    """Run a program in the caller's task. `wait_for` would start another in Python 3.11 only."""
+    try:
+        async with asyncio.timeout(1000):
+            await program(log)
+    except TimeoutError:
+        log("did not end")
+
+
 def on_asyncio(program):
     loop = StockLoop()
     loop.set_exception_handler(lambda loop, context: None)
     log = Log(loop.time)
     try:
-        loop.run_until_complete(asyncio.wait_for(program(log), 1000))
-    except TimeoutError:
-        log("did not end")
+        loop.run_until_complete(run_with_timeout(program, log))
     finally:
         loop.close()
     return log
@@ -79,10 +86,7 @@ def in_a_node(program):
     class Lab(Node):
         async def start(self):
             logs.append(Log(asyncio.get_running_loop().time))
-            try:
-                await asyncio.wait_for(program(logs[0]), 1000)
-            except TimeoutError:
-                logs[0]("did not end")
+            await run_with_timeout(program, logs[0])
 
     cluster = Cluster(Lab, size=1)
     cluster.advance(2000.0)
