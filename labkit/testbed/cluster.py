@@ -40,8 +40,8 @@ class RealCluster:
 
     def __init__(self, engine: Engine):
         problem = engine.missing()
-        folder = engine.folder()
-        if problem or folder is None:
+        folder = None if problem else engine.folder()
+        if folder is None:
             raise EngineError(problem)
         self.engine = engine
         self.ids = engine.ids

@@ -17,6 +17,7 @@ import socket
 import sys
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 DEPENDENCIES = """
 anywidget asyncio click concurrent.futures.process cryptography.x509 IPython jinja2
@@ -50,6 +51,8 @@ def imitate(platform: str) -> None:
     for name in DEPENDENCIES.split():
         importlib.import_module(name)
     sys.modules["sysconfig"].get_config_vars()
+    # `shutil.which` asks for the platform at each call, and would then use Windows' own API.
+    shutil.sys = SimpleNamespace(**vars(sys))
     sys.platform = platform
     for missing in (LINUX_ONLY, UNIX_ONLY) if platform == "win32" else (LINUX_ONLY,):
         for module, names in missing.items():
