@@ -42,6 +42,8 @@ SETTINGS = {
     "settingsOverrides": {"@jupyterlab/docmanager-extension:plugin": {"autosaveInterval": 5}},
 }
 WORKBENCH_TAGS = (
+    # JupyterLite names its icon only when it starts. By then a browser has asked the host's root.
+    '<link rel="icon" href="favicon.ico">'
     '<link rel="stylesheet" href="../workbench/workbench.css">'
     '<script type="module" src="../workbench/workbench.js"></script></head>'
 )
