@@ -1,7 +1,8 @@
 # labkit's commands: `make` lists them. Everything is installed into .venv, nothing outside this folder.
 .DEFAULT_GOAL := help
-.PHONY: help lab install dev test test-all lint frontend types tests audit bench bench-view notebooks check-notebooks clean
+.PHONY: help lab install dev lock test test-all lint frontend types tests audit bench bench-view notebooks check-notebooks clean
 
+# Another Python needs another environment: make test VENV=.venv-3.13 PYTHON=python3.13
 VENV := .venv
 RUN := $(VENV)/bin/python -m
 PYTEST := $(RUN) pytest -n 2 --dist loadgroup
@@ -10,6 +11,13 @@ SLOW_TEST_PROCESSES := 3
 # The tests start hundreds of kernels and sandboxes. Each would compile labkit anew if it may not write bytecode, as in many containers.
 COMPILE := $(RUN) compileall -q -j 0 labkit
 PIP := $(RUN) pip install --quiet --disable-pip-version-check
+
+# Every package is installed in the version that this file pins, so that a third party's release breaks nothing.
+LOCK := constraints.txt
+# The pins also hold for the build backend. An old pip takes those from the first variable, and a new one from the second.
+PIP_LOCKED := PIP_CONSTRAINT=$(LOCK) PIP_BUILD_CONSTRAINT=$(LOCK) $(PIP)
+# uv writes the file. The version is exact, because another may write it differently.
+UV_VERSION := 0.13.8
 
 # A stamp holds for this folder only: a virtual environment does not survive being moved.
 HERE := $(shell pwd | cksum | cut -d ' ' -f 1)
@@ -42,6 +50,11 @@ lab: $(LAB) ## Copy the course into labkit-work/, and open it in JupyterLab
 install: $(LAB) ## Install labkit into .venv
 
 dev: $(DEV) ## Install labkit and what its tests need into .venv
+
+lock: | $(VENV)/bin/python ## Fit constraints.txt to pyproject.toml, and keep the other pins; LOCK_ARGS=--upgrade takes the newest versions
+	@$(PIP) uv==$(UV_VERSION)
+	@$(RUN) uv pip compile pyproject.toml --all-extras --universal --python-version 3.11 \
+	  --quiet --annotation-style line --custom-compile-command "make lock" --output-file $(LOCK) $(LOCK_ARGS)
 
 test: $(DEV) ## Check format, lint and types, and run the quick tests: five to ten minutes
 	@$(MAKE) --no-print-directory --jobs 2 types lint
@@ -101,22 +114,22 @@ check-notebooks: $(DEV) ## Execute them and compare with the outputs written
 clean: ## Remove .venv and the caches
 	@rm -rf $(VENV) .mypy_cache .pytest_cache .ruff_cache .hypothesis
 
-$(LAB): pyproject.toml | $(VENV)/bin/python
+$(LAB): pyproject.toml $(LOCK) | $(VENV)/bin/python
 	@echo "Installing labkit and JupyterLab into $(VENV). The first time this takes a minute or two."
-	@$(PIP) --editable . && touch $@
+	@$(PIP_LOCKED) --editable . && touch $@
 
-$(DEV): pyproject.toml | $(VENV)/bin/python
+$(DEV): pyproject.toml $(LOCK) | $(VENV)/bin/python
 	@echo "Installing labkit and what its tests need into $(VENV)."
-	@$(PIP) --editable '.[dev]'
+	@$(PIP_LOCKED) --editable '.[dev]'
 	@for version in $(KERNELS); do $(PIP) --no-deps --upgrade --target $(VENV)/kernels/$$version ipykernel==$$version || exit 1; done
 	@touch $@
 
-$(BENCH): pyproject.toml | $(VENV)/bin/python
+$(BENCH): pyproject.toml $(LOCK) | $(VENV)/bin/python
 	@echo "Installing labkit and the benchmarks' peers into $(VENV)."
-	@$(PIP) --editable '.[bench]' && touch $@
+	@$(PIP_LOCKED) --editable '.[bench]' && touch $@
 
 # The first of these that is Python 3.11 or later and can make virtual environments.
-PYTHONS := $(PYTHON) python3 python3.14 python3.13 python3.12 python3.11
+PYTHONS := $(PYTHON) python3 python3.15 python3.14 python3.13 python3.12 python3.11
 
 $(VENV)/bin/python:
 	@suitable=; for python in $(PYTHONS); do \

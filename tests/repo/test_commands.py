@@ -59,7 +59,7 @@ def make(*arguments: str, cwd: Path = REPOSITORY) -> subprocess.CompletedProcess
 @pytest.fixture
 def fresh_folder(tmp_path: Path) -> Path:
     """A folder in which nothing was installed yet."""
-    for name in ["Makefile", "pyproject.toml"]:
+    for name in ["Makefile", "pyproject.toml", "constraints.txt"]:
         shutil.copy(REPOSITORY / name, tmp_path)
     return tmp_path
 
