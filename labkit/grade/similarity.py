@@ -216,11 +216,12 @@ def _clusters(fingerprints: Mapping[str, set[int]]) -> Iterator[SimilarPrograms]
     for index, row in enumerate(shares):
         components.union(index, *np.flatnonzero(row >= MIN_SHARE).tolist())
 
+    highest_shares = shares.max(axis=1)
     for component in components.to_sets():
         if len(component) == 1:
             continue
         indexes = sorted(component)
-        first = max(indexes, key=lambda index: shares[index].max())
+        first = max(indexes, key=lambda index: highest_shares[index])
         second = int(shares[first].argmax())
         others = [index for index in indexes if index not in (first, second)]
         yield SimilarPrograms(
