@@ -51,7 +51,8 @@ def imitate(platform: str) -> None:
     for name in DEPENDENCIES.split():
         importlib.import_module(name)
     sys.modules["sysconfig"].get_config_vars()
-    # `shutil.which` asks for the platform at each call, and would then use Windows' own API.
+    # shutil has chosen its code for the real platform at import, so it must go on seeing that one.
+    shutil.os = SimpleNamespace(**vars(os))
     shutil.sys = SimpleNamespace(**vars(sys))
     sys.platform = platform
     for missing in (LINUX_ONLY, UNIX_ONLY) if platform == "win32" else (LINUX_ONLY,):
@@ -61,7 +62,6 @@ def imitate(platform: str) -> None:
     if platform == "win32":
         sys.modules.update(dict.fromkeys(UNIX_MODULES))
         ctypes.CDLL.__init__ = None  # Windows has no CDLL(None)
-        shutil._use_fd_functions = False  # chosen at import; Windows cannot open a folder
 
 
 def labkit(*arguments: object) -> None:

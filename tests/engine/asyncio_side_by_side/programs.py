@@ -1102,7 +1102,7 @@ async def a_running_loop_is_the_one_and_only(say):
     except RuntimeError as error:
         say(error)
     again.close()
-    say(asyncio.current_task() in asyncio.all_tasks(), asyncio.iscoroutinefunction(work))
+    say(asyncio.current_task() in asyncio.all_tasks())
 
 
 @program
