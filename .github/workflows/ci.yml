@@ -1,17 +1,20 @@
 # Runs lint, types and all tests on every push to main and on every pull request.
+# Once a week it does so with the newest version of every package, in place of those in constraints.txt.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "43 2 * * 1" # Mondays, and not on the hour, when GitHub is busiest
   workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
@@ -23,7 +26,32 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.11" # the oldest that labkit supports
-      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs etcd, Valkey and PostgreSQL with it
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs the newest Python, etcd, Valkey and PostgreSQL with it
       - name: Allow user namespaces, which the grader's sandbox needs
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - name: Take the newest versions, and list them
+        if: github.event_name == 'schedule'
+        run: |
+          make lock LOCK_ARGS=--upgrade
+          git diff --unified=0 constraints.txt
       - run: bash .ci/run
+
+  learner:
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-latest, macos-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.15" # the newest that labkit supports, as in .ci/run
+      - name: Install labkit with the pinned versions
+        if: github.event_name != 'schedule'
+        run: python -m pip install --constraint constraints.txt --build-constraint constraints.txt .
+      - name: Install labkit with the newest versions
+        if: github.event_name == 'schedule'
+        run: python -m pip install .
+      - run: python -m pytest --noconftest tests/learner

@@ -34,7 +34,7 @@ jobs:
         run: |
           gh release download "$PYODIDE" --repo pyodide/pyodide --pattern "pyodide-$PYODIDE.tar.bz2" --dir "$RUNNER_TEMP"
           tar -xf "$RUNNER_TEMP/pyodide-$PYODIDE.tar.bz2" -C "$RUNNER_TEMP"
-      - run: pip install '.[site]'
+      - run: pip install --constraint constraints.txt '.[site]'
       # The stock course's answers are public. For a graded course, remove --self-study, and consider --week.
       - run: labkit site build/site --self-study --pyodide "$RUNNER_TEMP/pyodide"
       - uses: actions/upload-pages-artifact@v3 # v4 leaves out hidden folders, such as .solutions

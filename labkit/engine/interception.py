@@ -314,7 +314,7 @@ def check_interpreter() -> None:
     if sys.implementation.name != "cpython" or not _has_known_layout():
         raise LabkitError(
             f"labkit cannot simulate clocks and random numbers on {sys.implementation.name} "
-            f"{sys.version.split()[0]}: use CPython 3.11 to 3.14"
+            f"{sys.version.split()[0]}: use CPython 3.11 to 3.15"
         )
 
 
