@@ -22,7 +22,8 @@ HIDDEN_CODE_NOTICE = "The lines of reference solutions and of the lab's checks a
 # checks, and reference answers. "foreign" code is not followed at all.
 Origin = Literal["own", "given", "hidden", "foreign"]
 
-_STANDARD_LIBRARY = os.path.dirname(os.__file__) + os.sep
+# Some of its modules are built into the interpreter, under file names such as "<frozen abc>".
+_STANDARD_LIBRARY = (os.path.dirname(os.__file__) + os.sep, "<frozen ")
 _PACKAGE_FOLDERS = frozenset({"site-packages", "dist-packages"})
 
 
