@@ -8,7 +8,9 @@ identified by its instruction, its local variables and its value stack (such as 
 
 from __future__ import annotations
 
+import ctypes
 import gc
+import sys
 import types
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any
@@ -21,6 +23,10 @@ _COMPARED_BY_IDENTITY = (type, types.ModuleType, types.BuiltinFunctionType, type
 _SUSPENDABLE = (types.CoroutineType, types.GeneratorType, types.AsyncGeneratorType)
 _EMPTY_CELL = types.CellType()
 _PICKLE_PROTOCOL = 4  # the protocol that the `copy` module uses
+
+_WORD_SIZE = ctypes.sizeof(ctypes.c_void_p)
+# CPython's `Py_INT_TAG`: a slot of a frame that has these bits set is a number, and not a pointer.
+_INTEGER_TAG = 0b11
 
 IgnoredLocals = Callable[[types.FrameType], Collection[str]]
 
@@ -137,7 +143,30 @@ class _Freezer:
         while stack and stack[-1] is None:
             stack.pop()
         variables = [(name, self.freeze(local_variables[name])) for name in names]
-        return (frame.f_code, frame.f_lasti, *variables, *map(self.freeze, stack))
+        position = (frame.f_lasti, *_loop_indexes(owner))
+        return (frame.f_code, position, *variables, *map(self.freeze, stack))
+
+
+def _loop_indexes(owner: Any) -> list[int]:
+    """Return the numbers on a suspended frame's stack that the garbage collector does not list.
+
+    From Python 3.15 on, a `for` over a list, a tuple or a string has no iterator. The stack holds
+    the sequence and a bare index. Without the index, a search would take two iterations for one
+    state, and never reach what follows the loop.
+    """
+    if sys.version_info < (3, 15):
+        return []
+
+    # The owner ends with its `_PyInterpreterFrame`, whose last fields are the stack pointer, a word
+    # of flags, and the slots.
+    slots_start = id(owner) + type(owner).__basicsize__
+    slots_end = ctypes.c_size_t.from_address(slots_start - 2 * _WORD_SIZE).value
+    if not slots_start <= slots_end <= id(owner) + owner.__sizeof__():
+        raise NotComparable("a coroutine whose stack cannot be read")
+
+    addresses = range(slots_start, slots_end, _WORD_SIZE)
+    slots = [ctypes.c_size_t.from_address(address).value for address in addresses]
+    return [slot for slot in slots if slot & _INTEGER_TAG == _INTEGER_TAG]
 
 
 def _remove_local_variables(referents: list[Any], frame: types.FrameType) -> None:

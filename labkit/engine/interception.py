@@ -6,7 +6,7 @@ slow and still misses the last two. time-machine and madsim intercept the functi
 at link time. This module does that in Python: it changes the function *object*, once, so that it
 calls a `Forwarder`. The object keeps its identity, name, documentation and pickle.
 
-This is the only module that depends on how CPython lays out its objects. Pyodide is CPython too.
+Only this module and `freezing` depend on how CPython lays out its objects. Pyodide is CPython too.
 """
 
 from __future__ import annotations

@@ -178,3 +178,19 @@ def test_an_exception_that_was_handled_earlier_does_not_change_a_coroutines_stat
         next(generator)
         keys.append(freeze(generator, known={id(during_the_step): "function"}))
     assert keys[0] == keys[1]
+
+
+@pytest.mark.parametrize("equal_items", [[0, 0], (0, 0), "aa"])
+def test_two_iterations_over_equal_items_are_different_states(equal_items):
+    def loop():
+        for _ in equal_items:
+            yield
+
+    def key_after(iterations):
+        generator = loop()
+        for _ in range(iterations):
+            next(generator)
+        return freeze(generator)
+
+    assert key_after(1) == key_after(1)
+    assert key_after(1) != key_after(2)
