@@ -28,6 +28,14 @@ FILE = Path(__file__).with_name("digests.json")
 SEEDS = (1, 2)
 PROTOCOLS_FOLDER = Path(labkit.protocols.__file__).parent
 
+# Two verdicts say how many states a model check has visited. From Python 3.14 on there are fewer,
+# because the test of a `while` is compiled once, and not twice. `--write` does not renew these.
+HAS_FEWER_STATES = sys.version_info >= (3, 14)
+DIGESTS_WITH_FEWER_STATES = {
+    "mutual-exclusion two": "36ddfebf49408d98",
+    "mutual-exclusion many": "b8d3dd589cd6fb79",
+}
+
 
 def runs() -> Iterator[tuple[str, Callable[[], str]]]:
     """Yield each run's name, and a function that executes it and returns its digest."""
@@ -123,14 +131,17 @@ def main(arguments: list[str]) -> int:
     only = next((argument for argument in arguments if not argument.startswith("-")), "")
     if write and only:
         sys.exit("--write replaces all digests, so it cannot be limited to some runs")
+    if write and HAS_FEWER_STATES:
+        sys.exit("--write needs Python 3.13 or earlier: see DIGESTS_WITH_FEWER_STATES")
     now = digests(only)
     if write:
         FILE.write_text(json.dumps(now, indent=0) + "\n")
         print(f"{len(now)} digests written")
         return 0
-    recorded = {
-        name: digest for name, digest in json.loads(FILE.read_text()).items() if only in name
-    }
+    all_recorded = json.loads(FILE.read_text())
+    if HAS_FEWER_STATES:
+        all_recorded |= DIGESTS_WITH_FEWER_STATES
+    recorded = {name: digest for name, digest in all_recorded.items() if only in name}
     different = [name for name in recorded | now if recorded.get(name) != now.get(name)]
     for name in different:
         print(f"{name}: {recorded.get(name, 'not recorded')} is now {now.get(name, 'gone')}")
