@@ -241,6 +241,7 @@ def _coroutine_rows(process: Process) -> Iterator[Row]:
 def _describe_suspended(frame: FrameType) -> str:
     """Say where a coroutine waits, and list its local variables."""
     line = linecache.getline(frame.f_code.co_filename, frame.f_lineno, frame.f_globals).strip()
-    values = {name: readable(value) for name, value in frame.f_locals.items()}
+    # The names are sorted, because a frame's own order depends on the version of Python.
+    values = {name: readable(frame.f_locals[name]) for name in sorted(frame.f_locals)}
     variables = ", ".join(f"{name} = {text}" for name, text in values.items() if text)
     return f"is suspended at: {line}\n{variables}".strip()
