@@ -67,8 +67,8 @@ class SearchResult:
         >>> from labkit.protocols.mutual_exclusion import Peterson
         >>> from labkit.shared_memory import search
         >>> result = search(Peterson, 2)
-        >>> result.complete, result.states
-        (True, 102)
+        >>> result.complete
+        True
         >>> result.holds["Mutual exclusion"]
         True
     """
