@@ -6,7 +6,7 @@ slow and still misses the last two. time-machine and madsim intercept the functi
 at link time. This module does that in Python: it changes the function *object*, once, so that it
 calls a `Forwarder`. The object keeps its identity, name, documentation and pickle.
 
-This is the only module that depends on how CPython lays out its objects. Pyodide is CPython too.
+Only this module and `freezing` depend on how CPython lays out its objects. Pyodide is CPython too.
 """
 
 from __future__ import annotations
@@ -314,7 +314,7 @@ def check_interpreter() -> None:
     if sys.implementation.name != "cpython" or not _has_known_layout():
         raise LabkitError(
             f"labkit cannot simulate clocks and random numbers on {sys.implementation.name} "
-            f"{sys.version.split()[0]}: use CPython 3.11 to 3.14"
+            f"{sys.version.split()[0]}: use CPython 3.11 to 3.15"
         )
 
 

@@ -17,6 +17,7 @@ import socket
 import sys
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 DEPENDENCIES = """
 anywidget asyncio click concurrent.futures.process cryptography.x509 IPython jinja2
@@ -50,6 +51,9 @@ def imitate(platform: str) -> None:
     for name in DEPENDENCIES.split():
         importlib.import_module(name)
     sys.modules["sysconfig"].get_config_vars()
+    # shutil has chosen its code for the real platform at import, so it must go on seeing that one.
+    shutil.os = SimpleNamespace(**vars(os))
+    shutil.sys = SimpleNamespace(**vars(sys))
     sys.platform = platform
     for missing in (LINUX_ONLY, UNIX_ONLY) if platform == "win32" else (LINUX_ONLY,):
         for module, names in missing.items():
@@ -58,7 +62,6 @@ def imitate(platform: str) -> None:
     if platform == "win32":
         sys.modules.update(dict.fromkeys(UNIX_MODULES))
         ctypes.CDLL.__init__ = None  # Windows has no CDLL(None)
-        shutil._use_fd_functions = False  # chosen at import; Windows cannot open a folder
 
 
 def labkit(*arguments: object) -> None:
