@@ -15,7 +15,6 @@ from labkit.authoring.common_rules import (
     traffic_limit,
 )
 from labkit.authoring.exercise import Exercise
-from labkit.authoring.load import Load
 from labkit.authoring.measure import Measure
 from labkit.authoring.model_checked import (
     ModelSetting,
@@ -83,7 +82,6 @@ __all__ = [
     "Exercise",
     "Fields",
     "Goal",
-    "Load",
     "Measure",
     "MessageLoss",
     "ModelCheckedPart",

@@ -28,10 +28,6 @@ COMMANDS: Commands = {
     "export": ("labkit.cli.export:export", "Package a lab for Gradescope."),
     "grade": ("labkit.cli.grade:grade", "Grade a class, from the LMS's download to its upload."),
     "lab": ("labkit.cli.course:lab", "Add a lab to a course."),
-    "load-test": (
-        "labkit.cli.load_test:load_test",
-        "Run a service as real processes, under load, and kill its servers.",
-    ),
     "maelstrom": (
         "labkit.cli:maelstrom",
         "Test node programs in any language, or run as a Maelstrom node.",

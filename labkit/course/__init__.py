@@ -1,7 +1,7 @@
 """The API for learners' notebooks.
 
-Labs use `check`, `submit`, `defend` and `load_test`. Units use `step`, `predict` and
-`challenge`. Both use `debug` after a failure.
+Labs use `check`, `submit` and `defend`. Units use `step`, `predict` and `challenge`. Both use
+`debug` after a failure.
 
 Importing this package also lets the notebook import its course's code, as in `exercises.my_lab`.
 """
@@ -13,7 +13,6 @@ from labkit.course.checking import check, submit
 from labkit.course.defence.session import defend
 from labkit.course.histories import draw_history
 from labkit.course.listing import save_program, source
-from labkit.course.load_testing.live import load_test
 from labkit.course.overview import overview, reset_progress
 from labkit.course.predictions import predict, run_prediction
 from labkit.course.prerequisites import continue_from, earlier
@@ -35,7 +34,6 @@ __all__ = [
     "draw_history",
     "earlier",
     "load",
-    "load_test",
     "overview",
     "predict",
     "reset_progress",

@@ -30,7 +30,6 @@ TRIAL_NAMES = {
     "defend",
     "get_ipython",
     "input",
-    "load_test",
     "submit",
 }
 # A longer cell is not parsed, which bounds the work that one submission can cause.

@@ -114,23 +114,23 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
         _send_line(link, trace_run(boot, program, _ProgramClasses(from_disk=False)))
         return
 
-    is_load_test = not boot.id
+    only_loads = not boot.id
     # This keeps a run repeatable even if the cells draw random numbers outside any node.
     random.seed(boot.seed)
 
     try:
-        names = program.nodes if is_load_test else [boot.program]
+        names = program.nodes if only_loads else [boot.program]
         if code is None:
             code = compiled(program)
         nodes = load(program, names, code)
     except MemoryError:
         raise
     except BaseException as error:
-        if is_load_test:
+        if only_loads:
             _send_line(link, load_failure(error, program))
         return
 
-    if is_load_test:
+    if only_loads:
         loaded = wire.Loaded(
             ok=True, reason="", traceback=printed.take(), messages=declared_messages()
         )

@@ -56,16 +56,13 @@ class FileStore(Store):
     Args:
         directory: The directory. It is created if necessary.
         id: The node.
-        fsync: If false, the operating system decides when to write. That is much faster, and
-            survives `kill -9`, but not a power failure.
 
     Raises:
         LabkitError: The directory is in use, belongs to another node, or is damaged.
     """
 
-    def __init__(self, directory: str | Path, id: str, fsync: bool = True):
+    def __init__(self, directory: str | Path, id: str):
         super().__init__()
-        self._fsync = fsync
         if fcntl is None:
             raise LabkitError("a file-backed disk needs a POSIX system (Linux or macOS)")
         self._directory = Path(directory)
@@ -149,8 +146,7 @@ class FileStore(Store):
             raise LabkitError(f"the disk of {self._id} cannot be used: {self._broken_reason}")
         try:
             _write(self._log_fd, record)
-            if self._fsync:
-                _sync(self._log_fd)
+            _sync(self._log_fd)
         except OSError as error:
             self._broken_reason = (
                 f"{error.strerror} during a write; restart the node to recover its contents"

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import signal
 import socket
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from labkit.errors import LabkitError
@@ -35,23 +34,12 @@ class NodeProcesses:
     Args:
         programs: The class of each node, in the form that `labkit node` takes.
         files: Python source for some of those classes, by file name.
-        clients: The nodes that the others do not know as peers.
-        watch: The attribute of the nodes that `watched` reports.
-        fsync: If false, disks are not synced. That is faster, and enough to survive `kill -9`.
 
     Raises:
         LabkitError: A node does not start.
     """
 
-    def __init__(
-        self,
-        programs: Mapping[str, str],
-        *,
-        files: Mapping[str, str] | None = None,
-        clients: Collection[str] = (),
-        watch: str = "",
-        fsync: bool = True,
-    ):
+    def __init__(self, programs: Mapping[str, str], *, files: Mapping[str, str] | None = None):
         if not hasattr(os, "fork"):
             raise LabkitError(
                 "Running nodes as real processes needs Linux or macOS. On Windows, use WSL."
@@ -66,9 +54,6 @@ class NodeProcesses:
             source, _, _ = program.partition(":")
             self._programs[id] = str(self.folder / program) if source in files else program
 
-        self._clients = frozenset(clients)
-        self._watched_attribute = watch
-        self._fsync = fsync
         self._addresses = dict(zip(programs, _free_addresses(len(programs)), strict=True))
         self._pids: dict[str, int] = {}
         self._fork_server = _start_fork_server(self._programs.values())
@@ -80,19 +65,13 @@ class NodeProcesses:
         """
         if self.runs(id):
             raise LabkitError(f"{id} is already running")
-        peers = {
-            other: address
-            for other, address in self._addresses.items()
-            if other != id and other not in self._clients
-        }
+        peers = {other: address for other, address in self._addresses.items() if other != id}
         arguments = {
             "program": self._programs[id],
             "id": id,
             "address": self._addresses[id],
             "others": peers,
             "data": str(self.folder / id),
-            "watch": "" if id in self._clients else self._watched_attribute,
-            "fsync": self._fsync,
         }
         self._log_path(id).write_text("")
         assert self._fork_server.stdin is not None and self._fork_server.stdout is not None
@@ -127,13 +106,6 @@ class NodeProcesses:
             return False
         return True
 
-    def pid(self, id: str) -> int:
-        """The operating system's process id of the node `id`.
-
-        Raises KeyError if it was never started.
-        """
-        return self._pids[id]
-
     def listens(self, id: str) -> bool:
         """Whether the node `id` has started and accepts connections."""
         return self.runs(id) and f"{id} listens at" in self.output(id)
@@ -141,14 +113,6 @@ class NodeProcesses:
     def output(self, id: str) -> str:
         """The output of the node `id` since it was last started."""
         return self._log_path(id).read_text("utf-8", "replace")
-
-    def watched(self, id: str) -> str:
-        """Return the latest value of a node's watched attribute as text, or "" if it is down."""
-        if not self._watched_attribute or not self.runs(id):
-            return ""
-        pattern = rf"^\S+ s  {re.escape(id)}: {re.escape(self._watched_attribute)} = (.*)$"
-        values = re.findall(pattern, self.output(id), re.MULTILINE)
-        return str(values[-1]) if values else ""
 
     def connect(self, id: str) -> Remote:
         """Wait for the node `id` to start, and return a connection to it.

@@ -27,8 +27,6 @@ def run(
     tls: Path | None = None,
     trace: Path | None = None,
     seed: int | None = None,
-    watch: str = "",
-    fsync: bool = True,
 ) -> int:
     """Run a node until a signal or an error ends it, printing its notes.
 
@@ -41,8 +39,6 @@ def run(
         tls: The directory of its certificates.
         trace: A file to write the trace to.
         seed: The seed of its random numbers.
-        watch: An attribute of the node, such as "raft.role", to print whenever it changes.
-        fsync: Whether a sync of its disk waits until the data has reached the drive.
 
     Returns:
         The exit status.
@@ -67,7 +63,7 @@ def run(
         certificates = Tls(tls, id) if tls is not None else None
         store = None
         if data is not None:
-            store = FileStore(data, id, fsync)
+            store = FileStore(data, id)
             open_files.callback(store.close)
         trace_file = None
         if trace is not None:
@@ -87,8 +83,6 @@ def run(
         )
         if trace_file is not None:
             node.time.flush.append(trace_file.flush)
-        if watch:
-            node.time.flush.append(_make_watcher(node, watch))
 
         host, port = node.listen(address)
         print(f"{id} listens at {host}:{port}", flush=True)
@@ -99,22 +93,6 @@ def run(
 
     with ExitStack() as open_files:
         return asyncio.run(serve(open_files))
-
-
-def _make_watcher(node: TcpNode, attribute: str) -> Callable[[], None]:
-    """Return a function that prints an attribute if it has changed. Call it after each turn."""
-    last_printed = "None"
-
-    def print_if_changed() -> None:
-        nonlocal last_printed
-        value: Any = node.host.process and node.host.process.node
-        for name in attribute.split("."):
-            value = getattr(value, name, None)
-        if str(value) != last_printed:
-            last_printed = str(value)
-            print(f"{node.time.now:.3f} s  {node.id}: {attribute} = {last_printed}", flush=True)
-
-    return print_if_changed
 
 
 def _make_recorder(trace_file: TraceFile | None) -> Callable[[Any], None]:

@@ -143,7 +143,7 @@ def test_the_zip_holds_the_answers_that_the_lab_builds_on_and_no_others(tmp_path
         Path(name).stem for name in archive.namelist() if name.startswith("course/solutions/")
     }
     assert answers == {lab.name for lab in COURSE.prerequisites(COURSE.lab("replicated-store"))}
-    assert {"course/exercises/rpc/load.py", "labkit/grade/sandbox.py", "setup.sh"} <= set(
+    assert {"course/exercises/rpc/checks.py", "labkit/grade/sandbox.py", "setup.sh"} <= set(
         archive.namelist()
     )
     assert archive.read("course.key") == (tmp_path / "key").read_bytes()

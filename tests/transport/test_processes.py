@@ -10,10 +10,12 @@ import subprocess
 import sys
 import textwrap
 import threading
+import time
 
 import pytest
 
 from labkit import LabkitError, NodeDown, Trace
+from labkit.protocols import crdt
 from labkit.transport import connect
 
 PROGRAM = textwrap.dedent('''
@@ -283,3 +285,28 @@ def test_a_client_is_told_what_went_wrong(program, start):
     with pytest.raises(NodeDown, match="is closed"):
         client.send(program.Add(n=1))
     assert node.end()[1] == 0
+
+
+def test_a_node_process_ends_when_its_parent_is_killed(tmp_path):
+    """The parent gets no chance to clean up, as when a kernel is killed."""
+    code = """
+        from labkit.transport.processes import NodeProcesses
+
+        with NodeProcesses({"n1": "labkit.protocols.crdt:SetReplica"}) as processes:
+            print(processes.output("n1"), flush=True)
+            input()
+    """
+    with subprocess.Popen(
+        [sys.executable, "-c", textwrap.dedent(code)],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+        env=os.environ | {"TMPDIR": str(tmp_path)},
+    ) as parent:
+        address = parent.stdout.readline().removeprefix("n1 listens at ").strip()
+        with connect(address) as remote:
+            parent.kill()
+            deadline = time.monotonic() + 20
+            with pytest.raises(NodeDown):
+                while time.monotonic() < deadline:
+                    remote.call(crdt.Add("milk"))
