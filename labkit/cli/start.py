@@ -12,7 +12,7 @@ from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE
 from labkit.catalog.importer import VARIABLE
 from labkit.cli.options import reporting_errors
-from labkit.course import self_study, updates
+from labkit.course import ipython_startup, self_study, updates
 from labkit.course.manifest import read_manifest
 from labkit.course.release import START
 from labkit.course.updates.sources import is_url
@@ -185,10 +185,23 @@ def _print_report(report: updates.UpdateReport) -> None:
         click.echo("  If a notebook is still open, close it and open it again, with a new kernel.")
 
 
+def _set_startup_file() -> None:
+    """Have the kernels of this process run labkit's startup file, which then runs the user's.
+
+    A profile or an option of IPython would replace the user's own.
+    """
+    previous_file = os.environ.get("PYTHONSTARTUP", "")
+    # It is labkit's own if this command runs in a terminal of another `labkit start`.
+    if previous_file != ipython_startup.__file__:
+        os.environ.setdefault(ipython_startup.USER_STARTUP_VARIABLE, previous_file)
+    os.environ["PYTHONSTARTUP"] = ipython_startup.__file__
+
+
 def _open_lab(folder: Path, options: tuple[str, ...]) -> None:
     from jupyterlab.labapp import LabApp
 
     os.environ.pop(VARIABLE, None)  # so that each kernel uses the course that holds its notebook
+    _set_startup_file()
     defaults = {
         "ServerApp.root_dir": folder,
         "LabApp.default_url": f"/lab/tree/{START}" if (folder / START).exists() else "/lab",

@@ -1,17 +1,51 @@
-# Installed as a startup file of IPython, so that a kernel can explain a restart.
+# `labkit start` names this file in `PYTHONSTARTUP`, so that its kernels can explain a restart.
 #
-# After a restart no cell has imported labkit, and even `step` is undefined. This file does nothing
+# After a restart no cell has imported labkit, and even `step` is undefined. This file adds nothing
 # outside the folder of a course, and imports labkit only when a cell fails. It has no docstring,
 # because that would become the `__doc__` of every notebook.
 # ruff: noqa: D100
 
 
+# Holds the value that `PYTHONSTARTUP` had before `labkit start` replaced it.
+USER_STARTUP_VARIABLE = "LABKIT_USER_PYTHONSTARTUP"
+
+
+def _run_user_startup() -> None:
+    """Restore the user's own `PYTHONSTARTUP`, and run that file."""
+    import os
+    import sys
+    from pathlib import Path
+
+    # IPython puts this file's folder first, where its modules would hide the user's.
+    if sys.path[:1] == [str(Path(__file__).parent)]:
+        del sys.path[0]
+
+    os.environ.pop("PYTHONSTARTUP", None)
+    user_startup = os.environ.pop(USER_STARTUP_VARIABLE, "")
+    if not user_startup:
+        return
+    os.environ["PYTHONSTARTUP"] = user_startup
+    file = Path(user_startup).expanduser()
+    if not file.is_file():
+        return
+
+    globals()["__file__"] = str(file)
+    sys.path.insert(0, str(file.parent))  # as IPython does
+    try:
+        exec(compile(file.read_bytes(), file, "exec"), globals())
+    finally:
+        sys.path.remove(str(file.parent))
+
+
 def _start_labkit() -> None:
     import sys
     from importlib.machinery import ModuleSpec
-    from importlib.util import module_from_spec
+    from importlib.util import find_spec, module_from_spec
     from pathlib import Path
 
+    # JupyterLab's terminals, and the kernels of other environments, inherit the variable too.
+    if "IPython" not in sys.modules or find_spec("labkit") is None:
+        return
     from IPython import get_ipython
 
     def show_error(*arguments: object, **options: object) -> None:
@@ -44,5 +78,9 @@ def _start_labkit() -> None:
 
 
 if __name__ == "__main__":
-    _start_labkit()
-del _start_labkit  # IPython runs this file in the notebook's namespace.
+    try:
+        _start_labkit()
+        _run_user_startup()
+    finally:
+        # IPython runs this file in the notebook's namespace.
+        del USER_STARTUP_VARIABLE, _start_labkit, _run_user_startup

@@ -53,8 +53,8 @@ def test_the_wheel_has_py_typed_and_its_library_mentions_no_lab(wheel: zipfile.Z
     assert not [name for name in library if pattern.search(wheel.read(name))]
 
 
-def test_the_wheel_installs_the_startup_file_of_ipython(wheel: zipfile.ZipFile) -> None:
-    assert any(name.endswith("/data/etc/ipython/startup/50-labkit.py") for name in wheel.namelist())
+def test_the_wheel_installs_nothing_outside_its_package(wheel: zipfile.ZipFile) -> None:
+    assert not [name for name in wheel.namelist() if ".data/" in name]
     assert "labkit/course/ipython_startup.py" in wheel.namelist()
 
 
