@@ -8,11 +8,9 @@ Exchanging the whole folder would take one step, but would leave every shell, ke
 is open in it behind in the old one.
 """
 
-import importlib
 import os
 import shutil
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path, PurePosixPath
@@ -26,10 +24,7 @@ from labkit.course.updates.validation import leads_outside
 
 STAGING = ".labkit/staging"
 JOURNAL = f"{STAGING}/journal.json"
-# Windows can neither lock a folder nor wait for a lock, so there a file's lock is polled.
-LOCK = ".labkit/lock"
-LOCK_POLL_INTERVAL = 0.1  # seconds
-LOCK_TIMEOUT = 120  # seconds; a virus scanner can make the first copy of a course slow
+LOCK = ".labkit/lock"  # only on Windows, which cannot lock a folder
 
 
 class Transaction:
@@ -156,35 +151,27 @@ def _move(source: Path, destination: Path) -> None:
 @contextmanager
 def locked(folder: Path) -> Iterator[None]:
     """Wait until no other process is updating a folder. The lock dies with its process."""
-    if sys.platform == "emscripten":  # A browser has no processes.
+    if sys.platform == "emscripten":  # A browser has no processes, so it does not load filelock.
         yield
-    elif sys.platform == "win32":
-        _check_destination(folder, LOCK)
-        (folder / LOCK).parent.mkdir(exist_ok=True)
-        with (folder / LOCK).open("ab") as file:
-            _lock_on_windows(file.fileno())
-            yield
-    else:
-        import fcntl
+        return
+    from filelock import lock_descriptor
 
-        descriptor = os.open(folder, os.O_RDONLY)
-        try:
-            with suppress(OSError):  # Some network file systems have no locks.
-                fcntl.flock(descriptor, fcntl.LOCK_EX)
-            yield
-        finally:
-            os.close(descriptor)
+    descriptor = _open_for_locking(folder)
+    try:
+        with suppress(OSError):  # Some network file systems have no locks.
+            lock_descriptor(descriptor)
+        yield
+    finally:
+        os.close(descriptor)
 
 
-def _lock_on_windows(descriptor: int) -> None:
-    msvcrt = importlib.import_module("msvcrt")  # It exists only there.
-    deadline = time.monotonic() + LOCK_TIMEOUT
-    while time.monotonic() < deadline:
-        with suppress(OSError):  # Another process has the lock.
-            msvcrt.locking(descriptor, msvcrt.LK_NBLCK, 1)
-            return
-        time.sleep(LOCK_POLL_INTERVAL)
-    raise CourseError("Another `labkit start` is still updating the folder. Try again later.")
+def _open_for_locking(folder: Path) -> int:
+    """Open the folder itself if possible, so that a refused update leaves no lock file in it."""
+    if sys.platform != "win32":
+        return os.open(folder, os.O_RDONLY)
+    _check_destination(folder, LOCK)
+    (folder / LOCK).parent.mkdir(exist_ok=True)
+    return os.open(folder / LOCK, os.O_RDWR | os.O_CREAT)
 
 
 def _check_destination(folder: Path, path: str) -> None:
