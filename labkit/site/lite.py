@@ -26,6 +26,8 @@ from labkit.site.pages import Figures
 # environment would try to load it, and report errors.
 KERNEL = ("jupyterlite-pyodide-kernel", "0.8.8")
 WIDGETS = ("anywidget", "@jupyter-widgets/jupyterlab-manager")
+# Exports and imports work. Unlike the smaller fflate, it verifies the checksums of what it reads.
+ZIP_LIBRARY = ("@zip.js/zip.js", "2.25.1")
 STARTUP_SCRIPT = f"/lib/python{pyodide.PYTHON}/site-packages/labkit/site/browser/startup.py"
 SETTINGS = {
     "exposeAppInBrowser": True,  # workbench.js uses JupyterLab's application object
@@ -43,6 +45,7 @@ SETTINGS = {
 }
 WORKBENCH_TAGS = (
     '<link rel="stylesheet" href="../workbench/workbench.css">'
+    '<script defer src="../workbench/zip/zip-core.min.js"></script>'
     '<script type="module" src="../workbench/workbench.js"></script></head>'
 )
 # The page starts JupyterLab with its only dynamic import, which has to wait for any update.
@@ -81,6 +84,7 @@ def build(
 
     shutil.move(work_folder / "pyodide", target / "pyodide")
     shutil.copytree(Path(__file__).with_name("workbench"), target / "workbench")
+    _copy_zip_library(cache, target / "workbench" / "zip")
     _add_workbench(target / "lab" / "index.html")
     # update.js compares the digest at each visit, and downloads the zip only if that has changed.
     (target / "handout.zip").write_bytes(handout_zip)
@@ -99,6 +103,13 @@ def _renew_manifest(folder: Path) -> Files:
     for path, content in files.items():
         (folder / path).write_bytes(content)
     return files
+
+
+def _copy_zip_library(cache: Path, folder: Path) -> None:
+    package = tools.npm_package(cache, *ZIP_LIBRARY)
+    folder.mkdir()
+    for path in ("dist/zip-core.min.js", "LICENSE"):
+        shutil.copy(package / path, folder)
 
 
 def _add_workbench(page: Path) -> None:

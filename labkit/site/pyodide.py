@@ -6,8 +6,6 @@ import hashlib
 import importlib.metadata
 import json
 import shutil
-import tarfile
-import tempfile
 import zipfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -54,7 +52,7 @@ def assemble(target: Path, cache: Path, distribution: Path | None = None) -> Non
     Raises:
         CourseError: A download fails, or the distribution is incomplete or has another version.
     """
-    source = distribution or _runtime_from_npm(cache)
+    source = distribution or tools.npm_package(cache, "pyodide", VERSION)
     lock = json.loads(_required_file(source, LOCK).read_bytes())
     if not lock["info"]["python"].startswith(f"{PYTHON}."):
         raise CourseError(
@@ -112,29 +110,6 @@ def _pure_markupsafe() -> dict[str, bytes]:
         file for file in installed_files if file.suffix == ".py" or "LICENSE" in file.name
     ]
     return {f"markupsafe/{file.name}": file.read_binary() for file in needed_files}
-
-
-def _runtime_from_npm(cache: Path) -> Path:
-    """Return the folder of Pyodide's runtime, which npm downloads unless it is in the cache."""
-    folder = cache / f"pyodide-{VERSION}"
-    if folder.is_dir():
-        return folder
-    npm = shutil.which("npm")
-    if not npm:
-        raise CourseError(
-            "Pyodide is downloaded with npm, which is not installed. Install Node.js, or "
-            f"unpack the full distribution of Pyodide {VERSION} and name its folder with "
-            "--pyodide."
-        )
-    cache.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=cache) as draft_folder:
-        command = [npm, "pack", f"pyodide@{VERSION}"]
-        tools.run("download Pyodide with npm", command, folder=Path(draft_folder))
-        with tarfile.open(Path(draft_folder, f"pyodide-{VERSION}.tgz")) as archive:
-            archive.extractall(draft_folder, filter="data")
-        if not folder.is_dir():  # another build may have downloaded it meanwhile
-            Path(draft_folder, "package").rename(folder)
-    return folder
 
 
 def _required_file(distribution: Path, name: str) -> Path:

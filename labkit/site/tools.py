@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -51,3 +53,26 @@ def wheels(cache: Path, versions: Mapping[str, str], *options: str) -> dict[str,
                 folders[name].mkdir(parents=True, exist_ok=True)
                 file.replace(folders[name] / file.name)
     return {name: next(folder.glob("*.whl")) for name, folder in folders.items()}
+
+
+def npm_package(cache: Path, name: str, version: str) -> Path:
+    """Return the folder of a package, which npm downloads unless it is in the cache.
+
+    Raises:
+        CourseError: npm is not installed, or the download fails.
+    """
+    folder = cache / f"{name}-{version}"
+    if folder.is_dir():
+        return folder
+    npm = shutil.which("npm")
+    if not npm:
+        raise CourseError(f"{name} is downloaded with npm, which is missing. Install Node.js.")
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=cache) as draft_folder:
+        command = [npm, "pack", f"{name}@{version}"]
+        run(f"download {name} with npm", command, folder=Path(draft_folder))
+        with tarfile.open(next(Path(draft_folder).glob("*.tgz"))) as archive:
+            archive.extractall(draft_folder, filter="data")
+        if not folder.is_dir():  # another build may have downloaded it meanwhile
+            Path(draft_folder, "package").rename(folder)
+    return folder

@@ -2,10 +2,38 @@
  * every file that differs from the site's. */
 import { changeStorage, STORED_HANDOUT, storedFiles } from "./storage.js";
 import { downloadHandout, isOutdated, planUpdate } from "./update.js";
-import { unzip, zip } from "./zip.js";
 /** @import { Files } from "./storage.js" */
 
 /** @typedef {any} JupyterApp JupyterLab's application object, whose types are not installed. */
+
+/** The library zip.js, which lite.py adds to the page. */
+const zipLibrary = /** @type {any} */ (globalThis).zip;
+
+/** @param {Files} files @returns {Promise<Blob>} */
+async function zip(files) {
+  const target = new zipLibrary.BlobWriter("application/zip");
+  const writer = new zipLibrary.ZipWriter(target, { useWebWorkers: false });
+  for (const [path, bytes] of files) {
+    await writer.add(path, new zipLibrary.Uint8ArrayReader(bytes));
+  }
+  return writer.close();
+}
+
+/** Throws if the zip file is damaged. @param {Blob} blob @returns {Promise<Files>} */
+async function unzip(blob) {
+  const source = new zipLibrary.BlobReader(blob);
+  const reader = new zipLibrary.ZipReader(source, {
+    useWebWorkers: false,
+    checkSignature: true,
+    filenameEncoding: "utf-8", /* macOS does not declare it. */
+  });
+  const files = new Map();
+  for (const entry of await reader.getEntries()) {
+    if (entry.directory) continue;
+    files.set(entry.filename, await entry.getData(new zipLibrary.Uint8ArrayWriter()));
+  }
+  return files;
+}
 
 /** @param {JupyterApp} app */
 function openDocuments(app) {
@@ -34,7 +62,7 @@ export async function exportWork(app) {
   if (!countWork(files)) throw new Error("you have not changed anything yet");
 
   const link = document.createElement("a");
-  link.href = URL.createObjectURL(zip(files));
+  link.href = URL.createObjectURL(await zip(files));
   link.download = `labkit-work-${new Date().toISOString().slice(0, 10)}.zip`;
   link.click();
 }
