@@ -1,7 +1,7 @@
-"""Finds modules by their file names, in the reference protocols and in the current course.
+"""Finds modules by their names: in the reference protocols, the current course and the debugger.
 
-This is how captions reach the animation, although `labkit.view` imports neither a protocol nor a
-course.
+This is how captions and taking over reach the animation, although `labkit.view` imports none of
+these.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import sys
 from functools import lru_cache
 from pathlib import Path
 from types import ModuleType
+from typing import Any
 
 from labkit.catalog.course import CourseError
 from labkit.catalog.importer import find_course, import_file
@@ -23,6 +24,14 @@ class CaptionWarning(UserWarning):
 
     The animation goes on without it.
     """
+
+
+def bridge() -> Any:
+    """Return the debugger's `Bridge`, to which a replay offers itself for taking over.
+
+    The debugger cannot register itself, because a notebook may show a replay without importing it.
+    """
+    return importlib.import_module("labkit.debugger.bridge").kernel_bridge()
 
 
 def protocol_modules(name: str) -> list[ModuleType]:

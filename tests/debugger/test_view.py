@@ -6,10 +6,11 @@ import pytest
 
 from labkit import Cluster
 from labkit.debugger import debug
+from labkit.debugger.bridge import MAX_OFFERS, Bridge
 from labkit.debugger.live import MAX_OPEN_VIEWS, SessionView, take_over
 from labkit.view import Replay
 from labkit.view.director import Focus, say
-from labkit.view.take_over import MAX_OFFERS, Bridge, Offer
+from labkit.view.take_over import Offer
 from tests.debugger.programs import Buy, SleepySeller, failure
 
 
@@ -103,6 +104,15 @@ def test_only_the_newest_views_stay_open(loop, sent):
         SessionView(debug(original), loop, opened_by="cell") for _ in range(MAX_OPEN_VIEWS + 1)
     ]
     assert [view.comm is None for view in views] == [True] + [False] * MAX_OPEN_VIEWS
+
+
+def test_with_a_kernel_a_replay_is_offered_to_the_bridge(loop, monkeypatch):
+    bridge = Bridge(loop)
+    monkeypatch.setattr("labkit.view.take_over.main_loop", lambda: loop)
+    monkeypatch.setattr("labkit.debugger.bridge.kernel_bridge", lambda: bridge)
+    fragment = failure("schedule").view().fragment()
+    (key,) = bridge.offered
+    assert f'data-offer="{key}"' in fragment
 
 
 def test_without_a_kernel_a_replay_offers_nothing():

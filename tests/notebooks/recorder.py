@@ -14,6 +14,7 @@ from labkit.authoring import Attempt
 from labkit.catalog import current_course
 from labkit.catalog.cells import first_argument
 from labkit.course.challenges import challenges_of
+from labkit.debugger.bridge import kernel_bridge
 from labkit.view import Replay, take_over
 from labkit.view.kernel import main_loop, shell
 from tests.notebooks.take_over_trial import why_not_taken_over
@@ -95,7 +96,7 @@ def _take_over_problem(shown: ShownReplay, recording: dict[str, Any]) -> str | N
     stands_in_for_live_view = recording["run"] is not None
     if stands_in_for_live_view:
         return None
-    if shown.offer is None or not take_over.is_offered(shown.key):
+    if shown.offer is None or shown.key not in kernel_bridge().offered:
         return "it has no button for taking over"
     return why_not_taken_over(recording, shown.offer, main_loop())
 

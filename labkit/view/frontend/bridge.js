@@ -1,7 +1,7 @@
 /*
  * Runs in the notebook's page while a kernel can take over replays. It tells those replays to show
  * their button, and puts the live view in a replay's place. Its Python side is
- * labkit/view/take_over.py, an anywidget that is never displayed.
+ * labkit/debugger/bridge.py, an anywidget that is never displayed.
  */
 
 /** @import { BridgeModel, BridgeReply } from "./types.d.ts" */

@@ -782,7 +782,7 @@ export interface StatusMessage {
   error: string | null;
 }
 
-/** The model of the widget that lets replays be taken over (labkit/view/take_over.py). */
+/** The model of the widget that lets replays be taken over (labkit/debugger/bridge.py). */
 export interface BridgeModel extends WidgetModel<{ offered: string[] }, BridgeReply> {
   widget_manager: {
     get_model(id: string): Promise<unknown>;
