@@ -180,13 +180,24 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     lite.page.goto(f"{host.url}lite/lab/index.html?path={WELCOME}")
     lite.wait(WELCOME)
     lite.page.on("dialog", lambda dialog: dialog.accept())
-    lite.page.locator("#labkit-buttons input").set_input_files(tmp_path / "work.zip")
+    file_chooser = lite.page.locator("#labkit-buttons input")
+    file_chooser.set_input_files(write_damaged_zip(tmp_path / "damaged.zip"))
+    expect(lite.page.get_by_text("damaged.zip was not imported")).to_be_visible()
+    file_chooser.set_input_files(tmp_path / "work.zip")
     expect(lite.page.get_by_text(re.compile(r"Imported \d+ files"))).to_be_visible()
     assert "YOUR CODE HERE" not in lite.source("chatterbox")
     lite.run("opening", "from labkit.course import overview\noverview()")
     progress = lite.page.locator(".labkit-overview").first
     expect(progress).to_contain_text("✓ 3 of 3 tasks, 1 of 2 predictions, 1 of 1 challenges")
     expect(progress).to_contain_text("✓ 10 of 10 points")
+
+
+def write_damaged_zip(file: Path) -> Path:
+    """Write a zip file whose damage only a checksum reveals."""
+    with zipfile.ZipFile(file, "w") as archive:
+        archive.writestr("notes.txt", "intact")
+    file.write_bytes(file.read_bytes().replace(b"intact", b"broken"))
+    return file
 
 
 def complete_the_unit(lite: Workbench) -> None:

@@ -24,7 +24,7 @@ async function unzip(blob) {
   const source = new zipLibrary.BlobReader(blob);
   const reader = new zipLibrary.ZipReader(source, {
     useWebWorkers: false,
-    checkSignature: true,
+    checkCrc32: true,
     filenameEncoding: "utf-8", /* macOS does not declare it. */
   });
   const files = new Map();
