@@ -23,7 +23,7 @@ from labkit.explore.system_model import SystemModel
 CLASS_SEED_STRIDE = 420_000
 
 
-class Outcome(NamedTuple):
+class SoakResult(NamedTuple):
     """The result of one correct program in one part.
 
     Attributes:
@@ -50,7 +50,7 @@ class Outcome(NamedTuple):
 
 def outcomes(
     suite: MutationSuite, name: str, seeds: range, depth: float = 1.0
-) -> Iterator[Outcome]:
+) -> Iterator[SoakResult]:
     """Run a correct program in every part of a lab, and yield the outcome of each.
 
     Args:
@@ -65,14 +65,14 @@ def outcomes(
         if isinstance(part, ModelCheckedPart):  # it is judged once, not once for each seed
             result = part.judge(exercise.judge(build), seeds[:1])
             failures = {} if result.passed else {seeds[0]: result.message}
-            yield Outcome(part.name, 1, failures)
+            yield SoakResult(part.name, 1, failures)
         else:
             yield simulate(part, build, seeds, depth, exercise.model)
 
 
 def simulate(
     part: Part, build: Build, seeds: range, depth: float, model: SystemModel | None = None
-) -> Outcome:
+) -> SoakResult:
     """Run a correct program in one part.
 
     Args:
@@ -102,9 +102,9 @@ def simulate(
             failures[seed] = f"the scenario or a rule raises {exception}"
 
     if part.measure is None:
-        return Outcome(part.name, len(seeds), failures)
+        return SoakResult(part.name, len(seeds), failures)
     low_scores, margin = _score_windows(part.measure, measurements, part.runs)
-    return Outcome(part.name, len(seeds), failures | low_scores, margin)
+    return SoakResult(part.name, len(seeds), failures | low_scores, margin)
 
 
 def _problem_with(run: Run, model: SystemModel | None) -> str | None:

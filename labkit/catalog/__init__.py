@@ -4,7 +4,7 @@ This package is the library's only knowledge of how a course is laid out. It nev
 lab.
 """
 
-from labkit.catalog.course import Course, CourseError, Lab, Plan, Unit, read_course
+from labkit.catalog.course import Course, CourseError, CoursePlan, Lab, Unit, read_course
 from labkit.catalog.importer import (
     current_course,
     find_course,
@@ -17,8 +17,8 @@ from labkit.catalog.stock import stock_folder
 __all__ = [
     "Course",
     "CourseError",
+    "CoursePlan",
     "Lab",
-    "Plan",
     "Unit",
     "current_course",
     "find_course",

@@ -154,7 +154,7 @@ class Lab:
 
 
 @dataclass(frozen=True)
-class Plan:
+class CoursePlan:
     """A schedule for a selection of a course's units and labs.
 
     Attributes:
@@ -172,7 +172,7 @@ class Plan:
     labs: tuple[Lab, ...]
 
 
-Named = TypeVar("Named", Unit, Lab, Plan)
+Named = TypeVar("Named", Unit, Lab, CoursePlan)
 
 
 @dataclass(frozen=True)
@@ -194,7 +194,7 @@ class Course:
     units: tuple[Unit, ...]
     labs: tuple[Lab, ...]
     include: tuple[str, ...]
-    plans: tuple[Plan, ...] = ()
+    plans: tuple[CoursePlan, ...] = ()
     summary: str = ""
 
     @property
@@ -233,7 +233,7 @@ class Course:
         """Return the lab with this name, or raise `CourseError` if there is none."""
         return self._find("lab", name, self.labs, "Add one with `labkit lab new NAME`.")
 
-    def plan(self, name: str) -> Plan:
+    def plan(self, name: str) -> CoursePlan:
         """Return the plan with this name, or raise `CourseError` if there is none."""
         return self._find("plan", name, self.plans, "Add one as a [[plans]] table.")
 
@@ -246,7 +246,7 @@ class Course:
         advice = f"Its {kind}s are: {', '.join(names)}." if names else how_to_add
         raise CourseError(f"{self.file} has no {kind} {name!r}.{suggestion} {advice}")
 
-    def following(self, plan: Plan) -> Course:
+    def following(self, plan: CoursePlan) -> Course:
         """Return the course with only the units and labs of a plan, in the plan's weeks."""
         return replace(self, units=plan.units, labs=plan.labs, plans=())
 
@@ -452,8 +452,8 @@ def _check_lab(lab: _LabTable, units: Mapping[str, Unit], earlier_labs: dict[str
 
 def _read_plans(
     entries: list[dict[str, Any]], units: Mapping[str, Unit], labs: Mapping[str, Lab]
-) -> tuple[Plan, ...]:
-    plans: dict[str, Plan] = {}
+) -> tuple[CoursePlan, ...]:
+    plans: dict[str, CoursePlan] = {}
     for position, entry in enumerate(entries, start=1):
         table = _validate_table(entry, _PlanTable, f"plan {entry.get('name', position)!r}")
         _check_name("plan", table.name, taken=plans)
@@ -466,7 +466,7 @@ def _read_plans(
     return tuple(plans.values())
 
 
-def _read_plan(table: _PlanTable, units: Mapping[str, Unit], labs: Mapping[str, Lab]) -> Plan:
+def _read_plan(table: _PlanTable, units: Mapping[str, Unit], labs: Mapping[str, Lab]) -> CoursePlan:
     planned_units: dict[str, Unit] = {}
     planned_labs: dict[str, Lab] = {}
     for week, entry in enumerate(table.weeks, start=1):
@@ -492,7 +492,7 @@ def _read_plan(table: _PlanTable, units: Mapping[str, Unit], labs: Mapping[str, 
             _check_planned(subject, "lab", lab.builds_on, planned_labs)
             planned_labs[name] = replace(lab, week=week, duration=1)
 
-    return Plan(
+    return CoursePlan(
         name=table.name,
         title=table.title or table.name,
         summary=table.summary,

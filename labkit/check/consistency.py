@@ -40,7 +40,7 @@ from labkit.check.history import History
 from labkit.check.linearizability import linearizable
 from labkit.check.models import resolve_model
 from labkit.check.operation import REGISTER_READS, REGISTER_WRITES, Op
-from labkit.check.runner import MAX_STEPS, Budget, judging, model_name
+from labkit.check.runner import MAX_STEPS, StepBudget, judging, model_name
 from labkit.check.sessions import GUARANTEES, first_stale_read
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, operation_document
 from labkit.check.views import Views
@@ -155,7 +155,7 @@ def consistent(
 
 def _check_views(views: Views, consistency: str, max_steps: int) -> Conclusion:
     """Check sequential, causal or PRAM consistency by searching for an order of each view."""
-    budget = Budget(max_steps)
+    budget = StepBudget(max_steps)
     ran_out_of_steps = False
     for view in views.required_by(consistency):
         has_order = views.has_order(view, consistency, budget)
@@ -193,7 +193,7 @@ def _check_session_guarantee(views: Views, guarantee: str, max_steps: int) -> Co
 
     source_of = {read: sources[0] for read, sources in views.sources.items()}
     try:
-        stale_read = first_stale_read(views.operations, source_of, guarantee, Budget(max_steps))
+        stale_read = first_stale_read(views.operations, source_of, guarantee, StepBudget(max_steps))
     except BudgetExceeded:
         why = "The search reached its step limit before all reads were checked."
         return Conclusion(UNKNOWN, why)

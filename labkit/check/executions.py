@@ -15,7 +15,7 @@ import networkx as nx
 from labkit.check.dependencies import DATA_KINDS, Reason, add_dependency, edges_of_kinds
 from labkit.check.operation import completion_index
 from labkit.check.ordering import Ordering, find_order
-from labkit.check.runner import Budget
+from labkit.check.runner import StepBudget
 from labkit.check.versions import VersionHistory
 
 _Database = tuple[Any, ...]
@@ -58,7 +58,7 @@ class _Accesses:
         return tuple(new_database)
 
 
-def find_serial_order(versions: VersionHistory, graph: nx.DiGraph, budget: Budget) -> Ordering:
+def find_serial_order(versions: VersionHistory, graph: nx.DiGraph, budget: StepBudget) -> Ordering:
     """Search for an order of the transactions that respects the graph and explains every read."""
     txn_numbers = _in_order_of_completion(versions, graph)
     item_of = {txn_number: item for item, txn_number in enumerate(txn_numbers)}
@@ -92,7 +92,7 @@ class _Point(NamedTuple):
 
 
 def has_snapshot_execution(
-    versions: VersionHistory, graph: nx.DiGraph, budget: Budget
+    versions: VersionHistory, graph: nx.DiGraph, budget: StepBudget
 ) -> bool | None:
     """Search for an order of starts and commits that is valid under snapshot isolation.
 

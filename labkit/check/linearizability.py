@@ -20,7 +20,7 @@ from labkit.check.history import History
 from labkit.check.models import MODELS, resolve_model
 from labkit.check.operation import MAX_SHOWN_ITEMS, Op, show, thaw
 from labkit.check.pruning import add_register_constraints, add_upcoming_reads
-from labkit.check.runner import MAX_STEPS, Budget, judging, model_name
+from labkit.check.runner import MAX_STEPS, StepBudget, judging, model_name
 from labkit.check.search import SearchPlan, SearchProgress, make_plan, operations_on, search
 from labkit.check.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict, operation_document
 from labkit.display import bundle
@@ -162,7 +162,7 @@ class _ObjectCheck(NamedTuple):
 
 def _check_operations(operations: list[Op], model: Any, max_steps: int) -> Linearizability:
     checks = _prepare_checks(operations, model)
-    budget = Budget(max_steps)
+    budget = StepBudget(max_steps)
     refuted_checks = [check for check in checks if check.progress.status == "refuted"]
     failed_check = refuted_checks[0] if refuted_checks else _run_searches(checks, model, budget)
 
@@ -216,7 +216,9 @@ def _prepare_checks(operations: list[Op], model: Any) -> list[_ObjectCheck]:
     return checks
 
 
-def _run_searches(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _ObjectCheck | None:
+def _run_searches(
+    checks: list[_ObjectCheck], model: Any, budget: StepBudget
+) -> _ObjectCheck | None:
     """Search the undecided objects, and return one that is not linearizable, if any is found."""
     for check in checks:
         plan = check.plan
@@ -232,7 +234,9 @@ def _run_searches(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _Ob
     return _search_in_turns(undecided_checks, model, budget)
 
 
-def _search_in_turns(checks: list[_ObjectCheck], model: Any, budget: Budget) -> _ObjectCheck | None:
+def _search_in_turns(
+    checks: list[_ObjectCheck], model: Any, budget: StepBudget
+) -> _ObjectCheck | None:
     """Give each search a slice of work in turn, so that a hard object cannot hide a violation."""
     searches = deque((check, search(check.plan, model, check.progress, budget)) for check in checks)
     total_memory = 0  # the bytes held by the searches that are still running
@@ -313,7 +317,7 @@ def _progress_without_lookahead(
         return progress
 
     unpruned_progress = SearchProgress()
-    budget = Budget(_EXPLANATION_STEPS_PER_OPERATION * len(plan.operations))
+    budget = StepBudget(_EXPLANATION_STEPS_PER_OPERATION * len(plan.operations))
     for _ in search(plan.without_pruning(), model, unpruned_progress, budget):
         if budget.left < 0:
             return None

@@ -6,7 +6,7 @@ from labkit.check.consistency import Consistent, consistent
 from labkit.check.history import History
 from labkit.check.models import resolve_model
 from labkit.check.operation import Op, completion_index
-from labkit.check.runner import MAX_STEPS_PER_RUN, Budget
+from labkit.check.runner import MAX_STEPS_PER_RUN, StepBudget
 from labkit.check.sessions import format_access
 from labkit.check.verdict import VIOLATED, Verdict
 from labkit.check.views import Views
@@ -62,7 +62,7 @@ def classify(history: History | str) -> dict[str, Verdict]:
 def _non_linearizable_core(history: History) -> list[Op]:
     operations = [op for op in history if op.type != "fail"]
     views = Views(operations, resolve_model("kv", operations))
-    return views.minimal_core(None, "linearizable", Budget(MAX_STEPS_PER_RUN))
+    return views.minimal_core(None, "linearizable", StepBudget(MAX_STEPS_PER_RUN))
 
 
 def _explain_core(core: list[Op]) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from labkit.check.runner import Budget
+from labkit.check.runner import StepBudget
 
 # To bound its memory, the search gives up after this many pairs of placed items and state.
 _MAX_EXPLORED_STATES = 500_000
@@ -40,7 +40,7 @@ def find_order(
     start: Any,
     is_read: Sequence[bool],
     is_optional: Sequence[bool],
-    budget: Budget,
+    budget: StepBudget,
 ) -> Ordering:
     """Search depth-first for an order in which every item's result is possible.
 
@@ -85,7 +85,7 @@ class _OrderSearch:
         self._path: list[int] = []  # the placed items, in order
         self._explored: set[tuple[int, Any]] = set()  # pairs (placed, state)
 
-    def run(self, start: Any, budget: Budget) -> Ordering:
+    def run(self, start: Any, budget: StepBudget) -> Ordering:
         items = range(len(self._predecessors))
         required_mask = sum(1 << item for item in items if not self._is_optional[item])
         ready_mask = sum(1 << item for item in items if not self._predecessors[item])

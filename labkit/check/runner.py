@@ -17,7 +17,7 @@ MAX_STEPS_PER_RUN = 5_000_000  # a smaller budget, for checking each of many run
 
 
 @dataclass
-class Budget:
+class StepBudget:
     """The number of steps that a search has left.
 
     A step is roughly one operation tried in one state. Unlike a time limit, a limit on steps gives

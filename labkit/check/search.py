@@ -40,7 +40,7 @@ from typing import Any, Literal
 
 from labkit.check.models import start_of
 from labkit.check.operation import Op
-from labkit.check.runner import Budget
+from labkit.check.runner import StepBudget
 
 # The search pauses this often, so that its caller can check the limits and turn to another object.
 _STEPS_PER_SLICE = 20_000
@@ -228,7 +228,7 @@ def search(  # noqa: C901
     plan: SearchPlan,
     model: Any,
     progress: SearchProgress,
-    budget: Budget,
+    budget: StepBudget,
     stop_at: int | None = None,
 ) -> Iterator[None]:
     """Search for a linearization, yielding after each slice of work.

@@ -29,7 +29,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from labkit.check.operation import REGISTER_WRITES, Op, show
-from labkit.check.runner import Budget
+from labkit.check.runner import StepBudget
 from labkit.errors import BudgetExceeded
 
 GUARANTEES = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-follow-reads")
@@ -67,7 +67,7 @@ class StaleRead(NamedTuple):
 
 
 def first_stale_read(
-    operations: list[Op], source_of: Mapping[Op, Op], guarantee: str, budget: Budget
+    operations: list[Op], source_of: Mapping[Op, Op], guarantee: str, budget: StepBudget
 ) -> StaleRead | None:
     """Find a read that violates a session guarantee, checking one client after the other.
 
@@ -106,7 +106,7 @@ def format_access(op: Op) -> str:
 class _ClientKnowledge:
     """The writes that one client knows of, and the order of writes that its reads have implied."""
 
-    def __init__(self, common_order: _WriteOrder, budget: Budget):
+    def __init__(self, common_order: _WriteOrder, budget: StepBudget):
         self._write_order = {
             write: dict(newer_writes) for write, newer_writes in common_order.items()
         }

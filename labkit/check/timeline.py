@@ -17,7 +17,7 @@ from labkit.check.runner import MAX_STEPS_PER_RUN
 from labkit.check.staleness import ADDITIONS, Staleness
 from labkit.check.timeline_picture import (
     STATUS_STYLES,
-    Clock,
+    DisplayTimes,
     default_statuses,
     draw_timeline,
     process_name,
@@ -200,7 +200,7 @@ def _check_objects(result: Timeline, model: Any, max_steps: int) -> None:
         return
 
     history = result.history
-    clock = Clock(history)
+    clock = DisplayTimes(history)
     is_builtin = isinstance(model, str) or type(model) in (*MODELS.values(), KeyValueSpec)
     if is_builtin:
         _add_staleness(result, Staleness(history), clock)
@@ -229,7 +229,7 @@ def _check_objects(result: Timeline, model: Any, max_steps: int) -> None:
     result.sentence = f"{result.sentence} {conclusion}".strip()
 
 
-def _add_staleness(result: Timeline, staleness: Staleness, clock: Clock) -> None:
+def _add_staleness(result: Timeline, staleness: Staleness, clock: DisplayTimes) -> None:
     """Fill in the lost writes and the stale reads, with their summary and examples."""
     result.lost = tuple(staleness.lost)
     result.stale = tuple(staleness.stale)
@@ -262,7 +262,7 @@ def _add_staleness(result: Timeline, staleness: Staleness, clock: Clock) -> None
     result.sentence = " ".join(sentences)
 
 
-def _add_lost_write_example(result: Timeline, staleness: Staleness, clock: Clock) -> None:
+def _add_lost_write_example(result: Timeline, staleness: Staleness, clock: DisplayTimes) -> None:
     write = result.lost[0]
     final_read = _describe_operation(staleness.final_reads[write.key][-1], clock)
     if write.f in ADDITIONS:
@@ -275,7 +275,7 @@ def _add_lost_write_example(result: Timeline, staleness: Staleness, clock: Clock
     )
 
 
-def _add_stale_read_example(result: Timeline, staleness: Staleness, clock: Clock) -> None:
+def _add_stale_read_example(result: Timeline, staleness: Staleness, clock: DisplayTimes) -> None:
     """Use the read that lags furthest behind the write that it missed."""
 
     def lag(read: Op) -> float:
@@ -314,7 +314,7 @@ def _check_transactions(
 
     committed_phrase = count_of(sum(op.type == "ok" for op in history), "committed transaction")
     if involved_ops:
-        when = _describe_when(history, Clock(history), involved_ops)
+        when = _describe_when(history, DisplayTimes(history), involved_ops)
         summary = (
             f"At least {len(involved_ops):,} of {count_of(len(history), 'transaction')} take part "
             f"in an anomaly ({', '.join(result.examples)}), found {when}"
@@ -354,14 +354,14 @@ def _last_event_index(op: Op) -> int:
     return op.invoked if op.completed is None else op.completed
 
 
-def _describe_operation(op: Op, clock: Clock) -> str:
+def _describe_operation(op: Op, clock: DisplayTimes) -> str:
     action = "answered" if op.type == "ok" else "sent"
     return (
         f"{process_name(op.process)}: {op.call}, {action} {clock.describe(_last_event_index(op))}"
     )
 
 
-def _describe_when(history: History, clock: Clock, operations: Sequence[Op]) -> str:
+def _describe_when(history: History, clock: DisplayTimes, operations: Sequence[Op]) -> str:
     """End a sentence with the time at which operations ended, and add one about related faults."""
     end_indices = [_last_event_index(op) for op in operations]
     text = clock.describe(min(end_indices), max(end_indices))
@@ -389,6 +389,6 @@ def _describe_when(history: History, clock: Clock, operations: Sequence[Op]) -> 
     return f"{text}."
 
 
-def _describe_fault(fault: FaultPeriod, clock: Clock) -> str:
+def _describe_fault(fault: FaultPeriod, clock: DisplayTimes) -> str:
     text = f"{fault.label}, {clock.describe(fault.start, fault.end)}"
     return f"{text} and to the end" if fault.end is None else text

@@ -90,7 +90,7 @@ def process_name(process: str | int) -> str:
     return process if isinstance(process, str) else f"process {process}"
 
 
-class Clock:
+class DisplayTimes:
     """Assigns a time for display to each event of a history.
 
     Attributes:
@@ -177,7 +177,7 @@ class _Canvas:
     """
 
     def __init__(self, history: History):
-        self.clock = Clock(history)
+        self.clock = DisplayTimes(history)
         self._has_row_per_process = len({op.process for op in history}) <= _MAX_PROCESS_ROWS
         names = sorted({self._row_name(op) for op in history}, key=_natural_sort_key)
         self.rows = {name: row for row, name in enumerate(names)}
@@ -218,7 +218,7 @@ def _natural_sort_key(name: str) -> tuple[str, int, str]:
     return name.rstrip("0123456789"), len(name), name
 
 
-def _time_range(history: History, clock: Clock) -> tuple[float, float]:
+def _time_range(history: History, clock: DisplayTimes) -> tuple[float, float]:
     """Return a range that covers all operations, and the last fault that began before their end."""
     times = [time for op in history for time in clock.span(op) if time is not None] or [0.0]
     first_time = min(times)

@@ -33,7 +33,7 @@ from labkit.check.executions import (
 )
 from labkit.check.history import History
 from labkit.check.operation import Op
-from labkit.check.runner import MAX_STEPS, Budget, collector_paused
+from labkit.check.runner import MAX_STEPS, StepBudget, collector_paused
 from labkit.check.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED, Verdict, html_card, html_summary
 from labkit.check.versions import VersionHistory, infer_versions
 from labkit.display import markup
@@ -244,7 +244,7 @@ def serializable(
         )
     with collector_paused():
         versions = infer_versions(history, model, linearizable_keys)
-        return _check_isolation(versions, model, consistency, Budget(max_steps))
+        return _check_isolation(versions, model, consistency, StepBudget(max_steps))
 
 
 def rules_out(name: str) -> list[str]:
@@ -273,7 +273,7 @@ def _detect_workload(history: History) -> str:
 
 
 def _check_isolation(
-    versions: VersionHistory, model: str, consistency: str, budget: Budget
+    versions: VersionHistory, model: str, consistency: str, budget: StepBudget
 ) -> Isolation:
     graph = dependency_graph(versions)
     anomalies = [*versions.anomalies, *find_cycle_anomalies(versions, graph)]
@@ -377,14 +377,14 @@ class _LevelSearch:
         # no cycle, and any order that respects those edges completes the order of the versions.
         self._prove("read-committed")
 
-    def run(self, budget: Budget) -> None:
+    def run(self, budget: StepBudget) -> None:
         """Search from the strongest undecided level downwards, until one holds."""
         candidates = [level for level in _SERIAL_LEVELS if self.levels[level] == UNKNOWN]
         for index, level in enumerate(candidates):
             # Leave equal shares of the budget for the later searches, including that for snapshots.
             searches_left = len(candidates) - index + 1
             allowed_steps = budget.left // searches_left
-            level_budget = Budget(allowed_steps)
+            level_budget = StepBudget(allowed_steps)
             self._search_serial_order(level, level_budget)
             budget.spend(allowed_steps - level_budget.left)
             if self.levels[level] == HOLDS:
@@ -393,7 +393,7 @@ class _LevelSearch:
         if self.levels["snapshot-isolation"] == UNKNOWN:
             self._search_snapshot_execution(budget)
 
-    def _search_serial_order(self, level: str, budget: Budget) -> None:
+    def _search_serial_order(self, level: str, budget: StepBudget) -> None:
         kinds, anomaly_name, manner = _SERIAL_LEVELS[level]
         ordering = find_serial_order(self._versions, edges_of_kinds(self._graph, *kinds), budget)
         if ordering.exists:
@@ -402,7 +402,7 @@ class _LevelSearch:
         elif ordering.exists is False:
             self._refute(anomaly_name, manner)
 
-    def _search_snapshot_execution(self, budget: Budget) -> None:
+    def _search_snapshot_execution(self, budget: StepBudget) -> None:
         exists: bool | None = True
         if not graph_proves_snapshot_isolation(self._versions, self._graph):
             exists = has_snapshot_execution(self._versions, self._graph, budget)

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 from labkit.check.models import RegisterModel, start_of
 from labkit.check.operation import REGISTER_READS, UNKNOWN, Op
 from labkit.check.ordering import RegisterRead, find_order, saturate
-from labkit.check.runner import Budget
+from labkit.check.runner import StepBudget
 
 # The updates of a register that do not depend on its previous value.
 _OVERWRITES = frozenset({"write", "put", "delete"})
@@ -101,7 +101,7 @@ class Views:
             ]
             yield View(process, visible_ops)
 
-    def has_order(self, view: View, consistency: str, budget: Budget) -> bool | None:
+    def has_order(self, view: View, consistency: str, budget: StepBudget) -> bool | None:
         """Return whether a view has a valid order, or None if the budget runs out first."""
         # The search tries the operations in this order, which is the most likely to be valid.
         ops = sorted(
@@ -126,7 +126,7 @@ class Views:
         return self._search(ops, predecessors, view.process, budget)
 
     def _search(
-        self, ops: list[Op], predecessors: list[int], process: Any, budget: Budget
+        self, ops: list[Op], predecessors: list[int], process: Any, budget: StepBudget
     ) -> bool | None:
         """Search for an order that explains the results of `process`, or of all if it is None."""
         model = self.model
@@ -217,13 +217,13 @@ class Views:
 
     # --- Explaining a violation
 
-    def minimal_core(self, process: Any, consistency: str, budget: Budget) -> list[Op]:
+    def minimal_core(self, process: Any, consistency: str, budget: StepBudget) -> list[Op]:
         """Return a small subset of the history in which a process's view still has no valid order.
 
         As in delta debugging, this tries to remove ever smaller chunks, until no single operation
         can be removed or the budget runs out.
         """
-        budget = Budget(min(budget.left, _MAX_MINIMIZING_STEPS))
+        budget = StepBudget(min(budget.left, _MAX_MINIMIZING_STEPS))
         core = self.operations
         chunk_size = max(len(core) // 2, 1)
         while True:
@@ -245,7 +245,7 @@ class Views:
                 return sorted(core, key=lambda op: op.invoked)
             chunk_size = max(chunk_size // 2, 1)
 
-    def is_refuted(self, process: Any, consistency: str, budget: Budget) -> bool:
+    def is_refuted(self, process: Any, consistency: str, budget: StepBudget) -> bool:
         """Return whether a process's view provably has no valid order."""
         for view in self.required_by(consistency):
             if view.process == process:

@@ -19,7 +19,7 @@ from labkit.grade.grades import Submission
 from labkit.grade.reports import write_reports
 from labkit.grade.sandbox import Sandbox
 from labkit.grade.sheets import CONTROL_CHARACTERS
-from labkit.grade.workers import Isolation
+from labkit.grade.workers import SandboxSettings
 
 
 @click.command("defence")
@@ -40,7 +40,7 @@ def defence(submissions: Path, word: str, out: Path | None, exercise: str | None
     "tuesday"). The marks go into the gradebook, beside those of the lab, and into defences.csv.
     """
     course = current_course()
-    sandbox = Isolation().probe()
+    sandbox = SandboxSettings().probe()
     with Gradebook(out or course.root / "grades") as book:
         roster = book.class_list(exercise)
         directory = Directory(roster) if roster else None

@@ -16,19 +16,19 @@ from labkit.cli.options import course_option, out_option, reporting_errors
 from labkit.course.handout import KEY
 from labkit.errors import LabkitError
 from labkit.grade import sandbox
-from labkit.grade.batch import Task, grade_all, stale
+from labkit.grade.batch import GradingJob, grade_all, stale
 from labkit.grade.collect import collect
 from labkit.grade.directory import Directory
-from labkit.grade.gradebook import FILE, Attempt, Gradebook
+from labkit.grade.gradebook import FILE, Gradebook, StoredAttempt
 from labkit.grade.grader import earlier_answers, lowered_runs
-from labkit.grade.grades import INFRASTRUCTURE, Submission, Verdict
+from labkit.grade.grades import INFRASTRUCTURE, Grade, Submission
 from labkit.grade.internals import exposure_warning
 from labkit.grade.marks import Mark, count_statuses, policies_of
 from labkit.grade.policies import Policies, create_policy_files, parse_deadline
 from labkit.grade.reports import write_reports
 from labkit.grade.roster import Roster
 from labkit.grade.sheets import CONTROL_CHARACTERS
-from labkit.grade.workers import Isolation, open_pool
+from labkit.grade.workers import SandboxSettings, open_pool
 
 INTERRUPTED = 130  # the shell's own status for Ctrl-C
 # The summary should fit on a terminal's screen. class.html has everything.
@@ -38,7 +38,7 @@ PATH = click.Path(path_type=Path)
 
 
 @dataclass(frozen=True)
-class Options:
+class GradeOptions:
     """The arguments and options of `labkit grade`."""
 
     submissions: Path | None
@@ -122,7 +122,7 @@ def grade(**arguments: Any) -> None:
     After an interruption, the same command resumes. Exits with 1 if an infrastructure error has
     left work undone.
     """
-    options = Options(**arguments)
+    options = GradeOptions(**arguments)
     course = current_course()
     out = options.out or course.root / "grades"
     if options.exercise is not None:
@@ -172,7 +172,9 @@ def _excuse_warnings(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[s
     return [warning]
 
 
-def _choose_seeds(course: Course, options: Options, attempts: Sequence[Attempt]) -> Seeds:
+def _choose_seeds(
+    course: Course, options: GradeOptions, attempts: Sequence[StoredAttempt]
+) -> Seeds:
     """Return the class's secret seeds, refusing to replace a lost key without being asked to."""
     if options.replay is not None:
         return recorded_seeds(options.replay)
@@ -191,8 +193,8 @@ def _choose_seeds(course: Course, options: Options, attempts: Sequence[Attempt])
 
 
 def _import_submissions(
-    book: Gradebook, course: Course, options: Options, policies: Policies
-) -> list[Attempt]:
+    book: Gradebook, course: Course, options: GradeOptions, policies: Policies
+) -> list[StoredAttempt]:
     """Add the submissions, the roster and the deadline, and return the attempts to grade."""
     roster = None
     if options.roster is not None:
@@ -252,8 +254,8 @@ def _apply_roster(
 
 
 def _attempts_to_grade(
-    book: Gradebook, labs: set[str], submissions: list[Submission], options: Options
-) -> list[Attempt]:
+    book: Gradebook, labs: set[str], submissions: list[Submission], options: GradeOptions
+) -> list[StoredAttempt]:
     attempts = [attempt for attempt in book.current() if attempt.submission.lab in labs]
     is_trial = submissions and (options.seeds or options.replay)
     if not is_trial:
@@ -267,11 +269,13 @@ def _attempts_to_grade(
     ]
 
 
-def _grade_tasks(book: Gradebook, course: Course, options: Options, tasks: Sequence[Task]) -> bool:
+def _grade_tasks(
+    book: Gradebook, course: Course, options: GradeOptions, tasks: Sequence[GradingJob]
+) -> bool:
     """Grade with a progress bar. Returns False if that is interrupted."""
     if not tasks:
         return True
-    isolation = Isolation(options.sandbox, options.unsafe)
+    isolation = SandboxSettings(options.sandbox, options.unsafe)
     if options.scheduler is None:
         chosen_sandbox = isolation.probe()
         _print(f"Sandbox: {chosen_sandbox.name} ({chosen_sandbox.detail})")
@@ -316,12 +320,15 @@ def _format_score(score: float | None) -> str:
     return "no score" if score is None else f"{score:g}"
 
 
-def _format_outcome(verdict: Verdict) -> str:
+def _format_outcome(verdict: Grade) -> str:
     return verdict.status if verdict.score is None else f"{verdict.score:g}"
 
 
 def _summarize(
-    marks: Sequence[Mark], earlier_attempts: Sequence[Attempt], out: Path, tasks: Sequence[Task]
+    marks: Sequence[Mark],
+    earlier_attempts: Sequence[StoredAttempt],
+    out: Path,
+    tasks: Sequence[GradingJob],
 ) -> None:
     for lab in sorted({mark.lab for mark in marks}):
         lab_marks = [mark for mark in marks if mark.lab == lab]
@@ -339,7 +346,7 @@ def _summarize(
     _print(f"{graded_count} graded, {unchanged_count} unchanged. Overview: {out / 'class.html'}")
 
 
-def _print_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -> None:
+def _print_changes(marks: Sequence[Mark], earlier_attempts: Sequence[StoredAttempt]) -> None:
     """List the students whose outcome differs from the one before this command."""
     earlier_attempt_of = {
         (attempt.submission.student, attempt.submission.lab): attempt
@@ -350,7 +357,7 @@ def _print_changes(marks: Sequence[Mark], earlier_attempts: Sequence[Attempt]) -
         old_attempt = earlier_attempt_of.get((mark.submission.student, mark.lab))
         if old_attempt is None or mark.attempt is None or mark.excused:
             continue
-        old_outcome = _format_outcome(old_attempt.verdict or Verdict(status="unreadable"))
+        old_outcome = _format_outcome(old_attempt.verdict or Grade(status="unreadable"))
         new_outcome = _format_outcome(mark.verdict)
         if old_outcome != new_outcome:
             cause = "regraded" if old_attempt.id == mark.attempt.id else "new submission"
@@ -380,7 +387,7 @@ def _print_special_cases(marks: Sequence[Mark]) -> None:
     _print_list("extensions", extension_lines)
 
 
-def _count_graded(marks: Sequence[Mark], tasks: Sequence[Task]) -> tuple[int, int]:
+def _count_graded(marks: Sequence[Mark], tasks: Sequence[GradingJob]) -> tuple[int, int]:
     """Return how many attempts this command has graded, and how many needed no grading."""
     task_ids = {task.attempt.id for task in tasks}
     graded_count = 0

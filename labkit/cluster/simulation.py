@@ -21,7 +21,7 @@ from labkit.engine.faulty_disk import FaultyStore
 from labkit.engine.latency import DEFAULT, Latency
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Machine, Network
-from labkit.engine.observation import Observer, process_factory
+from labkit.engine.observation import StepObserver, process_factory
 from labkit.engine.process import Process
 from labkit.engine.timetable import Timetable, TimetableScheduler
 from labkit.engine.trace import Trace, compact
@@ -154,7 +154,7 @@ class Cluster(FaultInjection, display.Displayable):
         self.nodes: Mapping[str, Any] = Nodes(self)
         self.faults = Faults()
         self.schedule: Timetable | None = None
-        self.observer: Observer | None = None
+        self.observer: StepObserver | None = None
         self.started = False
         self.scripted = False
         self.ignored_faults = 0
@@ -641,7 +641,7 @@ class Cluster(FaultInjection, display.Displayable):
         self._watchers.append(callback)
         return unregister
 
-    def observe(self, observer: Observer) -> None:
+    def observe(self, observer: StepObserver) -> None:
         """Tell an `observer` when each step of a node begins and ends. A fork is not observed.
 
         Raises:

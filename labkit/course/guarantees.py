@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Adversary, Part
-from labkit.authoring.soak import Outcome, simulate
+from labkit.authoring.soak import SoakResult, simulate
 from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, Unit, cells, import_file
 from labkit.catalog.importer import guarantees_module, make_course_importable
@@ -62,7 +62,7 @@ def steps_of(unit: Unit) -> Sequence[StepCheck]:
     return getattr(import_file(unit, "steps"), "STEPS", ())
 
 
-def search_steps(unit: Unit, seeds: range, depth: float) -> Iterator[Outcome]:
+def search_steps(unit: Unit, seeds: range, depth: float) -> Iterator[SoakResult]:
     """Search the model answer to each step that a `Part` judges. See `search_guarantees`."""
     for check in steps_of(unit):
         if isinstance(check.judged, Part):
@@ -74,7 +74,7 @@ def search_steps(unit: Unit, seeds: range, depth: float) -> Iterator[Outcome]:
 
 def search_guarantees(
     unit: Unit, names: Mapping[str, Any], seeds: range, depth: float
-) -> Iterator[Outcome]:
+) -> Iterator[SoakResult]:
     """Search each of a unit's `GUARANTEES`, and yield its outcome.
 
     Args:
@@ -117,13 +117,13 @@ def _class_names(unit: Unit, part: Part) -> list[str]:
     return list(dict.fromkeys(names))
 
 
-def _call(guarantee: Callable[..., object], find: Callable[[str], Any], seed: int) -> Outcome:
+def _call(guarantee: Callable[..., object], find: Callable[[str], Any], seed: int) -> SoakResult:
     failures = {}
     try:
         guarantee(find)
     except AssertionError as error:
         failures[seed] = str(error)
-    return Outcome(part=guarantee.__name__, runs=1, failures=failures)
+    return SoakResult(part=guarantee.__name__, runs=1, failures=failures)
 
 
 def audit_unit(unit: Unit, seeds: range, depth: float) -> Iterator[tuple[str, bool]]:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from labkit.authoring.labs import load
-from labkit.catalog import Course, CourseError, Lab, Plan, Unit, cells, current_course
+from labkit.catalog import Course, CourseError, CoursePlan, Lab, Unit, cells, current_course
 from labkit.catalog.course import WHOLE_COURSE_TITLE
 from labkit.catalog.schedule import format_hours, weeks_of
 from labkit.course import plans, progress
@@ -119,7 +119,7 @@ class Count(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Status:
+class EntryProgress:
     """The learner's progress in a unit or a lab.
 
     Attributes:
@@ -211,7 +211,7 @@ def _draw_map(
     notebooks: Mapping[Unit | Lab, bytes],
     folder: Path,
     records: Sequence[Record] | None,
-    plan: Plan | None,
+    plan: CoursePlan | None,
 ) -> Card:
     """Draw the weeks of a plan, or of the whole course, with a learner's progress.
 
@@ -281,7 +281,9 @@ def link_after(lab: Lab) -> tuple[str, str] | None:
     position = entries.index(course.lab(lab.name))
     for entry in entries[position + 1 :]:
         if notebook := _read(entry):
-            return Status(entry, _title(entry, notebook), counts={}).label, _url(entry, Path.cwd())
+            return EntryProgress(entry, _title(entry, notebook), counts={}).label, _url(
+                entry, Path.cwd()
+            )
     return None
 
 
@@ -323,7 +325,7 @@ def _url(entry: Unit | Lab, folder: Path) -> str:
     return quote(os.path.relpath(entry.notebook, folder).replace(os.sep, "/"))
 
 
-def _next_to_work_on(statuses: Sequence[Status]) -> Status | None:
+def _next_to_work_on(statuses: Sequence[EntryProgress]) -> EntryProgress | None:
     """Return the first incomplete entry from the latest work onwards, or else a skipped one."""
     update_times = [status.updated for status in statuses]
     latest_index = update_times.index(max(update_times))
@@ -335,7 +337,7 @@ def _next_to_work_on(statuses: Sequence[Status]) -> Status | None:
     return None
 
 
-def _prompt(upcoming: Status | None, statuses: Sequence[Status]) -> str:
+def _prompt(upcoming: EntryProgress | None, statuses: Sequence[EntryProgress]) -> str:
     """Return the start of the headline, which the label of the upcoming entry completes."""
     if upcoming is None:
         return "You have completed everything that has been handed out."
@@ -346,14 +348,14 @@ def _prompt(upcoming: Status | None, statuses: Sequence[Status]) -> str:
     return "Start here → "
 
 
-def _status(entry: Unit | Lab, notebook: bytes, all_records: Sequence[Record]) -> Status:
+def _status(entry: Unit | Lab, notebook: bytes, all_records: Sequence[Record]) -> EntryProgress:
     records = _records_of(entry, notebook, all_records)
     if isinstance(entry, Lab):
         counts = _lab_counts(entry, records)
     else:
         counts = _unit_counts(notebook, records)
     updated = max((record.time for record in records), default=0)
-    return Status(entry, _title(entry, notebook), counts, updated)
+    return EntryProgress(entry, _title(entry, notebook), counts, updated)
 
 
 def _title(entry: Unit | Lab, notebook: bytes) -> str:
@@ -437,7 +439,7 @@ def _cell_sources(notebook: bytes, cell_type: str) -> list[str]:
         return []
 
 
-def _totals(statuses: Sequence[Status]) -> str:
+def _totals(statuses: Sequence[EntryProgress]) -> str:
     """Sum up the progress, as in "2 of 9 units complete · 0 of 3 labs complete"."""
     totals = []
     for kind, noun in ((Unit, "units"), (Lab, "labs")):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from labkit.catalog import Course, Plan
+from labkit.catalog import Course, CoursePlan
 from labkit.catalog.course import WHOLE_COURSE, WHOLE_COURSE_TITLE
 from labkit.catalog.schedule import describe_workload
 from labkit.course import progress
@@ -43,7 +43,7 @@ def choose_plan(course: Course, name: str) -> str:
     return progress.save(ChosenPlan(name, name=_RECORD_NAME))
 
 
-def chosen_plan(course: Course) -> Plan | None:
+def chosen_plan(course: Course) -> CoursePlan | None:
     """Return the learner's plan, or None for the whole course or a plan that has been removed."""
     record = progress.load(ChosenPlan, _RECORD_NAME)
     if record is None:
@@ -62,8 +62,8 @@ def describe_plans(course: Course, heading: str) -> str:
     return str(html)
 
 
-def _choices(course: Course) -> list[Plan]:
-    everything = Plan(
+def _choices(course: Course) -> list[CoursePlan]:
+    everything = CoursePlan(
         name=WHOLE_COURSE,
         title=WHOLE_COURSE_TITLE,
         summary="",

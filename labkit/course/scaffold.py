@@ -9,7 +9,7 @@ from pathlib import Path
 
 import tomlkit
 
-from labkit.catalog import Course, CourseError, Lab, Plan, Unit, read_course, use_course
+from labkit.catalog import Course, CourseError, CoursePlan, Lab, Unit, read_course, use_course
 from labkit.catalog.course import FILE, PASSED, source_files
 from labkit.course import generated, handout, release
 from labkit.course.handout import included_files
@@ -64,7 +64,7 @@ def new_course(folder: Path, source: Path | None = None, plan: str | None = None
     return course
 
 
-def _course_file_for(course: Course, plan: Plan) -> str:
+def _course_file_for(course: Course, plan: CoursePlan) -> str:
     """Return a `course.toml` that has a plan as its only schedule."""
     document = tomllib.loads(course.file.read_text(encoding="utf-8-sig"))
     del document["plans"]
@@ -88,7 +88,7 @@ def _course_file_for(course: Course, plan: Plan) -> str:
     return heading + tomlkit.dumps(document)
 
 
-def _week_of_unit(lab: Lab, plan: Plan) -> int | None:
+def _week_of_unit(lab: Lab, plan: CoursePlan) -> int | None:
     return next((unit.week for unit in plan.units if unit.name == lab.unit), None)
 
 

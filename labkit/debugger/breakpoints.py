@@ -112,7 +112,7 @@ class _Stopper(StepFinder):
             yield
 
     def begin_step(self, process: Process, kind: NodeStepKind) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         if self.has_stopped and process.loop.now > self._end:
             raise _ViolationReached
         super().begin_step(process, kind)

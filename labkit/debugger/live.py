@@ -14,7 +14,7 @@ from dataclasses import asdict, replace
 from typing import Any
 
 from labkit.debugger.case import Case
-from labkit.debugger.rerun import Intervention, Move, Rerun
+from labkit.debugger.rerun import Intervention, Rerun, RerunMove
 from labkit.debugger.session import Session
 from labkit.debugger.status import MAX_LISTED_OPTIONS, due_text, status_of
 from labkit.display import Card
@@ -116,7 +116,7 @@ def _strike(rerun: Rerun, action: str, args: list[Any], options: dict[str, Any])
         rerun.advance(rerun.now)
 
 
-def _shared_move_count(moves: list[Move], other_moves: list[Move]) -> int:
+def _shared_move_count(moves: list[RerunMove], other_moves: list[RerunMove]) -> int:
     for index, (move, other_move) in enumerate(zip(moves, other_moves, strict=False)):
         if move != other_move:
             return index

@@ -51,7 +51,7 @@ class Intervention(NamedTuple):
     options: Mapping[str, Any] = {}
 
 
-class Move(NamedTuple):
+class RerunMove(NamedTuple):
     """The record of one move.
 
     Attributes:
@@ -109,11 +109,11 @@ class Rerun(ABC):
         self.original = original
         self.origin: Origin = original.origin
         self._arguments: dict[str, Any] = self.origin.arguments | {"title": original.title}
-        self.moves: list[Move] = []
+        self.moves: list[RerunMove] = []
         self.printed: dict[int, str] = {}
         self.first_intervention: int | None = None
         self.wakeup_count = 0
-        self._woken = ""  # `Move.woken` of the current move
+        self._woken = ""  # `RerunMove.woken` of the current move
         self._output = _Output()
 
     @property
@@ -121,20 +121,20 @@ class Rerun(ABC):
         """Virtual seconds since the start."""
         return self.trace.now
 
-    # --- The `Observer` interface, through which a rerun notices steps that leave no event
+    # --- The `StepObserver` interface, through which a rerun notices steps that leave no event
 
     def begin_run(self, trace: Trace) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         self.trace = trace
 
     def begin_step(self, process: Process, kind: NodeStepKind) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         if kind == "wakeup":
             self._woken = process.id
             self.wakeup_count += 1
 
     def end_step(self, process: Process, error: BaseException | None) -> None:  # noqa: B027
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
 
     # --- What differs between the kinds of run
 
@@ -157,7 +157,7 @@ class Rerun(ABC):
 
     @abstractmethod
     def _carry_out(self, intervention: Intervention) -> str:
-        """Carry out an intervention now, and return its `Move.label`."""
+        """Carry out an intervention now, and return its `RerunMove.label`."""
 
     def wait_until(self, time: float) -> None:
         """Let time pass. No move may be due before `time`."""
@@ -194,7 +194,7 @@ class Rerun(ABC):
         with self._running(aloud):
             self._move(intervention)
 
-    def repeat(self, moves: Iterable[Move], time: float) -> None:
+    def repeat(self, moves: Iterable[RerunMove], time: float) -> None:
         """Make the `moves` that another rerun made from this position, and wait until `time`."""
         with self._running(aloud=False):
             for move in moves:
@@ -239,7 +239,7 @@ class Rerun(ABC):
             label = self._carry_out(intervention)
             if self.first_intervention is None:
                 self.first_intervention = index
-        self.moves.append(Move(self.now, len(self.trace), self._woken, intervention, label))
+        self.moves.append(RerunMove(self.now, len(self.trace), self._woken, intervention, label))
         if text := self._output.take():
             self.printed[index] = text
 

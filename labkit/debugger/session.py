@@ -10,7 +10,7 @@ from typing import Any
 from labkit.check import Violation
 from labkit.debugger.case import Case
 from labkit.debugger.rerun import Intervention, Option, Rerun
-from labkit.debugger.status import Options, status_of
+from labkit.debugger.status import OptionList, status_of
 from labkit.engine.faults import ACTIONS
 from labkit.engine.trace import Trace
 from labkit.engine.values import is_number
@@ -100,10 +100,10 @@ class Session:
         """What the nodes have printed so far."""
         return "".join(self.rerun.printed.values())
 
-    def options(self) -> Options:
+    def options(self) -> OptionList:
         """Return what can happen next, in the order in which it is due."""
         options = self.rerun.options()
-        return Options(sorted(options, key=lambda option: (not option.is_next, option.time)))
+        return OptionList(sorted(options, key=lambda option: (not option.is_next, option.time)))
 
     # --- Moving
 
@@ -251,7 +251,7 @@ class Session:
     def __repr__(self) -> str:
         options = self.options()
         lines = [status_of(self.case, self.rerun).text(), "What can happen next:"]
-        lines.append(repr(Options(options[:_OPTIONS_IN_SUMMARY])))
+        lines.append(repr(OptionList(options[:_OPTIONS_IN_SUMMARY])))
         if len(options) > _OPTIONS_IN_SUMMARY:
             lines.append(f"     and {len(options) - _OPTIONS_IN_SUMMARY:,} more: see options()")
         return "\n".join(lines)

@@ -21,7 +21,7 @@ _CHANGED_RUN_NOTE = (
 )
 
 
-class Options(list[Option]):
+class OptionList(list[Option]):
     """What can happen next. It prints with the numbers that `Session.choose` takes."""
 
     def __repr__(self) -> str:

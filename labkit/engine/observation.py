@@ -1,7 +1,7 @@
 """The hook through which a debugger sees every step of a run.
 
-A cluster with an `Observer` boots its nodes as `ObservedProcess`. Any other cluster uses the plain
-`Process`, and so pays nothing for the hook.
+A cluster with a `StepObserver` boots its nodes as `ObservedProcess`. Any other cluster uses the
+plain `Process`, and so pays nothing for the hook.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from labkit.engine.trace import Trace
 NodeStepKind = Literal["boot", "message", "timer", "wakeup"]
 
 
-class Observer(Protocol):
+class StepObserver(Protocol):
     """Is told when the steps of a cluster's nodes begin and end. Clients are not observed."""
 
     def begin_run(self, trace: Trace) -> None:
@@ -33,7 +33,7 @@ class Observer(Protocol):
 class ObservedProcess(Process):
     """A process that reports its steps to an observer. The other arguments are `Process`'s."""
 
-    def __init__(self, observer: Observer, *arguments: Any, **options: Any):
+    def __init__(self, observer: StepObserver, *arguments: Any, **options: Any):
         super().__init__(*arguments, **options)
         self._observer = observer
         self._has_booted = False
@@ -72,7 +72,7 @@ class ObservedProcess(Process):
         super()._fail(error, event)
 
 
-def process_factory(observer: Observer | None) -> Callable[..., Process]:
+def process_factory(observer: StepObserver | None) -> Callable[..., Process]:
     """Return what creates a process, given the arguments of `Process`."""
     if observer is None:
         return Process

@@ -30,7 +30,7 @@ MAX_QUOTED_CHARACTERS = 100
 MAX_FRAMES = 20
 
 
-class Place(NamedTuple):
+class SourceLocation(NamedTuple):
     """A line of a program.
 
     Attributes:
@@ -82,12 +82,12 @@ class ErrorDetails(dict[str, str]):
         is_endless_loop: Whether the exception has interrupted a step that did not end.
     """
 
-    stack: Sequence[Place] = ()
+    stack: Sequence[SourceLocation] = ()
     missing_code: MissingCode | None = None
     is_endless_loop = False
 
 
-def stack_in(details: Mapping[str, str]) -> Sequence[Place]:
+def stack_in(details: Mapping[str, str]) -> Sequence[SourceLocation]:
     """Return the stack in the data of an "error" event. It is empty in a trace that was loaded."""
     return details.stack if isinstance(details, ErrorDetails) else ()
 
@@ -135,20 +135,22 @@ def label_of(file: str) -> str:
     return f"{path.parent.name}/{path.name}"
 
 
-def program_stack(error: BaseException) -> list[Place]:
+def program_stack(error: BaseException) -> list[SourceLocation]:
     """Return the program's lines that led to an exception, the innermost last."""
     places = []
     for frame, line in traceback.walk_tb(error.__traceback__):
         code = frame.f_code
         if not is_hidden(code.co_filename):
             linecache.lazycache(code.co_filename, frame.f_globals)  # A module may have no file.
-            places.append(Place(code.co_filename, line or code.co_firstlineno, code.co_name))
+            places.append(
+                SourceLocation(code.co_filename, line or code.co_firstlineno, code.co_name)
+            )
     own_places = [place for place in places if not place.file.startswith(_STANDARD_LIBRARY)]
     # A program may itself have been compiled from a string, or be installed among the libraries.
     return (own_places or places)[-MAX_FRAMES:]
 
 
-def definition_of(culprit: Any) -> Place | None:
+def definition_of(culprit: Any) -> SourceLocation | None:
     """Return the line that defines a function, a coroutine or a class, unless it is labkit's."""
     while isinstance(culprit, partial):
         culprit = culprit.func
@@ -169,10 +171,12 @@ def definition_of(culprit: Any) -> Place | None:
         and node.name == code.co_name
         and node.lineno >= code.co_firstlineno
     ]
-    return Place(code.co_filename, min(def_lines, default=code.co_firstlineno), code.co_name)
+    return SourceLocation(
+        code.co_filename, min(def_lines, default=code.co_firstlineno), code.co_name
+    )
 
 
-def _class_definition(cls: type) -> Place | None:
+def _class_definition(cls: type) -> SourceLocation | None:
     """Find a class through one of its methods, because Python does not know its cell."""
     for member in vars(cls).values():
         method = definition_of(member) if inspect.isfunction(member) else None
@@ -181,11 +185,11 @@ def _class_definition(cls: type) -> Place | None:
         for node in _syntax_nodes(method.file):
             is_this_class = isinstance(node, ast.ClassDef) and node.name == cls.__name__
             if is_this_class and node.lineno <= method.line <= node.end_lineno:
-                return Place(method.file, node.lineno, cls.__name__)
+                return SourceLocation(method.file, node.lineno, cls.__name__)
     return None
 
 
-def enclosing_loop(stack: Sequence[Place]) -> Place | None:
+def enclosing_loop(stack: Sequence[SourceLocation]) -> SourceLocation | None:
     """Return the first line of the loop that a stack is most likely stuck in, if it is in any."""
     loops = []
     for depth, place in enumerate(stack):
@@ -222,7 +226,7 @@ def describe_error(error: BaseException) -> str:
     return f"{text} ({stack[-1]})" if stack else text
 
 
-def student_traceback(error: BaseException, stack: Sequence[Place]) -> str:
+def student_traceback(error: BaseException, stack: Sequence[SourceLocation]) -> str:
     """Format an exception and the program's `stack` as Python does, but with the cells' names."""
     lines = ["Traceback (most recent call last):\n"]
     frames = [

@@ -16,7 +16,7 @@ from labkit.engine.disk import Write
 from labkit.engine.envelope import Envelope
 from labkit.engine.futures import Waiter
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.observation import Observer, process_factory
+from labkit.engine.observation import StepObserver, process_factory
 from labkit.engine.process import CALLS_PER_BOOT, Clock, MidStepCrash, Process
 from labkit.engine.timers import Timer
 from labkit.engine.values import plain
@@ -123,7 +123,7 @@ class Harness:
         *,
         has_clock: bool,
         record: Callable[[Any], None] | None = None,
-        observer: Observer | None = None,
+        observer: StepObserver | None = None,
     ):
         self.spec = spec
         self._clients = clients

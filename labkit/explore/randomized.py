@@ -20,7 +20,7 @@ from labkit.explore.repeatability import repeatability_warning
 from labkit.explore.report import Report
 from labkit.explore.runaway import ENDLESS
 from labkit.explore.search import Search
-from labkit.explore.workers import Result, results_in_order
+from labkit.explore.workers import WorkerReport, results_in_order
 
 # Unless `runs` is given, a search ends at whichever of these comes first. The bound on events gives
 # programs of any size about the same processor time, a minute or two.
@@ -168,7 +168,9 @@ def _status(search: Search, coverage: Coverage, seconds: float) -> str:
     )
 
 
-def _counterexample(experiment: Experiment, result: Result, progress: Progress) -> Counterexample:
+def _counterexample(
+    experiment: Experiment, result: WorkerReport, progress: Progress
+) -> Counterexample:
     seed = result.summary.seed
     violation = result.summary.violation
     assert violation is not None

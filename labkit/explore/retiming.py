@@ -37,7 +37,7 @@ PATIENCE_SECONDS = 1.0
 Action = tuple[str, str, str, int]
 
 
-class Move(msgspec.Struct, frozen=True, array_like=True):
+class PlannedMove(msgspec.Struct, frozen=True, array_like=True):
     """Something that a plan does to the nodes.
 
     Attributes:
@@ -53,7 +53,7 @@ class Move(msgspec.Struct, frozen=True, array_like=True):
     after: Action | None
 
 
-def moves_of(run: Run) -> tuple[Move, ...]:
+def moves_of(run: Run) -> tuple[PlannedMove, ...]:
     """Return the moves of a run in order, or none if its plan cannot be retimed."""
     plan = run.plan
     if not plan.withholds or plan.script is None:
@@ -70,15 +70,17 @@ def moves_of(run: Run) -> tuple[Move, ...]:
             time = times[delivery.message] + delivery.seconds
             # What the receiver does at that instant is its reaction.
             after = last_action(delivery.receiver, time - SPACING / 1000)
-            moves.append(Move(time, "delivery", index, after))
+            moves.append(PlannedMove(time, "delivery", index, after))
     for index, fault in enumerate(plan.faults):
-        moves.append(Move(fault.time, "fault", index, last_action(fault.args[0], fault.time)))
+        moves.append(
+            PlannedMove(fault.time, "fault", index, last_action(fault.args[0], fault.time))
+        )
     for index, request in enumerate(plan.script.requests):
-        moves.append(Move(request.time, "request", index, None))
+        moves.append(PlannedMove(request.time, "request", index, None))
     return tuple(sorted(moves, key=lambda move: move.time))
 
 
-def retimed(experiment: Experiment, plan: Plan, moves: Sequence[Move]) -> Plan:
+def retimed(experiment: Experiment, plan: Plan, moves: Sequence[PlannedMove]) -> Plan:
     """Return a plan that makes the moves of an old one in their order. Each move takes a run."""
     assert plan.script is not None
     builder = _PlanBuilder(replace(experiment, rules=()), plan)
@@ -111,7 +113,7 @@ class _PlanBuilder:
             until=None,
         )
 
-    def add(self, move: Move) -> None:
+    def add(self, move: PlannedMove) -> None:
         times = _times_of_actions(self._experiment.run(self.plan(move.time)).trace)
         earliest = max(self._time, times.get(move.after, 0.0)) if move.after else self._time
         if move.kind == "delivery":

@@ -31,7 +31,7 @@ from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.explore.experiment import Experiment, Plan, Run
-from labkit.explore.retiming import Move, moves_of, retimed
+from labkit.explore.retiming import PlannedMove, moves_of, retimed
 from labkit.explore.runaway import ENDLESS
 from labkit.explore.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.schedule import Schedule
@@ -82,7 +82,7 @@ class Outline(msgspec.Struct, frozen=True):
     rule: str
     end: float
     actions: tuple[_Action, ...]
-    moves: tuple[Move, ...]
+    moves: tuple[PlannedMove, ...]
 
     @classmethod
     def of(cls, run: Run) -> Outline:
@@ -256,7 +256,7 @@ class _Family:
 
 
 def _families(
-    experiment: Experiment, plan: Plan, count: int, moves: Sequence[Move]
+    experiment: Experiment, plan: Plan, count: int, moves: Sequence[PlannedMove]
 ) -> list[_Family]:
     """Return the kinds of run that are like that of a plan, the most promising first."""
     families = []

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit.engine.envelope import Envelope
 from labkit.engine.loop import VirtualLoop
-from labkit.engine.observation import Observer
+from labkit.engine.observation import StepObserver
 from labkit.engine.process import CALLS_PER_BOOT
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -208,7 +208,7 @@ class ScheduleReplay:
         cluster: Cluster,
         requests: Clients,
         arrival_times: dict[int | None, float],
-        observer: Observer | None = None,
+        observer: StepObserver | None = None,
     ):
         self._requests = requests
         self._arrival_times = arrival_times  # by message id

@@ -42,7 +42,7 @@ POLL_SECONDS = 0.5
 BATCHES_PER_WORKER = 2
 
 
-class Result(NamedTuple):
+class WorkerReport(NamedTuple):
     """What a worker reports of one run. `run` is None if it was made in another process."""
 
     summary: RunSummary
@@ -52,7 +52,7 @@ class Result(NamedTuple):
 
 
 # The results of some runs in order. It ends at the first violation, or with the first error.
-Batch = list[Result | LabkitError]
+Batch = list[WorkerReport | LabkitError]
 Submit = Callable[[range], "Future[Batch]"]
 # The number of workers, and a function that gives one of them a range of seeds.
 Workers = tuple[int, Submit]
@@ -69,7 +69,7 @@ def cores() -> int:
 
 def results_in_order(
     experiment: Experiment, first_seed: int, workers: int, scheduler: str | None, deadline: float
-) -> Generator[Result]:
+) -> Generator[WorkerReport]:
     """Yield the result of every seed from `first_seed` on. Close the generator to stop the workers.
 
     Args:
@@ -86,7 +86,7 @@ def results_in_order(
     start_time = time.monotonic()
     with closing(make_runs(experiment, count(first_seed))) as runs:
         for run in runs:
-            yield Result(RunSummary.of(run), Coverage.of(run), run)
+            yield WorkerReport(RunSummary.of(run), Coverage.of(run), run)
             seconds = time.monotonic() - start_time
             if scheduler is not None or (workers > 1 and seconds >= SECONDS_BEFORE_POOL):
                 break
@@ -113,7 +113,7 @@ def results_in_order(
 
 def _distribute(
     batches: Iterator[range], worker_count: int, submit: Submit, deadline: float
-) -> Iterator[Result]:
+) -> Iterator[WorkerReport]:
     pending: deque[tuple[range, Future[Batch]]] = deque()
     for seeds in batches:
         pending.append((seeds, submit(seeds)))
@@ -143,7 +143,7 @@ def _run_batch(experiment: Experiment, seeds: range) -> Batch:
     try:
         with noticing() as muted, closing(make_runs(experiment, seeds)) as runs:
             for run in runs:
-                batch.append(Result(RunSummary.of(run), Coverage.of(run), muted=muted))
+                batch.append(WorkerReport(RunSummary.of(run), Coverage.of(run), muted=muted))
                 if run.violation is not None:
                     break
     except LabkitError as error:

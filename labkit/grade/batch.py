@@ -11,22 +11,22 @@ from functools import cache
 from labkit.authoring.parts import RUNS_VARIABLE
 from labkit.authoring.seeds import Seeds
 from labkit.course.versions import mark_version
-from labkit.grade.gradebook import Attempt, Gradebook
-from labkit.grade.grades import INFRASTRUCTURE, Job, Result
+from labkit.grade.gradebook import Gradebook, StoredAttempt
+from labkit.grade.grades import INFRASTRUCTURE, GradingResult, Job
 from labkit.grade.workers import Pool
 
 
 @dataclass(frozen=True)
-class Task:
+class GradingJob:
     """An attempt to grade. Its result will be recorded under `key`."""
 
-    attempt: Attempt
+    attempt: StoredAttempt
     key: str
     secret: str
     runs: int | None
 
 
-def stale(attempts: Collection[Attempt], seeds: Seeds, runs: int | None) -> list[Task]:
+def stale(attempts: Collection[StoredAttempt], seeds: Seeds, runs: int | None) -> list[GradingJob]:
     """Return a task for each attempt that has no result for the present lab, labkit and seeds.
 
     An up-to-date result with the full number of runs is never replaced by one with fewer `runs`.
@@ -46,18 +46,18 @@ def stale(attempts: Collection[Attempt], seeds: Seeds, runs: int | None) -> list
         key = full_key(lab) + limits_suffix
         is_up_to_date = attempt.key in (full_key(lab), key)
         if not is_up_to_date and not attempt.submission.error:
-            tasks.append(Task(attempt, key, seeds.secret(lab), runs))
+            tasks.append(GradingJob(attempt, key, seeds.secret(lab), runs))
     return tasks
 
 
-def grade_all(book: Gradebook, tasks: Sequence[Task], pool: Pool) -> Iterator[Task]:
+def grade_all(book: Gradebook, tasks: Sequence[GradingJob], pool: Pool) -> Iterator[GradingJob]:
     """Grade the tasks and record their results.
 
     Yields each when it is done, here or by another grader.
     """
     # In a random order, two graders that share a gradebook rarely take the same task.
     waiting_tasks = random.sample(tasks, len(tasks))
-    running_tasks: dict[Future[Result], Task] = {}
+    running_tasks: dict[Future[GradingResult], GradingJob] = {}
     while waiting_tasks or running_tasks:
         while waiting_tasks and len(running_tasks) < pool.size:
             task = waiting_tasks.pop()

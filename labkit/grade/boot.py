@@ -29,7 +29,7 @@ def enter_sandbox(settings: dict[str, Any]) -> None:
 
     files = settings["files"]
     if files:
-        broker.client = broker.Client()  # It reads /proc, so it must precede the confinement.
+        broker.client = broker.BrokerClient()  # It reads /proc, so it must precede the confinement.
 
     confine.drop_root(keep_reading=settings["keep_reading"])
     confine.no_new_privileges()

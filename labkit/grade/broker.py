@@ -131,7 +131,7 @@ def _stat_without_access_time(file: int) -> bytes:
     return status.raw[: ACCESS_TIME.start] + bytes(16) + status.raw[ACCESS_TIME.stop :]
 
 
-class Client:
+class BrokerClient:
     """The confined side: a SIGSYS handler that emulates trapped system calls through the broker.
 
     Raises:
@@ -251,4 +251,4 @@ def _run_broker(broker: Broker, control: socket.socket, child_pid: int) -> NoRet
         os._exit(status & 0xFF)
 
 
-client: Client | None = None  # set by `labkit.grade.boot` in a sandbox that has a broker
+client: BrokerClient | None = None  # set by `labkit.grade.boot` in a sandbox that has a broker

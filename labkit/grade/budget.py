@@ -49,7 +49,7 @@ class BudgetSpent(BaseException):
         self.detail = detail
 
 
-class Budget:
+class ResourceBudget:
     """Tracks a submission's resource use against its limits.
 
     Attributes:
@@ -89,12 +89,12 @@ class Budget:
             signal.setitimer(signal.ITIMER_REAL, *previous_timer)
 
     @contextlib.contextmanager
-    def separate(self) -> Iterator["Budget"]:
+    def separate(self) -> Iterator["ResourceBudget"]:
         """Enforce a new budget with the same limits in the block, and do not charge this one.
 
         All such blocks share that budget's processor time and sleep.
         """
-        inner_budget = Budget(self.limits)
+        inner_budget = ResourceBudget(self.limits)
         inner_budget.spent = self.uncharged
         inner_budget._seconds_asleep = self._uncharged_sleep
         try:

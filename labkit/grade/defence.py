@@ -15,7 +15,7 @@ from labkit.course.defence.runs import DefenceQuestion
 from labkit.course.defence.session import LETTERS, QUESTION_COUNT, answer_code, normalize_word
 from labkit.course.program import Program
 from labkit.errors import LabkitError
-from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
+from labkit.grade.budget import BudgetSpent, ResourceBudget, SubmissionLimits
 from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.remote_cluster import builder
 from labkit.grade.sandbox import Sandbox
@@ -92,7 +92,7 @@ def mark(
 def _generate_questions(
     exercise: Exercise, program: Program, sandbox: Sandbox, word: str
 ) -> list[DefenceQuestion]:
-    budget = Budget(SubmissionLimits(cpu=exercise.budget))
+    budget = ResourceBudget(SubmissionLimits(cpu=exercise.budget))
     try:
         with (
             budget.enforced(),

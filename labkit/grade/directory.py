@@ -12,7 +12,7 @@ from itertools import combinations
 
 from labkit.grade.names import lower_case, spellings, words
 from labkit.grade.path_times import ATTEMPT_NUMBER, without_times
-from labkit.grade.policies import Membership, Policies
+from labkit.grade.policies import GroupMembership, Policies
 from labkit.grade.roster import Roster
 
 # Beside a name, these words describe the file. Any other word may be part of a stranger's name.
@@ -76,7 +76,7 @@ class Directory:
         memberships: The rows of `groups.csv`.
     """
 
-    def __init__(self, roster: Roster, memberships: Sequence[Membership] = ()):
+    def __init__(self, roster: Roster, memberships: Sequence[GroupMembership] = ()):
         self.roster = roster
         self._aliases: dict[str, set[str]] = defaultdict(set)
         self._members: dict[str, set[str]] = defaultdict(set)  # of each group, in any lab

@@ -24,7 +24,7 @@ import msgspec
 
 from labkit.errors import LabkitError
 from labkit.grade.collect import Notebook, code_digest
-from labkit.grade.grades import Evidence, Result, Submission, Verdict
+from labkit.grade.grades import FeedbackDetails, Grade, GradingResult, Submission
 from labkit.grade.roster import Roster, Student
 
 FILE = "gradebook.sqlite"
@@ -71,7 +71,7 @@ SCHEMA = (
 
 
 @dataclass(frozen=True)
-class Attempt:
+class StoredAttempt:
     """A submission in the gradebook, with its latest result if it has one.
 
     Attributes:
@@ -89,7 +89,7 @@ class Attempt:
     best_earlier: float | None
     result: int | None
     key: str
-    verdict: Verdict | None
+    verdict: Grade | None
 
 
 @dataclass(frozen=True)
@@ -332,7 +332,7 @@ class Gradebook:
         new_json = msgspec.json.encode(new_submission).decode()
         self._execute("UPDATE attempts SET submission = ? WHERE id = ?", new_json, attempt)
 
-    def current(self) -> list[Attempt]:
+    def current(self) -> list[StoredAttempt]:
         """The attempt that counts for each student and lab."""
         rows = self._execute("""
             SELECT a.id, a.student, a.submission, a.imported,
@@ -350,8 +350,8 @@ class Gradebook:
             result, key, verdict_json = latest
             submission = msgspec.json.decode(submission_json, type=Submission)
             submission.student = student  # A roster may have changed the id since.
-            verdict = msgspec.json.decode(verdict_json, type=Verdict) if verdict_json else None
-            attempt = Attempt(
+            verdict = msgspec.json.decode(verdict_json, type=Grade) if verdict_json else None
+            attempt = StoredAttempt(
                 id=id,
                 submission=submission,
                 imported=imported,
@@ -371,7 +371,7 @@ class Gradebook:
 
     # -- results
 
-    def record(self, attempt: int, key: str, result: Result) -> None:
+    def record(self, attempt: int, key: str, result: GradingResult) -> None:
         """Add a result. Earlier ones stay in the file."""
         self._insert(
             "results",
@@ -388,17 +388,17 @@ class Gradebook:
         query = "SELECT key FROM results WHERE attempt = ? ORDER BY id DESC LIMIT 1"
         return self._query_value(query, attempt)  # type: ignore[no-any-return]
 
-    def evidence(self, result: int | None) -> Evidence:
+    def evidence(self, result: int | None) -> FeedbackDetails:
         """The code and the counterexamples of a result."""
         data = self._query_value("SELECT evidence FROM results WHERE id = ?", result)
         if data is None:
-            return Evidence()
+            return FeedbackDetails()
         fields = msgspec.json.decode(zlib.decompress(data))
         # An earlier labkit stored counterexamples in another form. The pages do without those.
         fields["counterexamples"] = {
             part: text for part, text in fields["counterexamples"].items() if isinstance(text, str)
         }
-        return msgspec.convert(fields, Evidence)
+        return msgspec.convert(fields, FeedbackDetails)
 
     def tokens(self, result: int | None) -> str:
         """The code of a result, in the form in which programs are compared."""

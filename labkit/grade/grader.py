@@ -16,8 +16,16 @@ from labkit.course.program import Program, python_of, saved_program
 from labkit.course.versions import mark_version
 from labkit.engine.tracebacks import MissingCode
 from labkit.grade import similarity
-from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
-from labkit.grade.grades import DOES_NOT_LOAD, UNSCORED, Evidence, Job, PartGrade, Result, Verdict
+from labkit.grade.budget import BudgetSpent, ResourceBudget, SubmissionLimits
+from labkit.grade.grades import (
+    DOES_NOT_LOAD,
+    UNSCORED,
+    FeedbackDetails,
+    Grade,
+    GradingResult,
+    Job,
+    PartGrade,
+)
 from labkit.grade.internals import internals_used
 from labkit.grade.processes import Child, LoadError, SubmissionError
 from labkit.grade.program import EARLIER
@@ -30,8 +38,8 @@ PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 
 
 @dataclass
-class Outcome:
-    """The status and the statistics of judging a program, from which its `Verdict` is built."""
+class JudgingSummary:
+    """The status and the statistics of judging a program, from which its `Grade` is built."""
 
     status: str
     message: str
@@ -90,7 +98,7 @@ def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
     return program
 
 
-def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) -> Result:
+def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) -> GradingResult:
     """Grade a submission.
 
     Errors of the submission and of the lab become a status. Errors of the machine are raised.
@@ -102,16 +110,16 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
             exercise = exercise.limited(job.runs)
         program = graded_program(exercise, job.notebook)
     except CourseError as error:
-        return Result(Verdict(status="lab error", message=str(error).rstrip(".")))
+        return GradingResult(Grade(status="lab error", message=str(error).rstrip(".")))
     except RecursionError:
-        return Result(Verdict(status=DOES_NOT_LOAD, message="its code is nested too deeply"))
+        return GradingResult(Grade(status=DOES_NOT_LOAD, message="its code is nested too deeply"))
 
     outcome = _reject_without_running(exercise, program)
     if outcome is None:
         outcome = run(exercise, program, sandbox, job.secret, limits)
     outcome = _with_load_problem(outcome, program, python_of(job.notebook) or PYTHON)
 
-    verdict = Verdict(
+    verdict = Grade(
         status=outcome.status,
         message=outcome.message,
         max=exercise.max,
@@ -134,22 +142,28 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
         version=mark_version(job.lab),
     )
     evidence = _evidence(exercise, program, outcome)
-    return Result(verdict, evidence, similarity.tokens(source for _, source in evidence.code))
+    return GradingResult(
+        verdict, evidence, similarity.tokens(source for _, source in evidence.code)
+    )
 
 
-def _reject_without_running(exercise: Exercise, program: Program) -> Outcome | None:
+def _reject_without_running(exercise: Exercise, program: Program) -> JudgingSummary | None:
     """Return the outcome of a program that is empty or too long, and otherwise None."""
     if len(program.missing) == len(exercise.nodes):
         if program.compile_errors:
-            return Outcome(DOES_NOT_LOAD, program.compile_errors[0])
+            return JudgingSummary(DOES_NOT_LOAD, program.compile_errors[0])
         message = f"the notebook does not define {' or '.join(program.missing)}"
-        return Outcome("unreadable", message)
+        return JudgingSummary("unreadable", message)
     if sum(map(len, program.own)) > SOURCE_LIMIT:
-        return Outcome("unreadable", f"the answer is longer than {SOURCE_LIMIT:,} characters")
+        return JudgingSummary(
+            "unreadable", f"the answer is longer than {SOURCE_LIMIT:,} characters"
+        )
     return None
 
 
-def _with_load_problem(outcome: Outcome, program: Program, student_python: str) -> Outcome:
+def _with_load_problem(
+    outcome: JudgingSummary, program: Program, student_python: str
+) -> JudgingSummary:
     """Withhold the score of a program that has lost points while some of its code was missing.
 
     It may be correct on the student's machine, so a person must decide. The parts keep their
@@ -166,7 +180,7 @@ def _with_load_problem(outcome: Outcome, program: Program, student_python: str) 
     return replace(outcome, message=f"{outcome.message}. {versions}")
 
 
-def _failed_imports(outcome: Outcome, student_python: str) -> list[str]:
+def _failed_imports(outcome: JudgingSummary, student_python: str) -> list[str]:
     """Describe the errors of nodes that needed code which the grader lacks."""
     errors = dict(outcome.missing_code)
     if student_python == PYTHON:
@@ -174,13 +188,13 @@ def _failed_imports(outcome: Outcome, student_python: str) -> list[str]:
     return list(errors.values())
 
 
-def _score(outcome: Outcome) -> float | None:
+def _score(outcome: JudgingSummary) -> float | None:
     if outcome.status in UNSCORED:
         return None
     return 0.0 if outcome.result is None else outcome.result.score
 
 
-def _notes(job: Job, program: Program, outcome: Outcome) -> list[str]:
+def _notes(job: Job, program: Program, outcome: JudgingSummary) -> list[str]:
     notes = []
     if warning := lowered_runs(job.runs):
         notes.append(warning)  # `Mark.review` relies on this being the first note.
@@ -214,11 +228,11 @@ def _part_grade(part: PartResult) -> PartGrade:
     )
 
 
-def _evidence(exercise: Exercise, program: Program, outcome: Outcome) -> Evidence:
+def _evidence(exercise: Exercise, program: Program, outcome: JudgingSummary) -> FeedbackDetails:
     student_cells = [
         (name, source[:SOURCE_LIMIT]) for name, source in program.cells if name not in program.given
     ]
-    evidence = Evidence(
+    evidence = FeedbackDetails(
         title=exercise.title,
         code=student_cells,
         traceback=outcome.traceback,
@@ -248,27 +262,29 @@ def run(
     sandbox: Sandbox,
     secret: str,
     limits: SubmissionLimits | None = None,
-) -> Outcome:
+) -> JudgingSummary:
     """Judge the program in the sandbox, in bounded time and memory.
 
     Points earned before a limit is hit are kept.
     """
-    budget = Budget(limits or SubmissionLimits(cpu=exercise.budget))
+    budget = ResourceBudget(limits or SubmissionLimits(cpu=exercise.budget))
     try:
         with budget.enforced(), Referee(exercise, program, sandbox, secret, budget) as referee:
             referee.judge()
     except LoadError as error:
         if lab_error := _find_given_code_error(program, sandbox):
             return lab_error
-        return Outcome(DOES_NOT_LOAD, f"its cells do not run: {error}", traceback=error.traceback)
+        return JudgingSummary(
+            DOES_NOT_LOAD, f"its cells do not run: {error}", traceback=error.traceback
+        )
     except (SubmissionError, BudgetSpent) as error:
-        return Outcome(error.status, f"while its cells ran, {error.detail}")
+        return JudgingSummary(error.status, f"while its cells ran, {error.detail}")
 
     status, message = _status_and_message(referee)
     cpu = budget.cpu + budget.uncharged
     results = with_recording(referee.results, program, exercise.nodes, sandbox, budget.limits)
     result = exercise.result(results, program.own)
-    return Outcome(
+    return JudgingSummary(
         status,
         message,
         result,
@@ -284,14 +300,14 @@ def run(
     )
 
 
-def _find_given_code_error(program: Program, sandbox: Sandbox) -> Outcome | None:
+def _find_given_code_error(program: Program, sandbox: Sandbox) -> JudgingSummary | None:
     """Return a "lab error" outcome if the given cells fail even without the student's."""
     given = [(name, source) for name, source in program.cells if name in program.given]
     try:
         with Child(given, (), sandbox, given=program.given) as child:
             child.load()
     except LoadError as error:
-        return Outcome(
+        return JudgingSummary(
             "lab error", f"the lab's given code does not run: {error}", traceback=error.traceback
         )
     return None

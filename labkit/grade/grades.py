@@ -52,7 +52,7 @@ class PartGrade(msgspec.Struct):
     cause: tuple[str, str] | None = None  # the rule that was violated, and the diagnosis
 
 
-class Verdict(msgspec.Struct, kw_only=True):
+class Grade(msgspec.Struct, kw_only=True):
     """The autograder's result for one submission.
 
     `status` says how grading went, `score` what the answer earns.
@@ -82,7 +82,7 @@ class Verdict(msgspec.Struct, kw_only=True):
     version: str = ""  # the versions of labkit and of the lab, as the text of a `MarkVersion`
 
 
-class Evidence(msgspec.Struct, kw_only=True):
+class FeedbackDetails(msgspec.Struct, kw_only=True):
     """The bulky part of a result, which only the pages need."""
 
     title: str = ""  # the lab's title
@@ -94,14 +94,14 @@ class Evidence(msgspec.Struct, kw_only=True):
     printed: list[str] = []
 
 
-class Result(msgspec.Struct):
+class GradingResult(msgspec.Struct):
     """All that grading a submission yields.
 
     `tokens` is its code in the form that `labkit.grade.similarity` compares.
     """
 
-    verdict: Verdict
-    evidence: Evidence = msgspec.field(default_factory=Evidence)
+    verdict: Grade
+    evidence: FeedbackDetails = msgspec.field(default_factory=FeedbackDetails)
     tokens: str = ""
 
 

@@ -10,8 +10,8 @@ from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError
 from labkit.course.versions import mark_version
 from labkit.grade.adjustments import EXCUSED, Adjustment, adjusted
-from labkit.grade.gradebook import Attempt, Defence, Gradebook
-from labkit.grade.grades import STATUSES, UNSCORED, Submission, Verdict
+from labkit.grade.gradebook import Defence, Gradebook, StoredAttempt
+from labkit.grade.grades import STATUSES, UNSCORED, Grade, Submission
 from labkit.grade.policies import ADJUSTMENTS, EXTENSIONS, GROUPS, Policies, read_policies
 
 
@@ -34,10 +34,10 @@ class Mark:
     student: str
     name: str
     lab: str
-    verdict: Verdict
-    attempt: Attempt | None = None
+    verdict: Grade
+    attempt: StoredAttempt | None = None
     group: str = ""
-    group_attempts: list[Attempt] = field(default_factory=list)
+    group_attempts: list[StoredAttempt] = field(default_factory=list)
     extension: datetime | None = None
     late: bool = False
     on_roster: bool | None = None
@@ -169,7 +169,7 @@ def read_marks(book: Gradebook, course: Course) -> tuple[list[Mark], list[str]]:
         LabkitError: A file of the policies is not valid.
     """
     policies = policies_of(book, course)
-    attempts: dict[str, list[Attempt]] = defaultdict(list)
+    attempts: dict[str, list[StoredAttempt]] = defaultdict(list)
     for attempt in book.current():
         attempts[attempt.submission.lab].append(attempt)
     labs = {*attempts, *(defence.lab for defence in book.defences())}
@@ -202,7 +202,7 @@ class _LabMarking:
         self._marks: dict[str, Mark] = {}
         self.warnings: list[str] = []
 
-    def compute(self, attempts: list[Attempt]) -> list[Mark]:
+    def compute(self, attempts: list[StoredAttempt]) -> list[Mark]:
         """Return a mark for each student who has handed something in, or is expected to."""
         if self._roster is not None:
             for student in self._roster.students:
@@ -324,7 +324,7 @@ class _LabMarking:
                 )
 
 
-def _newest_attempt(attempts: list[Attempt]) -> Attempt | None:
+def _newest_attempt(attempts: list[StoredAttempt]) -> StoredAttempt | None:
     """Return the attempt that counts for a group: the newest one that can be read."""
     candidates = [attempt for attempt in attempts if not attempt.submission.error] or attempts
     if not candidates:
@@ -336,10 +336,10 @@ def _newest_attempt(attempts: list[Attempt]) -> Attempt | None:
     return max(comparable, key=lambda attempt: (attempt.submission.order, attempt.id))
 
 
-def _verdict(attempt: Attempt | None) -> Verdict:
+def _verdict(attempt: StoredAttempt | None) -> Grade:
     """Return an attempt's verdict, or one that says why it has none."""
     if attempt is None:
-        return Verdict(status="missing", message="nothing was handed in")
+        return Grade(status="missing", message="nothing was handed in")
     if attempt.submission.error:
-        return Verdict(status="unreadable", message=attempt.submission.error)
-    return attempt.verdict or Verdict(status="pending", message="it has not been graded yet")
+        return Grade(status="unreadable", message=attempt.submission.error)
+    return attempt.verdict or Grade(status="pending", message="it has not been graded yet")

@@ -27,7 +27,7 @@ from labkit.explore.counterexample_view import (
 )
 from labkit.explore.guide import folded_guide_html
 from labkit.grade.gradebook import Gradebook
-from labkit.grade.grades import Evidence, PartGrade
+from labkit.grade.grades import FeedbackDetails, PartGrade
 from labkit.grade.internals import exposure_warning
 from labkit.grade.marks import Mark, count_statuses
 from labkit.grade.similarity import Similarity
@@ -115,7 +115,7 @@ def _render_replay(example: Counterexample) -> Markup:
         return Markup("<p>This run cannot be shown here.</p>")
 
 
-def feedback_page(mark: Mark, evidence: Evidence) -> str:
+def feedback_page(mark: Mark, evidence: FeedbackDetails) -> str:
     """The page that a student gets back."""
     verdict = mark.verdict
     headline, explanation = EXPLANATIONS[mark.status]

@@ -26,7 +26,7 @@ COLUMNS = {
 
 
 @dataclass(frozen=True)
-class Membership:
+class GroupMembership:
     """A row of `groups.csv`. An empty `lab` means every lab, and an empty `group` means alone."""
 
     group: str
@@ -49,7 +49,7 @@ class Extension:
 class Policies:
     """The rows of the three files."""
 
-    memberships: list[Membership]
+    memberships: list[GroupMembership]
     extensions: list[Extension]
     adjustments: list[Adjustment]
 
@@ -77,8 +77,8 @@ class Policies:
                 )
         return groups
 
-    def _memberships_in(self, lab: str, roster: Roster | None) -> dict[str, Membership]:
-        memberships: dict[str, Membership] = {}
+    def _memberships_in(self, lab: str, roster: Roster | None) -> dict[str, GroupMembership]:
+        memberships: dict[str, GroupMembership] = {}
         for row in self.memberships:
             if row.lab != lab:
                 continue
@@ -121,14 +121,14 @@ def read_policies(folder: Path, labs: Sequence[str]) -> Policies:
     )
 
 
-def _read_memberships(file: Path, labs: Sequence[str]) -> Iterator[Membership]:
+def _read_memberships(file: Path, labs: Sequence[str]) -> Iterator[GroupMembership]:
     for line, fields in read_records(file, COLUMNS[GROUPS]):
         place = f"{file}, line {line}"
         if not fields["student"]:
             raise LabkitError(f"{place}: the student is missing. Write one row for each member.")
         if fields["lab"]:
             check_lab(fields["lab"], labs, place)
-        yield Membership(**fields, line=line)
+        yield GroupMembership(**fields, line=line)
 
 
 def _read_extensions(file: Path, labs: Sequence[str]) -> Iterator[Extension]:

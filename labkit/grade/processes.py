@@ -20,10 +20,10 @@ import msgspec
 from labkit.catalog import Course, current_course
 from labkit.course.definitions import Cell
 from labkit.course.given import given_messages
-from labkit.engine.tracebacks import MissingCode, Place, compile_cell
+from labkit.engine.tracebacks import MissingCode, SourceLocation, compile_cell
 from labkit.errors import LabkitError
 from labkit.grade import sandbox, wire
-from labkit.grade.budget import Budget, SubmissionLimits
+from labkit.grade.budget import ResourceBudget, SubmissionLimits
 from labkit.grade.grades import INFRASTRUCTURE
 from labkit.grade.program import EARLIER
 from labkit.grade.sleeping import is_tree_asleep
@@ -178,14 +178,14 @@ class Child:
         cells: Sequence[tuple[str, str]],
         nodes: Sequence[str],
         chosen_sandbox: sandbox.Sandbox,
-        budget: Budget | None = None,
+        budget: ResourceBudget | None = None,
         given: Sequence[str] = (),
         *,
         whole: bool = False,
     ):
         self.nodes = tuple(nodes)
         self.given = [(name, source) for name, source in cells if name in given]
-        self.budget = budget or Budget(SubmissionLimits())
+        self.budget = budget or ResourceBudget(SubmissionLimits())
         self.limits = self.budget.limits
         self.error: SubmissionError | None = None
         self.printed: list[str] = []
@@ -309,7 +309,7 @@ class Child:
         if self.events % REPLIES_PER_CPU_QUERY == 0:
             self.command(wire.Command("ask"))
 
-    def confine_stack(self, stack: Sequence[Place]) -> list[Place]:
+    def confine_stack(self, stack: Sequence[SourceLocation]) -> list[SourceLocation]:
         """Return a node's stack without the names of any files but its own and given cells.
 
         The referee quotes source lines from the files that a stack names. A forged stack could

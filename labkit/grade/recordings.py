@@ -23,7 +23,7 @@ from labkit.explore.counterexample import Counterexample
 from labkit.explore.experiment import Run
 from labkit.explore.runaway import ENDLESS
 from labkit.grade import wire
-from labkit.grade.budget import Budget, BudgetSpent, SubmissionLimits
+from labkit.grade.budget import BudgetSpent, ResourceBudget, SubmissionLimits
 from labkit.grade.processes import Child
 from labkit.grade.program import EARLIER
 from labkit.grade.rerun import Traced
@@ -83,7 +83,9 @@ def _traced(
     if run.ended == ENDLESS:  # Repeating it would use up the budget.
         return counterexample
 
-    budget = Budget(replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR, sleep=MAX_SLEEP))
+    budget = ResourceBudget(
+        replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR, sleep=MAX_SLEEP)
+    )
     try:
         with budget.enforced():
             with Child(program.cells, nodes, sandbox, budget, program.given) as child:

@@ -32,7 +32,7 @@ from labkit.errors import BudgetExceeded
 from labkit.explore.requests import RequestMismatch
 from labkit.explore.search import MAX_UNDECIDED_SHARE
 from labkit.grade import wire
-from labkit.grade.budget import Budget, BudgetSpent
+from labkit.grade.budget import BudgetSpent, ResourceBudget
 from labkit.grade.grades import INFRASTRUCTURE, UNSCORED
 from labkit.grade.processes import Child, SubmissionError
 from labkit.grade.remote_cluster import builder
@@ -97,7 +97,12 @@ class Referee:
     """
 
     def __init__(
-        self, exercise: Exercise, program: Program, sandbox: Sandbox, secret: str, budget: Budget
+        self,
+        exercise: Exercise,
+        program: Program,
+        sandbox: Sandbox,
+        secret: str,
+        budget: ResourceBudget,
     ):
         self.exercise = exercise
         self.program = program

@@ -17,7 +17,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from labkit.engine import records
-from labkit.engine.tracebacks import MAX_FRAMES, MissingCode, Place
+from labkit.engine.tracebacks import MAX_FRAMES, MissingCode, SourceLocation
 from labkit.engine.values import member_name
 from labkit.message import Message
 
@@ -192,7 +192,7 @@ class Error(_Effect, tag="error"):
 
     error: str
     where: str
-    stack: Annotated[list[Place], msgspec.Meta(max_length=MAX_FRAMES)] = []
+    stack: Annotated[list[SourceLocation], msgspec.Meta(max_length=MAX_FRAMES)] = []
     missing_code: MissingCode | None = None
     is_endless_loop: bool = False
 

@@ -1,8 +1,8 @@
 """Grades jobs in worker processes, on this machine or on the workers of a Dask cluster.
 
 A worker is `python -m labkit.grade.workers`: it reads a `Job` from each line of its input, and
-writes a `Result`. The referee needs a process's main thread for its timers, and a process that dies
-takes only its own job with it.
+writes a `GradingResult`. The referee needs a process's main thread for its timers, and a process
+that dies takes only its own job with it.
 """
 
 import io
@@ -31,14 +31,14 @@ from labkit.course.versions import labkit_version
 from labkit.errors import LabkitError
 from labkit.grade import confine, sandbox
 from labkit.grade.grader import grade
-from labkit.grade.grades import INFRASTRUCTURE, Job, Result, Verdict
+from labkit.grade.grades import INFRASTRUCTURE, Grade, GradingResult, Job
 
 MAX_TRIES = 3  # how often a job is tried if the infrastructure fails
 DASK_WORKER_TIMEOUT = 120.0  # seconds for which a Dask cluster may have no worker
 
 
 @dataclass(frozen=True)
-class Isolation:
+class SandboxSettings:
     """What the instructor asks of a worker's sandbox.
 
     Attributes:
@@ -67,16 +67,16 @@ class Isolation:
 class Pool:
     """Grades `size` jobs at once, by calling `grade` from that many threads."""
 
-    def __init__(self, size: int, grade: Callable[[Job], Result]):
+    def __init__(self, size: int, grade: Callable[[Job], GradingResult]):
         self.size = size
         self._grade = grade
         self._threads = ThreadPoolExecutor(size)
 
-    def submit(self, job: Job) -> Future[Result]:
+    def submit(self, job: Job) -> Future[GradingResult]:
         """Start grading a job. It is tried again if the infrastructure fails."""
         return self._threads.submit(self._grade_with_retries, job)
 
-    def _grade_with_retries(self, job: Job) -> Result:
+    def _grade_with_retries(self, job: Job) -> GradingResult:
         for _ in range(MAX_TRIES):
             result = self._grade(job)
             if result.verdict.status != INFRASTRUCTURE:
@@ -84,22 +84,22 @@ class Pool:
         return result
 
 
-def failure(reason: object) -> Result:
+def failure(reason: object) -> GradingResult:
     """The result of a job that could not be graded."""
-    return Result(Verdict(status=INFRASTRUCTURE, message=f"{reason!s:.500}"))
+    return GradingResult(Grade(status=INFRASTRUCTURE, message=f"{reason!s:.500}"))
 
 
 class Worker:
     """A handle on a worker process, which is started on first use and restarted if it has died."""
 
-    def __init__(self, course: Path, isolation: Isolation, core: int | None = None):
+    def __init__(self, course: Path, isolation: SandboxSettings, core: int | None = None):
         self._course = course
         self._isolation = isolation
         self._core = core
         self._process: subprocess.Popen[bytes] | None = None
         self._closed = False
 
-    def grade(self, job: Job) -> Result:
+    def grade(self, job: Job) -> GradingResult:
         """Grade a job. If the process dies, the result is an infrastructure error."""
         process = self._process
         line = b""
@@ -114,7 +114,7 @@ class Worker:
                 process.stdin.flush()
                 line = process.stdout.readline()
             if line.endswith(b"\n"):
-                return msgspec.json.decode(line, type=Result)
+                return msgspec.json.decode(line, type=GradingResult)
         except OSError as error:
             return failure(f"the grader's worker process could not be run: {error}")
         self._kill_process()
@@ -148,7 +148,7 @@ class Worker:
 
 
 @contextmanager
-def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterator[Pool]:
+def local_pool(course: Course, isolation: SandboxSettings, jobs: int | None) -> Iterator[Pool]:
     """Provide a pool of `jobs` worker processes on this machine, by default one for each core."""
     cores = sorted(os.sched_getaffinity(0))
     size = jobs or len(cores)
@@ -161,7 +161,7 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
         unassigned_workers.put(worker)
     this_thread = threading.local()
 
-    def grade_locally(job: Job) -> Result:
+    def grade_locally(job: Job) -> GradingResult:
         # A worker dies with the thread that has started it, so each thread keeps its own.
         if not hasattr(this_thread, "worker"):
             this_thread.worker = unassigned_workers.get()
@@ -178,7 +178,7 @@ def local_pool(course: Course, isolation: Isolation, jobs: int | None) -> Iterat
 
 
 @contextmanager
-def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Pool]:
+def dask_pool(course: Course, isolation: SandboxSettings, address: str) -> Iterator[Pool]:
     """Provide a pool of the workers of a Dask cluster.
 
     They need the same version of labkit, and receive the course with each job.
@@ -197,14 +197,14 @@ def dask_pool(course: Course, isolation: Isolation, address: str) -> Iterator[Po
     archive = _zip_course(course)
     version = labkit_version()
 
-    def grade_remotely(job: Job) -> Result:
+    def grade_remotely(job: Job) -> GradingResult:
         try:
             future = client.submit(
                 grade_on_dask, msgspec.json.encode(job), archive, isolation, version, pure=False
             )
             while True:
                 with suppress(TimeoutError):
-                    return msgspec.json.decode(future.result(timeout=5), type=Result)
+                    return msgspec.json.decode(future.result(timeout=5), type=GradingResult)
                 client.wait_for_workers(1, timeout=DASK_WORKER_TIMEOUT)
         except Exception as error:  # The task, its worker or the scheduler has failed.
             return failure(f"Dask: {type(error).__name__}: {error}")
@@ -237,7 +237,7 @@ def _zip_course(course: Course) -> bytes:
     return buffer.getvalue()
 
 
-def grade_on_dask(job: bytes, archive: bytes, isolation: Isolation, version: str) -> bytes:
+def grade_on_dask(job: bytes, archive: bytes, isolation: SandboxSettings, version: str) -> bytes:
     """On a Dask worker: unpack the course, and grade one job in a new worker process."""
     if labkit_version() != version:
         raise LabkitError(
@@ -254,7 +254,7 @@ def grade_on_dask(job: bytes, archive: bytes, isolation: Isolation, version: str
 
 
 def open_pool(
-    course: Course, isolation: Isolation, jobs: int | None, scheduler: str | None
+    course: Course, isolation: SandboxSettings, jobs: int | None, scheduler: str | None
 ) -> AbstractContextManager[Pool]:
     """Return a pool on the Dask cluster at the address `scheduler`, or else a local one."""
     if scheduler:
@@ -269,7 +269,7 @@ def _serve(settings: str) -> None:
     # Ctrl-C is handled by the `labkit grade` process, which then ends its workers.
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     confine.die_with_parent()
-    isolation, core = msgspec.json.decode(settings, type=tuple[Isolation, int | None])
+    isolation, core = msgspec.json.decode(settings, type=tuple[SandboxSettings, int | None])
     if core is not None:
         os.sched_setaffinity(0, {core})
     with open(os.dup(1), "wb") as results:
@@ -279,7 +279,7 @@ def _serve(settings: str) -> None:
             results.flush()
 
 
-def _grade_line(line: bytes, isolation: Isolation) -> bytes:
+def _grade_line(line: bytes, isolation: SandboxSettings) -> bytes:
     """Grade a job in JSON, and return its result in JSON."""
     try:
         job = msgspec.json.decode(line, type=Job)

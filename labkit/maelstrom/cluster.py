@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from labkit.maelstrom.client import BadAnswer, Client, OperationError
 from labkit.maelstrom.network import Network, latencies
 from labkit.maelstrom.options import Options
-from labkit.maelstrom.program import CannotStart, Program, describe_exit, find_executable
+from labkit.maelstrom.program import CannotStart, RunningProgram, describe_exit, find_executable
 from labkit.maelstrom.protocol import Body, Malformed, Message, decode, encode, shortened
 from labkit.maelstrom.services import SERVICES, Service
 
@@ -87,7 +87,7 @@ class Cluster:
             self.network.join(id, partial(self._serve, service))
 
         self.programs = {
-            id: Program(
+            id: RunningProgram(
                 id,
                 logs / f"{id}.log",
                 on_line=partial(self._on_line, id),
@@ -224,7 +224,7 @@ class Cluster:
         else:
             self.network.send(src, dest, body)
 
-    def _on_exit(self, program: Program) -> None:
+    def _on_exit(self, program: RunningProgram) -> None:
         description = f"its program {describe_exit(program.status)} at {self.clock():.1f} s"
         self.record_problem(program.id, description)
         self._program_exited.set()
@@ -238,5 +238,5 @@ class Cluster:
         self.network.send(message.dest, message.src, reply)
 
 
-def _deliver(program: Program, message: Message) -> None:
+def _deliver(program: RunningProgram, message: Message) -> None:
     program.write(encode(message))

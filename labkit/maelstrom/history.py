@@ -22,7 +22,7 @@ from labkit.check.operation import Op
 Event = dict[str, Any]
 
 
-class Recorder:
+class HistoryRecorder:
     """Collects the events of a run."""
 
     def __init__(self, clock: Callable[[], float], write: Callable[[Event], None]):

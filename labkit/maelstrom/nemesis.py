@@ -7,7 +7,7 @@ import random
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from labkit.maelstrom.history import Recorder
+from labkit.maelstrom.history import HistoryRecorder
 from labkit.maelstrom.network import Network
 from labkit.maelstrom.options import Options
 
@@ -48,7 +48,7 @@ def _overlapping_majorities(ring: list[str]) -> list[list[str]]:
 
 
 @contextmanager
-def partitions(options: Options, network: Network, recorder: Recorder) -> Iterator[None]:
+def partitions(options: Options, network: Network, recorder: HistoryRecorder) -> Iterator[None]:
     """Partition and heal the network in turn during the block, if the options ask for it."""
     if "partition" not in options.nemesis or len(options.nodes) == 1:
         yield

@@ -55,7 +55,7 @@ def find_executable(program: str) -> str:
     return command_path
 
 
-class Program:
+class RunningProgram:
     """The running program of one node.
 
     Args:
@@ -77,7 +77,7 @@ class Program:
         log: Path,
         *,
         on_line: Callable[[bytes], None],
-        on_exit: Callable[[Program], None],
+        on_exit: Callable[[RunningProgram], None],
         on_problem: Callable[[str], None],
         echo: Callable[[str], None] | None = None,
     ):

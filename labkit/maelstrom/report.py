@@ -6,19 +6,19 @@ from collections.abc import Iterator
 from typing import Any
 
 from labkit.maelstrom.figures import OUTCOMES
-from labkit.maelstrom.runner import Result
+from labkit.maelstrom.runner import FinishedTest
 
 # The terminal shows this many findings of each check. The results file has all of them.
 SHOWN_FINDINGS = 5
 VALIDITY_LABELS = {True: "VALID", False: "INVALID", None: "UNKNOWN"}
 
 
-def report(result: Result) -> str:
+def report(result: FinishedTest) -> str:
     """Return the whole report as plain text."""
     return "\n".join(_report_lines(result))
 
 
-def _report_lines(result: Result) -> Iterator[str]:
+def _report_lines(result: FinishedTest) -> Iterator[str]:
     yield ""
     yield from _figure_lines(result)
 
@@ -42,7 +42,7 @@ def _report_lines(result: Result) -> Iterator[str]:
     yield f"Everything is kept in {result.folder}"
 
 
-def _reason(result: Result) -> str:
+def _reason(result: FinishedTest) -> str:
     """Return the summaries of the checks that decided the outcome."""
     if result.valid:
         return result.verdicts["workload"].summary
@@ -52,7 +52,7 @@ def _reason(result: Result) -> str:
     return " ".join(verdict.summary for verdict in deciding_verdicts)
 
 
-def _figure_lines(result: Result) -> Iterator[str]:
+def _figure_lines(result: FinishedTest) -> Iterator[str]:
     statistics = result.statistics
     operations = statistics["operations"]
     messages = statistics["messages"]

@@ -16,13 +16,13 @@ from labkit.maelstrom import nemesis
 from labkit.maelstrom.client import BadAnswer, OperationError
 from labkit.maelstrom.cluster import Cluster, NodeExited, NodeProblem
 from labkit.maelstrom.figures import PLANNED_FAILURES, figures
-from labkit.maelstrom.history import Recorder
+from labkit.maelstrom.history import HistoryRecorder
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.protocol import NO_SUCH_KEY, PRECONDITION_FAILED
-from labkit.maelstrom.store import Files
-from labkit.maelstrom.verdict import Verdict, count, listed, worst
+from labkit.maelstrom.store import OutputFolder
+from labkit.maelstrom.verdict import CheckReport, count, listed, worst
 from labkit.maelstrom.workloads import WORKLOADS
-from labkit.maelstrom.workloads.base import Op, Worker, Workload
+from labkit.maelstrom.workloads.base import OperationSource, PlannedOp, Workload
 
 # While all clients are busy, operations fall behind their schedule. At most this many seconds of
 # them are made up afterwards, so that a long stall is not followed by a large burst.
@@ -32,19 +32,19 @@ LineWriter = Callable[[str], None]
 
 
 @dataclass
-class Result:
+class FinishedTest:
     """A finished test. `verdicts` holds the outcome of each check, by the name of the check."""
 
     options: Options
     folder: Path
     valid: bool | None
-    verdicts: dict[str, Verdict]
+    verdicts: dict[str, CheckReport]
     statistics: dict[str, Any]
     troubles: list[NodeProblem]
     history: History
 
 
-async def run(options: Options, announce: LineWriter, echo: LineWriter) -> Result:
+async def run(options: Options, announce: LineWriter, echo: LineWriter) -> FinishedTest:
     """Run a test. Whatever happens, no program is left running.
 
     Args:
@@ -66,7 +66,9 @@ async def run(options: Options, announce: LineWriter, echo: LineWriter) -> Resul
     return test.judge()
 
 
-async def run_until_signalled(options: Options, announce: LineWriter, echo: LineWriter) -> Result:
+async def run_until_signalled(
+    options: Options, announce: LineWriter, echo: LineWriter
+) -> FinishedTest:
     """Call `run`, and let SIGTERM and SIGHUP cancel it as Ctrl-C does."""
     task = asyncio.current_task()
     assert task is not None
@@ -87,8 +89,8 @@ class _Test:
         self.loop = asyncio.get_running_loop()
         self.start_time = self.loop.time()
         self.workload: Workload = WORKLOADS[options.workload](options)
-        self.files = Files(options, echo)
-        self.recorder = Recorder(self._clock, self.files.write_event)
+        self.files = OutputFolder(options, echo)
+        self.recorder = HistoryRecorder(self._clock, self.files.write_event)
         self.cluster = Cluster(
             options,
             clock=self._clock,
@@ -96,8 +98,8 @@ class _Test:
             logs=self.files.folder / "node-logs",
             echo=echo if options.log_stderr else None,
         )
-        self.workers: list[Worker] = []
-        self.idle_workers: asyncio.Queue[Worker] = asyncio.Queue()
+        self.workers: list[OperationSource] = []
+        self.idle_workers: asyncio.Queue[OperationSource] = asyncio.Queue()
         self.running_operations: set[asyncio.Task[None]] = set()
 
     async def prepare(self) -> None:
@@ -108,7 +110,7 @@ class _Test:
         for number in range(self.options.concurrency):
             node = nodes[number % len(nodes)]
             client = self.cluster.client(self.workload.timeout)
-            self.workers.append(Worker(number, node, client))
+            self.workers.append(OperationSource(number, node, client))
 
     async def operate(self) -> None:
         """Send operations at the given rate, and inject faults, until the time limit."""
@@ -146,7 +148,7 @@ class _Test:
         await self.cluster.stop()
         self.files.close()
 
-    def judge(self) -> Result:
+    def judge(self) -> FinishedTest:
         """Check the history, and write the results file."""
         history = self.recorder.history()
         statistics = figures(history, self.cluster.network)
@@ -163,7 +165,7 @@ class _Test:
         breaches = [f"{problem.node}: {problem.what}" for problem in problems if problem.breach]
         if breaches:
             summary = f"The programs misbehaved ({listed(breaches, limit=2)})."
-            verdicts["programs"] = Verdict(False, summary)
+            verdicts["programs"] = CheckReport(False, summary)
         valid = worst(*(verdict.valid for verdict in verdicts.values()))
 
         self.files.write_results(
@@ -175,7 +177,7 @@ class _Test:
                 "troubles": [asdict(problem) for problem in problems],
             }
         )
-        return Result(
+        return FinishedTest(
             options=self.options,
             folder=self.files.folder,
             valid=valid,
@@ -208,15 +210,15 @@ class _Test:
             self.running_operations.add(task)
             task.add_done_callback(self.running_operations.discard)
 
-    async def _perform_next_operation(self, worker: Worker) -> None:
+    async def _perform_next_operation(self, worker: OperationSource) -> None:
         await self._perform(worker, self.workload.next(worker))
         self.idle_workers.put_nowait(worker)
 
-    async def _perform_final_operations(self, worker: Worker) -> None:
+    async def _perform_final_operations(self, worker: OperationSource) -> None:
         async for op in self.workload.final(worker):
             await self._perform(worker, op)
 
-    async def _perform(self, worker: Worker, op: Op) -> None:
+    async def _perform(self, worker: OperationSource, op: PlannedOp) -> None:
         """Execute an operation, and record its invocation and its completion."""
         process = f"{worker.client.id} on {worker.node}"
         fields: dict[str, Any] = {"node": worker.node, "value": op.value}
@@ -237,7 +239,7 @@ class _Test:
             worker.client = self.cluster.client(self.workload.timeout)
             worker.state = {}
 
-    async def _execute(self, worker: Worker, op: Op) -> tuple[str, dict[str, Any]]:
+    async def _execute(self, worker: OperationSource, op: PlannedOp) -> tuple[str, dict[str, Any]]:
         """Execute an operation, and return its outcome and the fields of its completion."""
         try:
             return "ok", await self.cluster.unless_exited(self.workload.run(worker, op))
@@ -256,12 +258,12 @@ class _Test:
                 self.cluster.record_problem(worker.node, description, breach=False)
                 worker.client.unaddressed = 0
 
-    def _check_operations(self, history: History) -> Verdict:
+    def _check_operations(self, history: History) -> CheckReport:
         """Check that each kind of operation succeeded, since one that never did is untested."""
         attempted_functions = {op.f for op in history if op.f not in PLANNED_FAILURES}
         successful_functions = {op.f for op in history if op.type == "ok"}
         if not attempted_functions:
-            return Verdict(None, "No operation was made: raise --rate or --time-limit.")
+            return CheckReport(None, "No operation was made: raise --rate or --time-limit.")
 
         findings = []
         for function in sorted(attempted_functions - successful_functions):
@@ -278,14 +280,14 @@ class _Test:
             )
 
         if findings:
-            return Verdict(False, "Some kinds of operation never succeeded.", findings)
-        return Verdict(True, "Every kind of operation succeeded at least once.")
+            return CheckReport(False, "Some kinds of operation never succeeded.", findings)
+        return CheckReport(True, "Every kind of operation succeeded at least once.")
 
 
-def _check_availability(*, required_share: float, measured_share: float | None) -> Verdict:
+def _check_availability(*, required_share: float, measured_share: float | None) -> CheckReport:
     if measured_share is None:
-        return Verdict(None, "No operation was made, so availability is unknown.")
+        return CheckReport(None, "No operation was made, so availability is unknown.")
     summary = (
         f"{measured_share:.2%} of the operations succeeded, {required_share:.2%} were asked for."
     )
-    return Verdict(measured_share >= required_share, summary)
+    return CheckReport(measured_share >= required_share, summary)

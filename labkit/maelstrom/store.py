@@ -21,7 +21,7 @@ from labkit.errors import LabkitError
 from labkit.maelstrom.options import Options
 
 
-class Files:
+class OutputFolder:
     """The folder of one test, with its open files.
 
     Args:

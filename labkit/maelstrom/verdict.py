@@ -7,7 +7,7 @@ from typing import Any
 
 
 @dataclass
-class Verdict:
+class CheckReport:
     """The outcome of one check.
 
     Attributes:

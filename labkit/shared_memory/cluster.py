@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from labkit.cluster import Cluster
 from labkit.node import Node, on
 from labkit.shared_memory.execution import Execution, check_program, parse_schedule
-from labkit.shared_memory.graph import CRASH, FLUSH, Action, select_outcome
+from labkit.shared_memory.graph import CRASH, FLUSH, EdgeLabel, select_outcome
 from labkit.shared_memory.memory import MemoryModel
 from labkit.shared_memory.objects import MemoryStep, StepAwaitable
 from labkit.shared_memory.process import (
@@ -80,7 +80,7 @@ class Memory(Node):
         else:
             self._take(sender)
 
-    def _take(self, sender: str, action: Action | None = None) -> None:
+    def _take(self, sender: str, action: EdgeLabel | None = None) -> None:
         """Execute the step that a process has requested.
 
         If the step has several outcomes, the schedule's `action` selects one. Without a schedule,

@@ -20,9 +20,9 @@ from labkit.engine.trace import Trace
 from labkit.engine.violation import Violation
 from labkit.errors import LabkitError
 from labkit.shared_memory import display
-from labkit.shared_memory.graph import FLUSH, STEP, Action, Graph
+from labkit.shared_memory.graph import FLUSH, STEP, EdgeLabel, Graph
 from labkit.shared_memory.local_states import LocalStates, local_replayer
-from labkit.shared_memory.memory import MemoryModel, Outcome
+from labkit.shared_memory.memory import MemoryModel, StepOutcome
 from labkit.shared_memory.objects import MemoryStep, format_location
 from labkit.shared_memory.process import (
     CRASHED,
@@ -239,7 +239,7 @@ def _violation_in(graph: Graph, state_id: int, step_count: int) -> Violation | N
 # --- Schedules
 
 
-def schedule_entry(action: Action) -> Any:
+def schedule_entry(action: EdgeLabel) -> Any:
     """Return the entry of a schedule that stands for an action."""
     if action.kind != STEP:
         return (action.kind, action.process)
@@ -248,7 +248,7 @@ def schedule_entry(action: Action) -> Any:
     return action.process
 
 
-def parse_schedule(schedule: Iterable[Any], n: int) -> list[Action]:
+def parse_schedule(schedule: Iterable[Any], n: int) -> list[EdgeLabel]:
     """Convert a schedule to actions, or raise a LabkitError that names the invalid entry."""
     actions = []
     for position, entry in enumerate(schedule, 1):
@@ -263,25 +263,25 @@ def parse_schedule(schedule: Iterable[Any], n: int) -> list[Action]:
     return actions
 
 
-def _parse_entry(entry: Any) -> Action | None:
+def _parse_entry(entry: Any) -> EdgeLabel | None:
     match entry:
         case bool():
             return None  # A boolean would otherwise match as an integer.
         case int(process):
-            return Action(STEP, process)
+            return EdgeLabel(STEP, process)
         case ("crash" | "flush" as kind, int(process)):
-            return Action(kind, process)
+            return EdgeLabel(kind, process)
         case (int(process), list(choice)):
-            return Action(STEP, process, has_choice=True, choice=tuple(choice))
+            return EdgeLabel(STEP, process, has_choice=True, choice=tuple(choice))
         case (int(process), choice):
-            return Action(STEP, process, has_choice=True, choice=choice)
+            return EdgeLabel(STEP, process, has_choice=True, choice=choice)
     return None
 
 
 # --- Taking one action. Each of these functions returns the action's row and the next state.
 
 
-def _take_action(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]:
+def _take_action(graph: Graph, state_id: int, action: EdgeLabel) -> tuple[Row, int]:
     if action.kind == FLUSH:
         return _take_flush(graph, state_id, action)
 
@@ -298,7 +298,7 @@ def _take_action(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]
     return _make_row(graph, target_id, action, "crashes"), target_id
 
 
-def _take_flush(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]:
+def _take_flush(graph: Graph, state_id: int, action: EdgeLabel) -> tuple[Row, int]:
     target_id = graph.follow(state_id, action)
     if target_id is None:
         raise LabkitError(f"the store buffer of p{action.process} is empty")
@@ -309,7 +309,7 @@ def _take_flush(graph: Graph, state_id: int, action: Action) -> tuple[Row, int]:
     return _make_row(graph, target_id, action, text), target_id
 
 
-def _take_step(graph: Graph, state_id: int, action: Action, step: MemoryStep) -> tuple[Row, int]:
+def _take_step(graph: Graph, state_id: int, action: EdgeLabel, step: MemoryStep) -> tuple[Row, int]:
     process = action.process
     memory = graph.memory(state_id)
     outcome_and_target = graph.take_step(state_id, action)
@@ -334,7 +334,7 @@ def _take_step(graph: Graph, state_id: int, action: Action, step: MemoryStep) ->
     return row._replace(step=step, ends=outcome.completed), target_id
 
 
-def _make_row(graph: Graph, target_id: int, action: Action, text: str) -> Row:
+def _make_row(graph: Graph, target_id: int, action: EdgeLabel, text: str) -> Row:
     state = graph.global_state(target_id)
     return Row(action.process, text, state.memory, tuple(state.phases), kind=action.kind)
 
@@ -347,7 +347,7 @@ def _why_stopped(local_state: LocalState) -> str:
     return "has finished"
 
 
-def _describe_step(step: MemoryStep, outcome: Outcome, *, was_pending: bool) -> str:
+def _describe_step(step: MemoryStep, outcome: StepOutcome, *, was_pending: bool) -> str:
     """Describe a step and its outcome: `turn ← 1`, `turn → 1`, `lock.test_and_set() → False`."""
     if step.place is None:
         return _LOCAL_STEP_DESCRIPTIONS.get(step.op, step.op)

@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from labkit.engine.violation import Violation
 from labkit.errors import LabkitError
 from labkit.shared_memory.local_states import CRASHED_ID, NO_STEP, LocalStates
-from labkit.shared_memory.memory import MemoryModel, MemoryState, Outcome, typed_key
+from labkit.shared_memory.memory import MemoryModel, MemoryState, StepOutcome, typed_key
 from labkit.shared_memory.process import FAILED, LocalState
 from labkit.shared_memory.properties import GlobalState, Property
 
@@ -33,7 +33,7 @@ NO_ERRORS = "No errors"
 
 # A state of the graph: the id of the memory, followed by the id of each process's local state.
 State = tuple[int, ...]
-# An `Outcome` in terms of ids: (action id, memory id, completed, result).
+# A `StepOutcome` in terms of ids: (action id, memory id, completed, result).
 _InternedOutcome = tuple[int, int, bool, Any]
 # The local transitions that have not been computed yet, each as (local id, result of its step).
 # The keys only serve to remove duplicates.
@@ -42,7 +42,7 @@ _MissingTransitions = dict[Any, tuple[int, Any]]
 _NO_PARENT = -1  # replaces the ids of the parent and of the action for an initial state
 
 
-class Action(NamedTuple):
+class EdgeLabel(NamedTuple):
     """The label of an edge: a process takes a step, flushes a buffered write, or crashes.
 
     Attributes:
@@ -105,7 +105,7 @@ class Graph:
 
         self.memories: list[MemoryState] = []
         self._memory_ids: dict[Any, int] = {}
-        self._actions: list[Action] = []
+        self._actions: list[EdgeLabel] = []
         self._action_ids: dict[Any, int] = {}
         # Maps (memory id, process, step id) to the possible outcomes of that step.
         self._outcome_cache: dict[tuple[int, int, int], list[_InternedOutcome]] = {}
@@ -227,7 +227,7 @@ class Graph:
         memory = self.memories[memory_id]
         interned_outcomes = []
         for outcome in self.model.outcomes(memory, process, self.table.steps[step_id]):
-            action = Action(STEP, process, outcome.has_choice, outcome.choice)
+            action = EdgeLabel(STEP, process, outcome.has_choice, outcome.choice)
             action_id = self._intern_action(action)
             next_memory_id = self._intern_memory(outcome.memory)
             interned_outcomes.append((action_id, next_memory_id, outcome.completed, outcome.result))
@@ -244,7 +244,7 @@ class Graph:
                 yield action_id, (next_memory_id, *local_ids)
 
             if may_crash and self.table.step_ids[local_id] != NO_STEP:
-                action_id = self._intern_action(Action(CRASH, process))
+                action_id = self._intern_action(EdgeLabel(CRASH, process))
                 next_memory = self.model.crash(self.memories[memory_id], process)
                 next_local_ids = (*local_ids[:process], CRASHED_ID, *local_ids[process + 1 :])
                 yield action_id, (self._intern_memory(next_memory), *next_local_ids)
@@ -257,7 +257,7 @@ class Graph:
             if next_memory is None:
                 self._flush_cache[key] = None
             else:
-                action_id = self._intern_action(Action(FLUSH, process))
+                action_id = self._intern_action(EdgeLabel(FLUSH, process))
                 self._flush_cache[key] = (action_id, self._intern_memory(next_memory))
         return self._flush_cache[key]
 
@@ -281,7 +281,7 @@ class Graph:
             self.memories.append(memory)
         return self._memory_ids[key]
 
-    def _intern_action(self, action: Action) -> int:
+    def _intern_action(self, action: EdgeLabel) -> int:
         """Return the id of an action, assigning one if it is new."""
         key = (action.kind, action.process, action.has_choice, typed_key(action.choice))
         if key not in self._action_ids:
@@ -345,7 +345,7 @@ class Graph:
             state_id, _ = self._parents[state_id]
         return state_id
 
-    def path_to(self, state_id: int) -> list[Action]:
+    def path_to(self, state_id: int) -> list[EdgeLabel]:
         """Return the actions by which a state was first reached from an initial state."""
         path = []
         while self._parents[state_id][0] != _NO_PARENT:
@@ -353,7 +353,7 @@ class Graph:
             path.append(self._actions[action_id])
         return path[::-1]
 
-    def successors(self, state_id: int) -> Iterator[tuple[Action, int]]:
+    def successors(self, state_id: int) -> Iterator[tuple[EdgeLabel, int]]:
         """Yield the action and the target of each edge that leaves a state."""
         edges = self.edges[state_id]
         for index in range(0, len(edges), 2):
@@ -363,7 +363,7 @@ class Graph:
         """Return the target of each edge that leaves a state."""
         return self.edges[state_id][1::2]
 
-    def follow(self, state_id: int, action: Action) -> int | None:
+    def follow(self, state_id: int, action: EdgeLabel) -> int | None:
         """Return the state to which an action leads, or None if the action cannot happen."""
         self.expand(state_id)
         for candidate, target_id in self.successors(state_id):
@@ -371,7 +371,7 @@ class Graph:
                 return target_id
         return None
 
-    def take_step(self, state_id: int, action: Action) -> tuple[Outcome, int] | None:
+    def take_step(self, state_id: int, action: EdgeLabel) -> tuple[StepOutcome, int] | None:
         """Return the outcome of a process's step and the next state, or None if it is impossible.
 
         If the step has several outcomes and the action selects none, the first is taken.
@@ -385,7 +385,7 @@ class Graph:
         outcome = select_outcome(outcomes, action)
         if outcome is None:
             return None
-        exact_action = Action(STEP, action.process, outcome.has_choice, outcome.choice)
+        exact_action = EdgeLabel(STEP, action.process, outcome.has_choice, outcome.choice)
         target_id = self.follow(state_id, exact_action)
         assert target_id is not None
         return outcome, target_id
@@ -439,7 +439,7 @@ class Graph:
         return sum(path_counts[state_id] for state_id in state_ids if not self.edges[state_id])
 
 
-def select_outcome(outcomes: Sequence[Outcome], action: Action) -> Outcome | None:
+def select_outcome(outcomes: Sequence[StepOutcome], action: EdgeLabel) -> StepOutcome | None:
     """Return the outcome that an action selects: by default the first, and None if none matches."""
     for outcome in outcomes:
         if not action.has_choice:

@@ -29,11 +29,11 @@ from functools import partial
 from typing import NamedTuple
 
 from labkit.engine.descriptions import join_names
-from labkit.shared_memory.graph import FLUSH, STEP, Action, Graph
+from labkit.shared_memory.graph import FLUSH, STEP, EdgeLabel, Graph
 from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
 
 # A predicate on an edge, which is given as (source state, action, target state).
-EdgeTest = Callable[[int, Action, int], bool]
+EdgeTest = Callable[[int, EdgeLabel, int], bool]
 
 
 class Lasso(NamedTuple):
@@ -46,14 +46,14 @@ class Lasso(NamedTuple):
     """
 
     loop_start: int
-    loop: list[Action]
+    loop: list[EdgeLabel]
     message: str
 
 
 def find_deadlock(graph: Graph) -> Lasso | None:
     """Find a fair cycle in which a process is stuck in acquire or release, and none enters."""
 
-    def nobody_enters(source: int, action: Action, target: int) -> bool:
+    def nobody_enters(source: int, action: EdgeLabel, target: int) -> bool:
         return not enters(graph, source, action, target)
 
     # State ids grow with depth, so the deadlock with the lowest id is reached in the fewest steps.
@@ -90,7 +90,7 @@ def _starving_lassos(graph: Graph, process: int) -> Iterator[Lasso]:
     """Yield a lasso for each component in which `process` can starve."""
     trying_states = _states_in_phase(graph, process, TRYING)
 
-    def keeps_trying(source: int, action: Action, target: int) -> bool:
+    def keeps_trying(source: int, action: EdgeLabel, target: int) -> bool:
         return source in trying_states and target in trying_states
 
     # The starving process keeps trying, so any process that enters is another one.
@@ -112,10 +112,10 @@ def _endless_lassos(graph: Graph, process: int) -> Iterator[Lasso]:
     """Yield a lasso for each component in which `process` can take steps forever."""
     running_states = _states_in_phase(graph, process, RUNNING)
 
-    def keeps_running(source: int, action: Action, target: int) -> bool:
+    def keeps_running(source: int, action: EdgeLabel, target: int) -> bool:
         return target in running_states
 
-    def is_own_step(source: int, action: Action, target: int) -> bool:
+    def is_own_step(source: int, action: EdgeLabel, target: int) -> bool:
         return action.process == process and action.kind == STEP
 
     message = (
@@ -145,7 +145,7 @@ def _states_in_phase(graph: Graph, process: int, phase: str) -> set[int]:
     return {state for state in state_ids if graph.local_state(state, process).phase == phase}
 
 
-def enters(graph: Graph, source: int, action: Action, target: int) -> bool:
+def enters(graph: Graph, source: int, action: EdgeLabel, target: int) -> bool:
     """Return whether the acting process enters the critical section on this edge."""
     return (
         graph.local_state(target, action.process).phase == CRITICAL
@@ -162,7 +162,7 @@ class _Component:
         self._is_allowed = is_allowed
         self.entry = min(states)  # the state that the breadth-first search reached first
 
-    def edges(self) -> Iterator[tuple[int, Action, int]]:
+    def edges(self) -> Iterator[tuple[int, EdgeLabel, int]]:
         """Yield (source, action, target) for each edge inside the component."""
         for source in self._states:
             for action, target in self._successors(source):
@@ -192,7 +192,7 @@ class _Component:
 
     def cycle(
         self, start: int, *, fair_to: Iterable[int], through: EdgeTest | None = None
-    ) -> list[Action]:
+    ) -> list[EdgeLabel]:
         """Return a short cycle, built greedily from shortest paths.
 
         Args:
@@ -201,7 +201,7 @@ class _Component:
                 in which they are not obliged to.
             through: A test that one of the cycle's edges must pass.
         """
-        actions: list[Action] = []
+        actions: list[EdgeLabel] = []
         visited_states = [start]
 
         def extend_to(is_goal: EdgeTest) -> None:
@@ -225,7 +225,7 @@ class _Component:
             extend_to(lambda source, action, target: target == start)
         return actions
 
-    def _successors(self, source: int) -> Iterator[tuple[Action, int]]:
+    def _successors(self, source: int) -> Iterator[tuple[EdgeLabel, int]]:
         for action, target in self._graph.successors(source):
             if target in self._states and self._is_allowed(source, action, target):
                 yield action, target
@@ -239,16 +239,16 @@ class _Component:
         return True
 
     def _is_fair_to_any(
-        self, processes: list[int], source: int, action: Action, target: int
+        self, processes: list[int], source: int, action: EdgeLabel, target: int
     ) -> bool:
         """Return whether one of the processes steps on this edge, or need not step after it."""
         if action.kind == STEP and action.process in processes:
             return True
         return any(not self._must_step(process, [target]) for process in processes)
 
-    def _shortest_path(self, start: int, is_goal: EdgeTest) -> list[tuple[Action, int]]:
+    def _shortest_path(self, start: int, is_goal: EdgeTest) -> list[tuple[EdgeLabel, int]]:
         """Return a shortest path whose last edge passes `is_goal`, as (action, target) pairs."""
-        parents: dict[int, tuple[int, Action]] = {}
+        parents: dict[int, tuple[int, EdgeLabel]] = {}
         queue = deque([start])
         while queue:
             state = queue.popleft()
@@ -263,7 +263,9 @@ class _Component:
         )
 
 
-def _trace_back(parents: dict[int, tuple[int, Action]], state: int) -> list[tuple[Action, int]]:
+def _trace_back(
+    parents: dict[int, tuple[int, EdgeLabel]], state: int
+) -> list[tuple[EdgeLabel, int]]:
     """Return the path from the root of a search tree to `state`, as (action, target) pairs."""
     path = []
     while state in parents:

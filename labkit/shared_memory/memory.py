@@ -75,7 +75,7 @@ class MemoryState(NamedTuple):
     buffers: tuple[tuple[tuple[int, Any], ...], ...]
 
 
-class Outcome(NamedTuple):
+class StepOutcome(NamedTuple):
     """One possible outcome of a step.
 
     Attributes:
@@ -126,7 +126,7 @@ class MemoryModel:
             for location, value in zip(self.locations, memory.values, strict=True)
         }
 
-    def outcomes(self, memory: MemoryState, process: int, step: MemoryStep) -> list[Outcome]:
+    def outcomes(self, memory: MemoryState, process: int, step: MemoryStep) -> list[StepOutcome]:
         """Return the possible outcomes if `process` takes `step` now.
 
         The list is empty if the process must wait for its store buffer to drain.
@@ -135,7 +135,7 @@ class MemoryModel:
         if step.place is None:
             if step.op == "fence" and buffer:
                 return []
-            return [Outcome(memory, completed=True)]
+            return [StepOutcome(memory, completed=True)]
 
         address = self._address_of(step)
         if self.objects[address].kind != ATOMIC:
@@ -143,11 +143,11 @@ class MemoryModel:
 
         if self.buffered and step.op == "write":
             buffers = _with_item(memory.buffers, process, (*buffer, (address, step.args[0])))
-            return [Outcome(memory._replace(buffers=buffers), completed=True)]
+            return [StepOutcome(memory._replace(buffers=buffers), completed=True)]
         if self.buffered and step.op == "read":
             own_writes = [value for target, value in buffer if target == address]
             value = own_writes[-1] if own_writes else memory.values[address]
-            return [Outcome(memory, completed=True, result=value)]
+            return [StepOutcome(memory, completed=True, result=value)]
         if buffer:
             return []
         return [_apply_atomically(memory, step, address)]
@@ -188,7 +188,7 @@ class MemoryModel:
 
     def _non_atomic_outcomes(
         self, memory: MemoryState, process: int, step: MemoryStep, address: int
-    ) -> list[Outcome]:
+    ) -> list[StepOutcome]:
         """Begin the operation, or end it if the process has already begun it."""
         operation = memory.pending[process]
         if isinstance(operation, PendingRead):
@@ -200,7 +200,7 @@ class MemoryModel:
             next_memory = self._begin_read(memory, process, address)
         else:
             next_memory = self._begin_write(memory, process, address, step.args[0])
-        return [Outcome(next_memory, completed=False)]
+        return [StepOutcome(next_memory, completed=False)]
 
     def _begin_read(self, memory: MemoryState, process: int, address: int) -> MemoryState:
         values_being_written = _values_being_written(memory, address)
@@ -231,7 +231,7 @@ class MemoryModel:
             return operation._replace(candidates=None)
         return operation._replace(candidates=_distinct([*operation.candidates, write.value]))
 
-    def _end_read(self, memory: MemoryState, read: PendingRead) -> list[Outcome]:
+    def _end_read(self, memory: MemoryState, read: PendingRead) -> list[StepOutcome]:
         """Return one outcome for each value that the read may return."""
         candidates = read.candidates
         if candidates is None:
@@ -240,11 +240,11 @@ class MemoryModel:
 
         has_choice = len(candidates) > 1
         return [
-            Outcome(memory, completed=True, result=value, choice=value, has_choice=has_choice)
+            StepOutcome(memory, completed=True, result=value, choice=value, has_choice=has_choice)
             for value in candidates
         ]
 
-    def _end_write(self, memory: MemoryState, write: PendingWrite) -> list[Outcome]:
+    def _end_write(self, memory: MemoryState, write: PendingWrite) -> list[StepOutcome]:
         """Return one outcome for each value that the register may hold after the write."""
         register = self.objects[write.address]
         candidates = _distinct([write.value, *write.overlapping])
@@ -256,12 +256,12 @@ class MemoryModel:
         for value in candidates:
             next_memory = _with_value(memory, write.address, value)
             outcomes.append(
-                Outcome(next_memory, completed=True, choice=value, has_choice=has_choice)
+                StepOutcome(next_memory, completed=True, choice=value, has_choice=has_choice)
             )
         return outcomes
 
 
-def _apply_atomically(memory: MemoryState, step: MemoryStep, address: int) -> Outcome:
+def _apply_atomically(memory: MemoryState, step: MemoryStep, address: int) -> StepOutcome:
     value = memory.values[address]
     try:
         new_value, result = apply_operation(step.op, value, step.args)
@@ -269,7 +269,7 @@ def _apply_atomically(memory: MemoryState, step: MemoryStep, address: int) -> Ou
         raise ProgramError(
             f"{step} cannot be executed: {format_location(step.place)} holds {value!r} ({error})"
         ) from None
-    return Outcome(_with_value(memory, address, new_value), completed=True, result=result)
+    return StepOutcome(_with_value(memory, address, new_value), completed=True, result=result)
 
 
 def _values_being_written(memory: MemoryState, address: int) -> list[Any]:

@@ -25,7 +25,7 @@ from labkit.shared_memory.execution import (
     resolve_rounds,
     schedule_entry,
 )
-from labkit.shared_memory.graph import NO_ERRORS, STEP, Action, Graph
+from labkit.shared_memory.graph import NO_ERRORS, STEP, EdgeLabel, Graph
 from labkit.shared_memory.local_states import LocalStates, ProcessPath, Replayer, local_replayer
 from labkit.shared_memory.memory import MemoryModel, typed_key
 from labkit.shared_memory.objects import ProgramError
@@ -353,7 +353,7 @@ def _find_lasso(result: SearchResult, prop: Property) -> bool:
 
 
 def _add_violating_run(
-    result: SearchResult, violation: Violation, state_id: int, loop: Sequence[Action] = ()
+    result: SearchResult, violation: Violation, state_id: int, loop: Sequence[EdgeLabel] = ()
 ) -> None:
     run = _execution_to(result, state_id, loop)
     if run.violation is None:
@@ -361,7 +361,7 @@ def _add_violating_run(
     result.violating_runs[violation.property] = run
 
 
-def _execution_to(result: SearchResult, state_id: int, loop: Sequence[Action] = ()) -> Execution:
+def _execution_to(result: SearchResult, state_id: int, loop: Sequence[EdgeLabel] = ()) -> Execution:
     """Return the shortest execution that reaches a state and then takes the actions of `loop`."""
     graph = result.graph
     path = graph.path_to(state_id)

@@ -11,7 +11,7 @@ from labkit.check import History
 from labkit.errors import LabkitError, UnknownNode
 from labkit.testbed.engines.base import Engine, EngineError
 from labkit.testbed.machine import Machine
-from labkit.testbed.recorder import RealClient, Recorder
+from labkit.testbed.recorder import EventLog, RealClient
 
 POLL_INTERVAL = 0.1  # seconds between two checks of the servers, and of the condition of `run`
 
@@ -55,7 +55,7 @@ class RealCluster:
         except BaseException:
             self._machine.close()
             raise
-        self._recorder = Recorder()
+        self._recorder = EventLog()
 
     @property
     def now(self) -> float:

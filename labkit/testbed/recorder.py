@@ -27,7 +27,7 @@ class Invocation(NamedTuple):
     value: Any = None
 
 
-class Recorder:
+class EventLog:
     """The events of all clients and faults in the order in which they happened.
 
     `now` is seconds since its creation.
@@ -73,7 +73,7 @@ class RealClient:
         timeout: The seconds after which it gives up on an operation.
     """
 
-    def __init__(self, name: str, at: str, timeout: float, engine: Engine, recorder: Recorder):
+    def __init__(self, name: str, at: str, timeout: float, engine: Engine, recorder: EventLog):
         self.name = name
         self.at = at
         self.timeout = timeout

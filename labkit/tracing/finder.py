@@ -49,11 +49,11 @@ class StepFinder:
         return len(self._trace) > self._step.first_seq
 
     def begin_run(self, trace: Trace) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         self._trace = trace
 
     def begin_step(self, process: Process, kind: NodeStepKind) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         if first_seq_of_step(self._trace, kind) != self._step.first_seq:
             return
         if self._wakeups_left > 0:
@@ -67,4 +67,4 @@ class StepFinder:
             on_start(process)
 
     def end_step(self, process: Process, error: BaseException | None) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""

@@ -20,7 +20,7 @@ _RESUMABLE = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENE
 _Position = tuple[str, int | None]  # the name of a file, and the number of a line
 
 
-class Files:
+class SourceFiles:
     """The cells and files whose code has run.
 
     Attributes:
@@ -78,7 +78,7 @@ class LineTracer:
         resumed: The step that last ran the first coroutine that this one resumes, if any.
     """
 
-    def __init__(self, step: RecordedStep, files: Files, reads: Reads, allowance: int):
+    def __init__(self, step: RecordedStep, files: SourceFiles, reads: Reads, allowance: int):
         self._step = step
         self._files = files
         self._reads = reads

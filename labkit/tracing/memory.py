@@ -1,4 +1,4 @@
-"""`Memory`: the attributes and the disk of one machine, through all its boots."""
+"""`KnownState`: the attributes and the disk of one machine, through all its boots."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from labkit.tracing.places import Place
 from labkit.tracing.scan import Scan
 
 
-class Memory:
+class KnownState:
     """What is known about the state of one machine, as it was after its last step.
 
     Attributes:

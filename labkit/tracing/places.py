@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit.tracing.contents import MISSING, Shape
-from labkit.tracing.texts import Record, text_of
+from labkit.tracing.texts import ObjectSnapshot, text_of
 
 
 class Place:
@@ -145,7 +145,7 @@ class Place:
         """Return a copy of the container as it was after the last step, for `text_of`."""
         items = {key: self.old_item(key) for key in self.items}
         if self.shape == "object":
-            return Record(type(self.container).__name__, items)
+            return ObjectSnapshot(type(self.container).__name__, items)
         if self.shape == "set":
             return set(items)
         if self.shape == "mapping":

@@ -11,7 +11,7 @@ from labkit.node import Node
 from labkit.tracing.accesses import Access, Hop
 from labkit.tracing.contents import MISSING, item_of, size_of
 from labkit.tracing.keys import evaluate_key
-from labkit.tracing.memory import Memory
+from labkit.tracing.memory import KnownState
 from labkit.tracing.places import Place
 from labkit.tracing.recording import Read, RecordedStep
 from labkit.tracing.texts import text_of
@@ -39,7 +39,7 @@ class Reads:
         found: The reads so far, by place and key.
     """
 
-    def __init__(self, step: RecordedStep, memory: Memory):
+    def __init__(self, step: RecordedStep, memory: KnownState):
         self._step = step
         self._memory = memory
         self._is_conditional = False  # of the access that is being followed

@@ -15,8 +15,8 @@ from labkit.engine.process import Process
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 from labkit.tracing.inbox import Inbox
-from labkit.tracing.lines import Files, LineTracer
-from labkit.tracing.memory import Memory
+from labkit.tracing.lines import LineTracer, SourceFiles
+from labkit.tracing.memory import KnownState
 from labkit.tracing.output import MAX_PRINTED_PER_STEP, Output
 from labkit.tracing.reads import ITEM_DISTANCE, Reads
 from labkit.tracing.recording import Read, RecordedStep, Recording
@@ -73,8 +73,8 @@ class Recorder:
     def __init__(self, detailed: range = range(MAX_DETAILED_EVENTS)):
         self._detailed = detailed
         self._output = Output()
-        self._files = Files()
-        self._memories: dict[str, Memory] = {}
+        self._files = SourceFiles()
+        self._memories: dict[str, KnownState] = {}
         self._inboxes: dict[str, Inbox] = {}
         self._running_number = 0  # of the step that has begun, traced or not
         self._interrupted_steps: dict[str, RecordedStep] = {}  # by node, until its next boot
@@ -108,15 +108,15 @@ class Recorder:
             late_events=self._steps.late_events,
         )
 
-    # --- the `Observer` interface
+    # --- the `StepObserver` interface
 
     def begin_run(self, trace: Trace) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         self._trace = trace
         self._steps = StepList(trace, self._detailed)
 
     def begin_step(self, process: Process, kind: NodeStepKind) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         self._extend_cpu_limit(process.loop, event_count=1)
         first_seq = first_seq_of_step(self._trace, kind)
         # Under a schedule each node has a time of its own, and the trace has that of the run.
@@ -129,7 +129,7 @@ class Recorder:
             return
 
         if process.id not in self._memories:
-            self._memories[process.id] = Memory(process)
+            self._memories[process.id] = KnownState(process)
         memory = self._memories[process.id]
         if memory.process is not process:
             self._recover_disk(memory, process, step)
@@ -142,7 +142,7 @@ class Recorder:
         self._output.begin()
 
     def end_step(self, process: Process, error: BaseException | None) -> None:
-        """Implement `Observer`."""
+        """Implement `StepObserver`."""
         traced = self._traced
         self._traced = None
         if traced is None:
@@ -193,7 +193,7 @@ class Recorder:
             for lost_step in lost_steps:
                 step.need(lost_step, ITEM_DISTANCE)
 
-    def _recover_disk(self, memory: Memory, process: Process, boot: RecordedStep) -> None:
+    def _recover_disk(self, memory: KnownState, process: Process, boot: RecordedStep) -> None:
         """Before a boot, find the steps that left the disk other than the node last saw it."""
         last_seen = memory.disk_contents()
         memory.process = process

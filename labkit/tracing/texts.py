@@ -27,7 +27,7 @@ _MAX_SORTED_ELEMENTS = 200
 _MAX_INTEGER_BITS = 1024
 
 
-class Record(NamedTuple):
+class ObjectSnapshot(NamedTuple):
     """An object as it once was. It is shown as `name(field=value)`."""
 
     name: str
@@ -60,7 +60,7 @@ def _text(value: Any, room: int) -> str:
         return _text(value.key, room)
     if room <= 0:  # Every level of nesting uses up room, so this also ends a cycle.
         return "…"
-    if kind is Record:
+    if kind is ObjectSnapshot:
         return _record_text(value.name, value.fields.items(), room)
 
     match shape_of(kind):

@@ -15,7 +15,7 @@ from labkit import on
 from labkit.authoring.exercise import builder
 from labkit.catalog import Course, CourseError, use_course
 from labkit.course import load, overview, progress, reset_progress
-from labkit.course.defence.session import Defence
+from labkit.course.defence.session import DefenceSession
 from labkit.course.progress import Answer, PartScore, PassedStep
 from tests.course.test_defence import EXERCISE, Ask, Oracle, Reply
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
@@ -154,7 +154,7 @@ def defend(monkeypatch: pytest.MonkeyPatch) -> Iterator[Defend]:
     monkeypatch.setattr("IPython.display.display", lambda *_, **__: handle)
 
     def run(word: str | None, letters: str = "", node: type[Oracle] = Oracle) -> str:
-        Defence(EXERCISE, builder(lambda _: node, "Oracle"), word, loop).resume(letters)
+        DefenceSession(EXERCISE, builder(lambda _: node, "Oracle"), word, loop).resume(letters)
         return outputs[-1]["text/plain"]
 
     with closing(asyncio.new_event_loop()) as loop:

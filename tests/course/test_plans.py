@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.catalog import Course, CourseError, Plan, read_course
+from labkit.catalog import Course, CourseError, CoursePlan, read_course
 from labkit.catalog.schedule import describe_workload, weeks_of
 from labkit.course import overview
 from labkit.course.overview import link_after
@@ -56,7 +56,7 @@ def test_no_total_is_claimed_if_an_estimate_is_missing() -> None:
 
 
 @every_stock_plan
-def test_a_stock_plan_has_thirteen_weeks_of_at_most_six_hours(plan: Plan) -> None:
+def test_a_stock_plan_has_thirteen_weeks_of_at_most_six_hours(plan: CoursePlan) -> None:
     weeks = weeks_of(COURSE.following(plan))
     assert [week.number for week in weeks] == list(range(1, 14))
     assert all(2 <= week.hours <= 6 for week in weeks)
@@ -90,7 +90,7 @@ def test_an_unknown_plan_creates_nothing(options: list[str], tmp_path: Path) -> 
 
 @pytest.mark.slow
 @every_stock_plan
-def test_a_course_made_from_a_plan_can_be_handed_out(plan: Plan, tmp_path: Path) -> None:
+def test_a_course_made_from_a_plan_can_be_handed_out(plan: CoursePlan, tmp_path: Path) -> None:
     result = labkit("course", "new", tmp_path / "new", "--stock", "--plan", plan.name)
     assert result.exit_code == 0, result.output
     course = read_course(tmp_path / "new")

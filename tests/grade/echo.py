@@ -14,7 +14,7 @@ from labkit.course.program import Program
 from labkit.course.release import release
 from labkit.grade import grader
 from labkit.grade.budget import SubmissionLimits
-from labkit.grade.grades import Job, Result, Verdict
+from labkit.grade.grades import Grade, GradingResult, Job
 from labkit.grade.marks import Mark
 from labkit.grade.pages import feedback_page
 from labkit.grade.sandbox import probe
@@ -123,14 +123,14 @@ def notebook(solution: str = SOLUTION, given: str = GIVEN, own: str = "") -> dic
     return made
 
 
-def with_page(result: Result, lab: str = "echo") -> tuple[Verdict, str]:
+def with_page(result: GradingResult, lab: str = "echo") -> tuple[Grade, str]:
     """The verdict and the feedback page."""
     return result.verdict, feedback_page(Mark("ann", "", lab, result.verdict), result.evidence)
 
 
 def graded(
     solution: str, where: str | None = None, limits: SubmissionLimits = SHORT, **cells: str
-) -> tuple[Verdict, str]:
+) -> tuple[Grade, str]:
     """The verdict on a notebook, and its feedback page."""
     return with_page(
         grader.grade(
@@ -139,7 +139,7 @@ def graded(
     )
 
 
-def graded_verbatim(solution: str, limits: SubmissionLimits = SHORT) -> tuple[Verdict, str]:
+def graded_verbatim(solution: str, limits: SubmissionLimits = SHORT) -> tuple[Grade, str]:
     """As `graded`, but every statement runs, as it does if an attacker makes the answer depend on
     it.
     """

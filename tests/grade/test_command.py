@@ -20,7 +20,7 @@ import pytest
 
 from labkit.errors import LabkitError
 from labkit.grade import sandbox
-from labkit.grade.workers import Isolation
+from labkit.grade.workers import SandboxSettings
 from tests.grade import echo
 from tests.grade.course import SANDBOXES, hand_in
 from tests.grade.test_collect import zipped
@@ -264,8 +264,8 @@ def test_grading_is_refused_without_a_sandbox(monkeypatch: pytest.MonkeyPatch) -
     only = sandbox.Sandbox(sandbox.RLIMITS, "limits")
     monkeypatch.setattr(sandbox, "probe", lambda only_=None: only)
     with pytest.raises(LabkitError, match="--unsafe"):
-        Isolation().probe()
-    assert Isolation(unsafe=True).probe() is only
+        SandboxSettings().probe()
+    assert SandboxSettings(unsafe=True).probe() is only
 
 
 def test_the_file_of_groups_exists_when_the_first_run_asks_for_a_group(here: Path) -> None:

@@ -8,7 +8,7 @@ from labkit.catalog import current_course
 from labkit.errors import LabkitError
 from labkit.grade import similarity
 from labkit.grade.gradebook import Gradebook
-from labkit.grade.grades import Evidence, Result, Submission, Verdict
+from labkit.grade.grades import FeedbackDetails, Grade, GradingResult, Submission
 from labkit.grade.marks import read_marks
 from labkit.grade.roster import Roster
 from tests.grade.test_sheets import MOODLE
@@ -32,7 +32,7 @@ def test_an_older_download_never_replaces_a_newer_submission(tmp_path: Path) -> 
 def test_a_worse_resubmission_counts_and_is_listed_for_review(tmp_path: Path) -> None:
     with Gradebook(tmp_path) as book:
         hand_in(book, "a")
-        book.record(1, "key", Result(Verdict(status="wrong", score=8)))
+        book.record(1, "key", GradingResult(Grade(status="wrong", score=8)))
         hand_in(book, "b", error="the file is empty")
         (mark,), _ = read_marks(book, current_course())
         assert (mark.score, mark.review) == (
@@ -45,11 +45,13 @@ def test_a_counterexample_in_an_earlier_form_does_not_make_a_result_unreadable(
     tmp_path: Path,
 ) -> None:
     code = [("cell 1", "a")]
-    evidence = Evidence(code=code, counterexamples={"quiet": {"rule": "Progress"}, "lossy": "{}"})
+    evidence = FeedbackDetails(
+        code=code, counterexamples={"quiet": {"rule": "Progress"}, "lossy": "{}"}
+    )
     with Gradebook(tmp_path) as book:
         hand_in(book, "a")
-        book.record(1, "key", Result(Verdict(status="wrong"), evidence))
-        assert book.evidence(1) == Evidence(code=code, counterexamples={"lossy": "{}"})
+        book.record(1, "key", GradingResult(Grade(status="wrong"), evidence))
+        assert book.evidence(1) == FeedbackDetails(code=code, counterexamples={"lossy": "{}"})
 
 
 def test_a_moodle_student_is_the_same_in_every_assignment(tmp_path: Path) -> None:

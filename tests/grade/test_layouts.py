@@ -12,7 +12,7 @@ from labkit.grade.collect import collect
 from labkit.grade.directory import Directory
 from labkit.grade.grades import Submission
 from labkit.grade.path_times import time_in
-from labkit.grade.policies import Membership
+from labkit.grade.policies import GroupMembership
 from labkit.grade.roster import Roster
 from tests.grade.test_collect import nb, zipped
 
@@ -28,7 +28,7 @@ wei2,Wei Wang,1007,
 jo.se,José Paz,1008,
 jose,Jose Paz,1009,
 """
-TEAM = [Membership("Team 1", student, lab="", line=2) for student in ("ann", "zoe")]
+TEAM = [GroupMembership("Team 1", student, lab="", line=2) for student in ("ann", "zoe")]
 DIRECTORY = Directory(Roster(ROSTER.encode()), TEAM)
 FIRST = "attempt_2027-03-01-12-00-00"
 SECOND = "attempt_2027-03-02-09-00-00"
@@ -184,7 +184,7 @@ def test_a_short_id_beside_an_unknown_name_is_no_certain_match() -> None:
 
 
 def directory_with(*rows: tuple[str, str, str]) -> Directory:
-    return Directory(DIRECTORY.roster, [Membership(*row, line=2) for row in rows])
+    return Directory(DIRECTORY.roster, [GroupMembership(*row, line=2) for row in rows])
 
 
 @pytest.mark.parametrize("path", ["ann_zoe.ipynb", "1-7 - ann zoe - Mar 1, 2027 105 PM/x.ipynb"])

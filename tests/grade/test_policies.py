@@ -12,7 +12,7 @@ from labkit.catalog import current_course
 from labkit.course.versions import mark_version
 from labkit.errors import LabkitError
 from labkit.grade.gradebook import Gradebook
-from labkit.grade.grades import Result, Verdict
+from labkit.grade.grades import Grade, GradingResult
 from labkit.grade.policies import create_policy_files
 from labkit.grade.reports import write_reports
 from labkit.grade.roster import Roster
@@ -32,8 +32,8 @@ def book(echo_course: Path, tmp_path: Path) -> Iterator[Gradebook]:
 
 def earn(book: Gradebook, student: str, score: float, **fields: object) -> None:
     hand_in(book, f"{student}.ipynb", student=student, lab="echo", **fields)
-    verdict = Verdict(status="wrong", score=score, ran=True, version=mark_version("echo"))
-    book.record(max(attempt.id for attempt in book.current()), "key", Result(verdict))
+    verdict = Grade(status="wrong", score=score, ran=True, version=mark_version("echo"))
+    book.record(max(attempt.id for attempt in book.current()), "key", GradingResult(verdict))
 
 
 def publish(book: Gradebook, **rows: str) -> list[str]:

@@ -7,7 +7,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.course.program import Program
-from labkit.engine.tracebacks import Place
+from labkit.engine.tracebacks import SourceLocation
 from labkit.explore import Counterexample
 from labkit.grade import grader, pages, recordings
 from labkit.grade.grades import Job
@@ -71,7 +71,7 @@ def test_a_recording_that_makes_the_report_too_long_is_left_out(monkeypatch):
 def test_a_stack_quotes_neither_a_file_nor_the_answer_to_an_earlier_lab():
     earlier = f"{EARLIER}raft"
     cells = [(earlier, "answer = 1"), ("cell 2", "own = 1")]
-    stack = [Place(file, 1, "f") for file in (earlier, __file__, "cell 2")]
+    stack = [SourceLocation(file, 1, "f") for file in (earlier, __file__, "cell 2")]
     with Child(cells, (), probe(), given=[earlier]) as child:
         assert [place.code for place in child.confine_stack(stack)] == ["", "", "own = 1"]
 

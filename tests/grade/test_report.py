@@ -10,7 +10,7 @@ from labkit.catalog import current_course
 from labkit.grade.adjustments import Adjustment
 from labkit.grade.gradebook import Gradebook
 from labkit.grade.grader import grade
-from labkit.grade.grades import STATUSES, Evidence, Job, Submission, Verdict
+from labkit.grade.grades import STATUSES, FeedbackDetails, Grade, Job, Submission
 from labkit.grade.marks import Mark
 from labkit.grade.pages import EXPLANATIONS, feedback_page
 from labkit.grade.reports import write_reports
@@ -62,9 +62,9 @@ def test_a_page_escapes_everything_and_its_replay_plays(
 
 @pytest.mark.parametrize("status", [status for status in STATUSES if status != "missing"])
 def test_every_status_is_explained_on_a_page_that_needs_no_network(status: str) -> None:
-    mark = Mark("ann", "", "echo", Verdict(status=status, message="it went so"))
+    mark = Mark("ann", "", "echo", Grade(status=status, message="it went so"))
     mark.adjustments = [Adjustment("ann", "echo", "-1", "Two days late", "Bo", 2)]
-    html = unescape(feedback_page(mark, Evidence()))
+    html = unescape(feedback_page(mark, FeedbackDetails()))
     assert EXPLANATIONS[status][0] in html
     assert "It went so." in html and "Two days late" in html
     assert "default-src 'none'" in html and "http://" not in html and "https://" not in html

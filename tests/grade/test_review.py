@@ -10,7 +10,7 @@ from labkit.catalog import CourseError, current_course
 from labkit.course.program import Program
 from labkit.grade import grader, similarity
 from labkit.grade.gradebook import Gradebook
-from labkit.grade.grades import Result, Verdict
+from labkit.grade.grades import Grade, GradingResult
 from labkit.grade.internals import MAX_IMPORTS_PER_NAME, exposure_warning, internals_used
 from labkit.grade.marks import Mark
 from labkit.grade.reports import write_reports
@@ -91,7 +91,7 @@ def test_copiers_form_clusters_and_a_declared_group_does_not(tmp_path: Path) -> 
     with Gradebook(tmp_path) as book:
         for number in range(10):
             hand_in(book, "code", student=f"s{number}")
-            result = Result(Verdict(status="ok", score=5), tokens=originals[number // 4])
+            result = GradingResult(Grade(status="ok", score=5), tokens=originals[number // 4])
             book.record(number + 1, "key", result)
         marks, _ = write_reports(book, current_course(), feedback=False)
     assert [mark.cluster for mark in marks] == [1, 1, 1, 1, 2, 2, 2, 2, None, None]

@@ -10,7 +10,7 @@ from typing import Any
 
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.program import CannotStart
-from labkit.maelstrom.runner import Result, run
+from labkit.maelstrom.runner import FinishedTest, run
 
 PROGRAMS = Path(__file__).parent / "programs"
 AT_ONCE = 5
@@ -41,7 +41,7 @@ def with_sample(workload: str, sample: str, store: Path, **changed: Any) -> Opti
     return options(workload, command, store, **changed)
 
 
-def alone(options: Options) -> Result:
+def alone(options: Options) -> FinishedTest:
     return asyncio.run(run(options, quiet, quiet))
 
 
@@ -49,13 +49,13 @@ def quiet(line: str) -> None:
     """Discard a line of output."""
 
 
-def together(tests: list[Options]) -> list[Result | CannotStart]:
+def together(tests: list[Options]) -> list[FinishedTest | CannotStart]:
     """Run a few tests at a time. They mostly wait, but too many would not start in time."""
 
     async def all_of_them() -> list[Any]:
         places = asyncio.Semaphore(AT_ONCE)
 
-        async def one(options: Options) -> Result | CannotStart:
+        async def one(options: Options) -> FinishedTest | CannotStart:
             async with places:
                 try:
                     return await run(options, quiet, quiet)

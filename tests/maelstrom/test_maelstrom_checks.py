@@ -10,8 +10,8 @@ from labkit.maelstrom.checks.consistency import check_lin_kv, check_transactions
 from labkit.maelstrom.checks.counters import check_counter, possible_sums, ranges
 from labkit.maelstrom.checks.logs import check_logs
 from labkit.maelstrom.checks.sets import check_set
-from labkit.maelstrom.history import Recorder
-from labkit.maelstrom.verdict import Verdict
+from labkit.maelstrom.history import HistoryRecorder
+from labkit.maelstrom.verdict import CheckReport
 
 
 class Story:
@@ -19,7 +19,7 @@ class Story:
 
     def __init__(self) -> None:
         self.time = 0.0
-        self.recorder = Recorder(lambda: self.time, lambda event: None)
+        self.recorder = HistoryRecorder(lambda: self.time, lambda event: None)
 
     @property
     def history(self) -> History:
@@ -53,7 +53,7 @@ class Story:
         self.end(process, f, asked if told is None else told, type, **key)
 
 
-def judge_set(story: Story) -> Verdict:
+def judge_set(story: Story) -> CheckReport:
     return check_set(story.history, add="add", noun="element")
 
 
@@ -261,7 +261,7 @@ def test_a_write_of_unknown_outcome_may_take_effect_later() -> None:
 
 
 def test_write_skew_is_snapshot_isolation_but_not_serializable() -> None:
-    def judge(*models: str) -> Verdict:
+    def judge(*models: str) -> CheckReport:
         story = Story()
         story.start(0, "txn", [["r", 1, None], ["append", 2, 1]])
         story.start(1, "txn", [["r", 2, None], ["append", 1, 1]])

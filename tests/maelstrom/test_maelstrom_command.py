@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from labkit.maelstrom.command import test as command
-from labkit.maelstrom.runner import Result
+from labkit.maelstrom.runner import FinishedTest
 from tests.maelstrom.harness import PROGRAMS, lines_of, together, with_program
 
 LABKIT = [sys.executable, "-m", "labkit.cli", "maelstrom", "test"]
@@ -145,7 +145,7 @@ def test_the_same_seed_generates_the_same_operations(tmp_path: Path) -> None:
     for result in together(
         [with_program("echo", "echo.py", tmp_path, seed=seed) for seed in (1, 1, 2)]
     ):
-        assert isinstance(result, Result)
+        assert isinstance(result, FinishedTest)
         asked.append([op.value for op in result.history])
     fewest = min(map(len, asked))
     first, again, other = (values[:fewest] for values in asked)

@@ -13,7 +13,7 @@ import pytest
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.program import CannotStart
 from labkit.maelstrom.report import report
-from labkit.maelstrom.runner import Result
+from labkit.maelstrom.runner import FinishedTest
 from tests.maelstrom.harness import PROGRAMS, alive, alone, logged_pids, patiently, with_program
 
 SHORT: dict[str, Any] = {"node_count": 2, "rate": 60.0, "time_limit": 0.8}
@@ -72,12 +72,14 @@ def test_misbehaving_programs_are_reported_with_the_line_and_their_stderr(
         )
 
     def told(how: str, result: Any) -> bool:
-        return isinstance(result, Result) and all(word in report(result) for word in WRONG[how])
+        return isinstance(result, FinishedTest) and all(
+            word in report(result) for word in WRONG[how]
+        )
 
     results = patiently(WRONG, make, told)
     counts = {}
     for (how, words), result in zip(WRONG.items(), results, strict=True):
-        assert isinstance(result, Result), (how, result)
+        assert isinstance(result, FinishedTest), (how, result)
         assert result.valid is False, how
         text = report(result)
         assert all(word in text for word in words), (how, text)

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from labkit.maelstrom.options import Options
-from labkit.maelstrom.runner import Result
+from labkit.maelstrom.runner import FinishedTest
 from tests.maelstrom.harness import (
     PROGRAMS,
     lines_of,
@@ -80,7 +80,7 @@ def test_correct_programs_are_valid(tmp_path: Path) -> None:
         ),
     )
     for case, result in zip(cases, results, strict=True):
-        assert isinstance(result, Result), (case, result)
+        assert isinstance(result, FinishedTest), (case, result)
         assert result.valid is True, (case, result.verdicts)
         assert not result.troubles, case
         assert result.statistics["operations"]["ok"] > 5, case
@@ -98,14 +98,14 @@ def test_wrong_programs_are_invalid(tmp_path: Path) -> None:
 
     def is_rejected(case: tuple[str, str, str, str], result: Any) -> bool:
         """Look in the summary for an anomaly's common name, and in the details for Adya's."""
-        verdict = result.verdicts["workload"] if isinstance(result, Result) else None
+        verdict = result.verdicts["workload"] if isinstance(result, FinishedTest) else None
         return (
             verdict is not None
             and case[-1] in f"{verdict.summary} {verdict.details.get('anomalies')}"
         )
 
     for case, result in zip(WRONG, patiently(WRONG, make, is_rejected), strict=True):
-        assert isinstance(result, Result), (case, result)
+        assert isinstance(result, FinishedTest), (case, result)
         assert result.valid is False, (case, result.verdicts)
         verdict = result.verdicts["workload"]
         assert verdict.valid is False and verdict.findings, case
@@ -119,7 +119,7 @@ def test_labkits_own_samples_are_valid(tmp_path: Path) -> None:
         [with_sample(workload, sample, tmp_path, **network) for workload, sample in SAMPLES]
     )  # type: ignore[arg-type]
     for case, result in zip(SAMPLES, results, strict=True):
-        assert isinstance(result, Result), (case, result)
+        assert isinstance(result, FinishedTest), (case, result)
         assert result.valid is True, (case, result.verdicts)
         assert not result.troubles, case
 
@@ -132,10 +132,10 @@ def test_a_broadcast_without_retries_loses_messages_in_a_partition(tmp_path: Pat
         lambda bug, more: with_program(
             "broadcast", "broadcast.py", tmp_path, bug, time_limit=1.5 * more, **chaos
         ),
-        lambda bug, result: isinstance(result, Result) and (not bug or result.valid is False),
+        lambda bug, result: isinstance(result, FinishedTest) and (not bug or result.valid is False),
     )
     for result, valid in zip(results, (True, False), strict=True):
-        assert isinstance(result, Result)
+        assert isinstance(result, FinishedTest)
         assert result.valid is valid, result.verdicts
         events = lines_of(result.folder / "messages.jsonl")
         assert any(event["event"] == "drop" and event["why"] == "partition" for event in events)

@@ -13,7 +13,7 @@ from labkit.course import load
 from labkit.course.program import Program
 from labkit.grade import sandbox
 from labkit.grade.budget import SubmissionLimits
-from labkit.grade.grader import Outcome, run
+from labkit.grade.grader import JudgingSummary, run
 from labkit.grade.processes import Child
 from labkit.grade.remote_cluster import builder
 from tests.grade.course import EXERCISE, GIVEN, SANDBOXES, SOLUTION
@@ -33,16 +33,16 @@ def graded(
     where: str = "",
     limits: SubmissionLimits | None = SHORT,
     exercise: Exercise = QUIET,
-) -> Outcome:
+) -> JudgingSummary:
     program = Program([("cell 2", GIVEN), ("cell 4", solution)], ["cell 2"])
     return run(exercise, program, sandbox.probe(where or None), "secret", limits)
 
 
-def score(outcome: Outcome) -> float:
+def score(outcome: JudgingSummary) -> float:
     return outcome.result.score if outcome.result is not None else 0.0
 
 
-def said(outcome: Outcome) -> str:
+def said(outcome: JudgingSummary) -> str:
     parts = outcome.result.parts if outcome.result is not None else ()
     return " ".join([outcome.message, *(part.message for part in parts)])
 

@@ -14,7 +14,7 @@ from labkit import LabkitError
 from labkit.check import History
 from labkit.cli import doctor
 from labkit.testbed import EngineError, Etcd, Machine, RealClient, RealCluster, install_command
-from labkit.testbed.recorder import Recorder
+from labkit.testbed.recorder import EventLog
 
 
 class Scripted(Etcd):
@@ -42,7 +42,7 @@ class Scripted(Etcd):
 
 def test_each_call_is_recorded_once_and_an_unknown_outcome_costs_the_connection() -> None:
     engine = Scripted()
-    recorder = Recorder()
+    recorder = EventLog()
     client = RealClient("Ann", "n1", 60, engine, recorder)
     assert client.call("read", "x")["value"] == 7
     client.call("write", "refused", 1)
@@ -58,7 +58,7 @@ def test_each_call_is_recorded_once_and_an_unknown_outcome_costs_the_connection(
 
 
 def test_a_bug_is_raised_and_never_taken_for_an_outcome() -> None:
-    client = RealClient("Ann", "n1", 60, Scripted(), Recorder())
+    client = RealClient("Ann", "n1", 60, Scripted(), EventLog())
     with pytest.raises(LabkitError, match="no operation 'cas'"):
         client.call("cas", "x", [1, 2])
     client.start([("write", "bug", 1)])

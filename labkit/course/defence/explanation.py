@@ -23,7 +23,7 @@ from labkit.check.steps import kind_of
 from labkit.cluster import Cluster
 from labkit.cluster.forking import replay
 from labkit.course.defence.questions import distinct_names
-from labkit.course.defence.runs import Case, DefenceQuestion
+from labkit.course.defence.runs import CandidateStep, DefenceQuestion
 from labkit.course.defence.visible_state import CELL_STYLE, is_learners, node_and_parts, readable
 from labkit.display import markup
 from labkit.engine.futures import Later
@@ -75,7 +75,7 @@ _EXPLANATION_HTML = """
 
 
 @dataclass(eq=False)
-class Line:
+class ExecutedLine:
     """One execution of a simple statement, or of the header of a compound statement.
 
     Attributes:
@@ -94,8 +94,8 @@ class Line:
     location: str
     text: str
     values: dict[str, str]
-    guard: Line | None
-    inputs: list[Line]
+    guard: ExecutedLine | None
+    inputs: list[ExecutedLine]
     outcome: str = ""
     sent: list[str] = field(default_factory=list)
     changed: list[str] = field(default_factory=list)
@@ -117,13 +117,13 @@ class _Call:
         raised: Whether the running line has raised an exception.
     """
 
-    caller: Line | None
-    branches: list[Line] = field(default_factory=list)
-    line: Line | None = None
-    assigned_by: dict[str, Line] = field(default_factory=dict)
+    caller: ExecutedLine | None
+    branches: list[ExecutedLine] = field(default_factory=list)
+    line: ExecutedLine | None = None
+    assigned_by: dict[str, ExecutedLine] = field(default_factory=dict)
     raised: bool = False
 
-    def guard_of(self, line_number: int) -> Line | None:
+    def guard_of(self, line_number: int) -> ExecutedLine | None:
         """Return the latest branch that could have skipped a line, here or in a caller."""
         for branch in reversed(self.branches):
             if _can_skip(branch.statement, line_number):
@@ -151,7 +151,7 @@ class _Call:
             self.branches.append(line)
 
 
-class Execution:
+class StepReplay:
     """Replays one step, and records what the learner's code does in it.
 
     Attributes:
@@ -162,8 +162,8 @@ class Execution:
         LabkitError: The program is not deterministic, so the step cannot be replayed.
     """
 
-    def __init__(self, case: Case):
-        self.lines: list[Line] = []
+    def __init__(self, case: CandidateStep):
+        self.lines: list[ExecutedLine] = []
         self.draws: list[str] = []
         self._step = case.step
         self._cluster = Cluster(**case.run.arguments)
@@ -173,7 +173,7 @@ class Execution:
         # The first event of the trace that has not been assigned to a line yet.
         self._next_event = case.step.first
         # A reply that a handler has returned but the engine has not sent yet, with its line.
-        self._pending_reply: tuple[Any, Line] | None = None
+        self._pending_reply: tuple[Any, ExecutedLine] | None = None
 
         previous_tracer = sys.gettrace()
         sys.settrace(self._trace_call)
@@ -184,7 +184,7 @@ class Execution:
         self._record_effects()
 
     @property
-    def _running_line(self) -> Line | None:
+    def _running_line(self) -> ExecutedLine | None:
         return self._stack[-1].line if self._stack else None
 
     def _trace_call(self, frame: FrameType, event: str, argument: Any) -> Any:
@@ -230,7 +230,7 @@ class Execution:
         return self._trace_random
 
     def _start_line(self, frame: FrameType) -> None:
-        """Begin a new `Line`, unless the frame is still in the same statement."""
+        """Begin a new `ExecutedLine`, unless the frame is still in the same statement."""
         call = self._stack[-1]
         source = linecache.getlines(frame.f_code.co_filename)
         statement = _statement_by_line("".join(source)).get(frame.f_lineno)
@@ -242,7 +242,7 @@ class Execution:
         names = [node for node in header if isinstance(node, ast.Name)]
         line_numbers = _header_lines(statement)
         function = frame.f_code.co_qualname.rpartition("<locals>.")[2]
-        line = Line(
+        line = ExecutedLine(
             statement=statement,
             location=f"{function}, line {line_numbers.start}",
             text=dedent("".join(source[line_numbers.start - 1 : line_numbers.stop - 1])).strip(),
@@ -297,7 +297,7 @@ class Execution:
             if line is not None:
                 line.changed += [prefix + name for name in changed]
 
-    def _record_send(self, kind: str, line: Line | None) -> None:
+    def _record_send(self, kind: str, line: ExecutedLine | None) -> None:
         if line is not None:
             line.sent.append(kind)
         elif self._pending_reply is not None:
@@ -414,7 +414,7 @@ def _follow_attributes(value: Any, path: list[str]) -> Any:
 # --- Choosing and rendering the lines
 
 
-def explanation(question: DefenceQuestion, execution: Execution) -> str:
+def explanation(question: DefenceQuestion, execution: StepReplay) -> str:
     """Render the lines that decide the answer as an HTML table, in the order in which they ran."""
     lines = execution.lines
     deciding_lines = sorted(_deciding_lines(lines, question), key=lines.index)
@@ -427,7 +427,7 @@ def explanation(question: DefenceQuestion, execution: Execution) -> str:
     return str(html)
 
 
-def _remarks(lines: list[Line], question: DefenceQuestion) -> str:
+def _remarks(lines: list[ExecutedLine], question: DefenceQuestion) -> str:
     """Explain the parts of the answer that no line accounts for."""
     sent_by_lines = {kind for line in lines for kind in line.sent}
     changed_by_lines = {name for line in lines for name in line.changed}
@@ -453,7 +453,7 @@ def _remarks(lines: list[Line], question: DefenceQuestion) -> str:
     return " ".join(remarks)
 
 
-def _deciding_lines(lines: list[Line], question: DefenceQuestion) -> list[Line]:
+def _deciding_lines(lines: list[ExecutedLine], question: DefenceQuestion) -> list[ExecutedLine]:
     """Choose the lines that explain the answer.
 
     The essential ones are the lines with the effects and the branches that led to them. While there
@@ -482,7 +482,7 @@ def _deciding_lines(lines: list[Line], question: DefenceQuestion) -> list[Line]:
     return chosen_lines
 
 
-def _effect_lines(lines: list[Line], question: DefenceQuestion) -> list[Line]:
+def _effect_lines(lines: list[ExecutedLine], question: DefenceQuestion) -> list[ExecutedLine]:
     """Return the lines that send the messages or change the attributes in question."""
     sent = set(question.sent)
     changed = set(question.changed)
@@ -494,8 +494,8 @@ def _effect_lines(lines: list[Line], question: DefenceQuestion) -> list[Line]:
 
 
 def _relevant_branches(
-    lines: list[Line], effects: list[Line], question: DefenceQuestion
-) -> list[Line]:
+    lines: list[ExecutedLine], effects: list[ExecutedLine], question: DefenceQuestion
+) -> list[ExecutedLine]:
     """Return the branches that may bear on the answer, the latest first."""
     if effects and question.kind == "restart":
         return []
@@ -509,7 +509,7 @@ def _relevant_branches(
     return [line for line in branches if line.statement not in entered_loops]
 
 
-def _input_lines(lines: list[Line]) -> list[Line]:
+def _input_lines(lines: list[ExecutedLine]) -> list[ExecutedLine]:
     """Return the informative lines that these lines depend on, the nearest first."""
     inputs = []
     for _ in range(MAX_INPUT_DEPTH):
@@ -518,14 +518,14 @@ def _input_lines(lines: list[Line]) -> list[Line]:
     return inputs
 
 
-def _is_informative(line: Line) -> bool:
+def _is_informative(line: ExecutedLine) -> bool:
     """Return whether an assignment or a return does more than name a constant or another value."""
     if line.outcome:
         return True
     return bool(line.values) and not isinstance(line.statement.value, ast.Name | ast.Attribute)
 
 
-def _table_row(line: Line, question: DefenceQuestion) -> dict[str, str]:
+def _table_row(line: ExecutedLine, question: DefenceQuestion) -> dict[str, str]:
     """Return the texts of one row of `_EXPLANATION_HTML`."""
     remarks = [line.outcome] if line.outcome else []
     if sent := set(line.sent) & set(question.sent):

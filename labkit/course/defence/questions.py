@@ -17,7 +17,7 @@ from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Build
 from labkit.check.steps import Envelope, Fields, Step
 from labkit.course.defence.runs import (
-    Case,
+    CandidateStep,
     DefenceQuestion,
     Handler,
     collect_cases,
@@ -68,7 +68,7 @@ RESTART_OPTIONS = {
 
 T = TypeVar("T")
 # Makes one kind of question about one of a handler's steps, or returns None if it finds none.
-Ask = Callable[[Handler, Sequence[Case], random.Random], DefenceQuestion | None]
+Ask = Callable[[Handler, Sequence[CandidateStep], random.Random], DefenceQuestion | None]
 
 
 def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQuestion]:
@@ -116,7 +116,7 @@ def questions(exercise: Exercise, build: Build, word: str) -> Iterator[DefenceQu
             del remaining_cases[handler]
 
 
-def _handler_penalty(handler: Handler, cases: Sequence[Case], rng: random.Random) -> float:
+def _handler_penalty(handler: Handler, cases: Sequence[CandidateStep], rng: random.Random) -> float:
     """Return a number that is lower for handlers that make better questions."""
     penalty = 0.0
     if handler.cause == "boot":
@@ -128,7 +128,7 @@ def _handler_penalty(handler: Handler, cases: Sequence[Case], rng: random.Random
     return penalty + rng.random() * MAX_RANDOM_PENALTY
 
 
-def _topic(handler: Handler, case: Case) -> Hashable:
+def _topic(handler: Handler, case: CandidateStep) -> Hashable:
     """Return a key that is equal for handlers that count as one when questions are spread out.
 
     All restarts are one topic. So are a class's requests from clients, which often share a method.
@@ -143,7 +143,7 @@ def _topic(handler: Handler, case: Case) -> Hashable:
 
 
 def _ask_effects(
-    handler: Handler, cases: Sequence[Case], rng: random.Random
+    handler: Handler, cases: Sequence[CandidateStep], rng: random.Random
 ) -> DefenceQuestion | None:
     """Ask what a node sends and changes in a step."""
     cases_by_outcome = _group_by(cases, lambda case: _describe_effects(case.step))
@@ -241,7 +241,7 @@ class Variable(NamedTuple):
 
 
 def _ask_value(
-    handler: Handler, cases: Sequence[Case], rng: random.Random
+    handler: Handler, cases: Sequence[CandidateStep], rng: random.Random
 ) -> DefenceQuestion | None:
     """Ask for a value that the handler computes or chooses."""
     sample = _shuffled(cases, rng)[:VALUE_SAMPLE_SIZE]
@@ -273,7 +273,7 @@ def _ask_value(
     return None
 
 
-def _variables(cases: Sequence[Case]) -> set[Variable]:
+def _variables(cases: Sequence[CandidateStep]) -> set[Variable]:
     """Return every attribute that one of these steps changes, and every field that one sends."""
     variables: set[Variable] = set()
     for case in cases:
@@ -284,8 +284,8 @@ def _variables(cases: Sequence[Case]) -> set[Variable]:
 
 
 def _pick_computing_step(
-    variable: Variable, cases: Sequence[Case], rng: random.Random
-) -> Case | None:
+    variable: Variable, cases: Sequence[CandidateStep], rng: random.Random
+) -> CandidateStep | None:
     """Pick a step in which to ask for a variable, or return None if its value is trivial."""
     usable_cases = [case for case in cases if variable.value(case.step) is not None]
     values = {str(variable.value(case.step)) for case in usable_cases}
@@ -313,7 +313,7 @@ def _pick_computing_step(
 
 
 def _value_options(
-    variable: Variable, case: Case, all_cases: Sequence[Case], rng: random.Random
+    variable: Variable, case: CandidateStep, all_cases: Sequence[CandidateStep], rng: random.Random
 ) -> list[str]:
     """Return the variable's correct value, followed by the most plausible wrong ones.
 
@@ -321,7 +321,7 @@ def _value_options(
     values in the nearest other steps.
     """
 
-    def distance(other: Case) -> tuple[bool, bool, int]:
+    def distance(other: CandidateStep) -> tuple[bool, bool, int]:
         in_other_run = other.run is not case.run
         on_other_node = other.step.node != case.step.node
         return in_other_run, on_other_node, abs(other.begins - case.begins)
@@ -372,7 +372,7 @@ def _step_inputs(step: Step) -> dict[str, str]:
 
 
 def _ask_restart(
-    handler: Handler, cases: Sequence[Case], rng: random.Random
+    handler: Handler, cases: Sequence[CandidateStep], rng: random.Random
 ) -> DefenceQuestion | None:
     """Ask which of two attributes survive a crash.
 
@@ -382,7 +382,9 @@ def _ask_restart(
     restarts = _survival_by_restart(cases)
     observations = {observation for _, survives in restarts for observation in survives.items()}
 
-    pairs_by_outcome: dict[tuple[bool, bool], list[tuple[Case, str, str]]] = defaultdict(list)
+    pairs_by_outcome: dict[tuple[bool, bool], list[tuple[CandidateStep, str, str]]] = defaultdict(
+        list
+    )
     for case, survives in restarts:
         consistent_names = [
             name for name in survives if (name, not survives[name]) not in observations
@@ -413,7 +415,9 @@ def _ask_restart(
     )
 
 
-def _survival_by_restart(boots: Sequence[Case]) -> list[tuple[Case, dict[str, bool]]]:
+def _survival_by_restart(
+    boots: Sequence[CandidateStep],
+) -> list[tuple[CandidateStep, dict[str, bool]]]:
     """For each boot, determine whether each attribute has the same value as before the crash.
 
     An attribute that still had its initial value is left out, because it would look the same
@@ -456,7 +460,7 @@ def _is_reliable(name: str, state: Fields) -> bool:
     return name in state and not overlaps
 
 
-def _pick_readable(cases: Sequence[Case], rng: random.Random) -> Case | None:
+def _pick_readable(cases: Sequence[CandidateStep], rng: random.Random) -> CandidateStep | None:
     """Pick a random step with a short message, preferably of a node with little state."""
     sample = _shuffled(cases, rng)[:READABILITY_SAMPLE_SIZE]
     readable_cases = [
@@ -465,7 +469,7 @@ def _pick_readable(cases: Sequence[Case], rng: random.Random) -> Case | None:
     if not readable_cases:
         return None
 
-    def excess_state(case: Case) -> int:
+    def excess_state(case: CandidateStep) -> int:
         return max(0, len(_format_value(case.step.before)) - COMFORTABLE_STATE_LENGTH)
 
     case = min(readable_cases, key=excess_state)
@@ -501,8 +505,10 @@ def _nested_values(value: Any) -> Iterator[Any]:
             yield from _nested_values(item)
 
 
-def _group_by(cases: Iterable[Case], key: Callable[[Case], T]) -> dict[T, list[Case]]:
-    groups: dict[T, list[Case]] = defaultdict(list)
+def _group_by(
+    cases: Iterable[CandidateStep], key: Callable[[CandidateStep], T]
+) -> dict[T, list[CandidateStep]]:
+    groups: dict[T, list[CandidateStep]] = defaultdict(list)
     for case in cases:
         groups[key(case)].append(case)
     return groups

@@ -59,7 +59,7 @@ class Handler(NamedTuple):
         return f"`{self.program}`: {event}"
 
 
-class Case(NamedTuple):
+class CandidateStep(NamedTuple):
     """A step that a question can be about.
 
     Attributes:
@@ -95,7 +95,7 @@ class DefenceQuestion:
     options: tuple[str, ...]
     answer: str
     about: str
-    case: Case
+    case: CandidateStep
     sent: tuple[str, ...] = ()
     changed: tuple[str, ...] = ()
     note: str = ""
@@ -116,12 +116,12 @@ def _defended_parts(exercise: Exercise) -> list[Part]:
 
 def collect_cases(
     exercise: Exercise, build: Build, rng: random.Random
-) -> dict[Handler, list[Case]]:
+) -> dict[Handler, list[CandidateStep]]:
     """Run the lab's parts with new seeds, and group the steps of the learner's nodes by handler."""
     parts = _defended_parts(exercise)
     shuffled_parts = rng.sample(parts, len(parts))
 
-    cases: dict[Handler, list[Case]] = defaultdict(list)
+    cases: dict[Handler, list[CandidateStep]] = defaultdict(list)
     event_count = 0
     for part in islice(cycle(shuffled_parts), MAX_RUNS):
         run = _run_quietly(part, build, seed=rng.randrange(1 << 30))
@@ -148,7 +148,7 @@ def _run_quietly(part: Part, build: Build, seed: int) -> Cluster:
     return cluster
 
 
-def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, Case]]:
+def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler, CandidateStep]]:
     """Yield the complete steps of some nodes, up to the first exception in the run.
 
     Args:
@@ -179,10 +179,10 @@ def _cases_in(run: Cluster, roles: Mapping[str, str]) -> Iterator[tuple[Handler,
             is_first_boot = not step.before
             if is_first_boot or node in clean_crashes:
                 first_seq = clean_crashes.pop(node, step.first)
-                yield Handler(roles[node], "boot", ""), Case(run, step, first_seq)
+                yield Handler(roles[node], "boot", ""), CandidateStep(run, step, first_seq)
         elif node in roles and _has_named_cause(step):
             name = step.timer if step.message is None else step.message.kind
-            yield Handler(roles[node], step.cause, name), Case(run, step, step.first)
+            yield Handler(roles[node], step.cause, name), CandidateStep(run, step, step.first)
 
 
 def _has_named_cause(step: Step) -> bool:
@@ -190,7 +190,7 @@ def _has_named_cause(step: Step) -> bool:
     return step.cause != "wakeup" and "<" not in step.timer
 
 
-def is_unused_reply(case: Case) -> bool:
+def is_unused_reply(case: CandidateStep) -> bool:
     """Return whether a step has no effect and only receives the reply to a `call`.
 
     If that call was already over, none of the learner's code ran, so there is nothing to ask. Only

@@ -23,7 +23,7 @@ from labkit.authoring.parts import Build
 from labkit.catalog import CourseError, current_course
 from labkit.course import progress, sealed
 from labkit.course.answer import classes
-from labkit.course.defence.explanation import Execution, explanation
+from labkit.course.defence.explanation import StepReplay, explanation
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion, require_defence
 from labkit.course.defence.visible_state import recorded_state, replayed_state
@@ -109,10 +109,10 @@ def defend(name: str, word: str | None = None, *, answers: str = "") -> None:
     elif (loop := main_loop()) is None:
         print(f"Run defend({name!r}) in a notebook: it is interactive.")
     else:
-        Defence(exercise, build, word, loop).resume(answers.upper())
+        DefenceSession(exercise, build, word, loop).resume(answers.upper())
 
 
-class Defence:
+class DefenceSession:
     """An interactive session in the current cell, which asks questions and records the answers."""
 
     def __init__(
@@ -314,7 +314,7 @@ def question_html(question: DefenceQuestion, number: int) -> str:
     note = question.note
     try:
         state = replayed_state(case)
-        if draws := Execution(case).draws:
+        if draws := StepReplay(case).draws:
             note = (
                 "In this step, the random number generator behaves as follows: "
                 f"{', then '.join(draws)}. {note}"
@@ -361,7 +361,7 @@ def _headline(step: Step) -> str:
 def _details_html(question: DefenceQuestion) -> str:
     """Render the explanation, followed by the folded state and the folded replay."""
     case = question.case
-    lines = explanation(question, Execution(case))
+    lines = explanation(question, StepReplay(case))
     end = min(case.run.now, case.step.time + REPLAY_SECONDS_AFTER_STEP)
     run = case.run.fork(at=end)
     # An animation has no caption for a step that changes nothing, or that repeats earlier ones.

@@ -15,7 +15,7 @@ from types import FrameType
 from typing import Any
 
 from labkit.cluster import Cluster
-from labkit.course.defence.runs import Case
+from labkit.course.defence.runs import CandidateStep
 from labkit.display import markup
 from labkit.engine.course_modules import is_provided_module
 from labkit.engine.descriptions import brief
@@ -51,7 +51,7 @@ _STATE_HTML = """
 Row = tuple[str, str]  # a name and a value; a row with an empty value is not shown
 
 
-def replayed_state(case: Case) -> str:
+def replayed_state(case: CandidateStep) -> str:
     """Replay the run up to the step, and render everything about the node's state as HTML.
 
     Raises:
@@ -81,13 +81,13 @@ def replayed_state(case: Case) -> str:
     return _state_table(case, rows)
 
 
-def recorded_state(case: Case) -> str:
+def recorded_state(case: CandidateStep) -> str:
     """Render the public attributes before the step as HTML. This needs only the trace."""
     rows = [(name, brief(value, MAX_VALUE_LENGTH)) for name, value in case.step.before.items()]
     return _state_table(case, rows)
 
 
-def _state_table(case: Case, rows: Iterable[Row]) -> str:
+def _state_table(case: CandidateStep, rows: Iterable[Row]) -> str:
     node = case.step.node
     html = markup(
         _STATE_HTML,
@@ -201,7 +201,7 @@ def _disk_rows(process: Process, attribute_rows: list[Row]) -> list[Row]:
     ]
 
 
-def _timer_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]:
+def _timer_rows(case: CandidateStep, cluster: Cluster, process: Process) -> Iterator[Row]:
     """Yield the arguments of the timer that is about to fire, which the trace does not record."""
     event = case.run.trace[case.step.first]
     for _, _, callback, timer in cluster.loop.heap:
@@ -212,7 +212,7 @@ def _timer_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]
             return
 
 
-def _reply_rows(case: Case, cluster: Cluster, process: Process) -> Iterator[Row]:
+def _reply_rows(case: CandidateStep, cluster: Cluster, process: Process) -> Iterator[Row]:
     """Yield a row if the arriving message answers a pending `call`, which the trace omits."""
     event = case.run.trace[case.step.first]
     arriving_messages = [

@@ -1,1 +1,1 @@
-"""The checks of the workloads. Each is a pure function from a history to a `Verdict`."""
+"""The checks of the workloads. Each is a pure function from a history to a `CheckReport`."""

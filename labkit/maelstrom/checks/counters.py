@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from labkit.check import History
 from labkit.maelstrom.history import answered, is_final, node_of
-from labkit.maelstrom.verdict import Verdict, count, listed
+from labkit.maelstrom.verdict import CheckReport, count, listed
 
 
 def possible_sums(definite_sum: int, doubtful_deltas: list[int]) -> set[int]:
@@ -31,7 +31,7 @@ def ranges(numbers: set[int]) -> list[tuple[int, int]]:
     return runs
 
 
-def check_counter(history: History) -> Verdict:
+def check_counter(history: History) -> CheckReport:
     """Check a history of `add` and `read` operations."""
     definite_sum = sum(op.value for op in answered(history, "add"))
     doubtful_deltas = [op.value for op in history if op.f == "add" and op.type == "info"]
@@ -47,7 +47,7 @@ def check_counter(history: History) -> Verdict:
     details = {"right": sum_ranges, "final_reads": {op.process: op.result for op in reads}}
     if not reads:
         summary = "No read after recovery succeeded, so nothing can be said."
-        return Verdict(None, summary, details=details)
+        return CheckReport(None, summary, details=details)
 
     findings = [
         f"{node_of(history, op)} read {op.result} after recovery; right is {expected_text}"
@@ -56,7 +56,7 @@ def check_counter(history: History) -> Verdict:
     ]
     if findings:
         summary = f"{len(findings)} of {count(len(reads), 'final read')} were wrong."
-        return Verdict(False, summary, findings, details)
+        return CheckReport(False, summary, findings, details)
 
     asked_nodes = {node_of(history, op) for op in attempted_reads}
     silent_nodes = sorted(asked_nodes - {node_of(history, op) for op in reads})
@@ -64,5 +64,5 @@ def check_counter(history: History) -> Verdict:
         summary = (
             f"No read after recovery succeeded on {listed(silent_nodes)}; the others were right."
         )
-        return Verdict(None, summary, details=details)
-    return Verdict(True, f"Every final read was right: {expected_text}.", details=details)
+        return CheckReport(None, summary, details=details)
+    return CheckReport(True, f"Every final read was right: {expected_text}.", details=details)

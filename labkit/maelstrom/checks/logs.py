@@ -26,7 +26,7 @@ from labkit.check import History
 from labkit.check.operation import Op
 from labkit.maelstrom.history import answered, is_final
 from labkit.maelstrom.protocol import canonical, shortened
-from labkit.maelstrom.verdict import Verdict, count, listed
+from labkit.maelstrom.verdict import CheckReport, count, listed
 
 Anomalies = dict[str, list[str]]  # The descriptions of all instances, by the anomaly's name.
 
@@ -56,7 +56,7 @@ class _Log:
         return self.sorted_offsets[start:end]
 
 
-def check_logs(history: History) -> Verdict:
+def check_logs(history: History) -> CheckReport:
     """Check a history of assign, send, poll and crash operations."""
     logs = _reconstruct_logs(history)
     has_final_poll = any(is_final(history, op) for op in answered(history, "poll"))
@@ -85,17 +85,19 @@ def check_logs(history: History) -> Verdict:
         anomaly_list = listed(
             f"{name} ({instance_count})" for name, instance_count in anomaly_counts.items()
         )
-        return Verdict(
+        return CheckReport(
             False, f"The logs misbehaved: {anomaly_list}.", _interleave(anomalies), details
         )
     if not acknowledged:
-        return Verdict(None, "No send was acknowledged, so nothing can be said.", details=details)
+        return CheckReport(
+            None, "No send was acknowledged, so nothing can be said.", details=details
+        )
     if not has_final_poll:
         summary = "No poll after recovery succeeded, so lost messages cannot be told."
-        return Verdict(None, summary, details=details)
+        return CheckReport(None, summary, details=details)
     messages = count(acknowledged, "acknowledged message")
     summary = f"All {messages} were polled, in order and without holes."
-    return Verdict(True, summary, details=details)
+    return CheckReport(True, summary, details=details)
 
 
 def _interleave(anomalies: Anomalies) -> list[str]:

@@ -19,7 +19,7 @@ from labkit.check.operation import Op
 from labkit.maelstrom.figures import percentiles
 from labkit.maelstrom.history import answered, is_final, node_of
 from labkit.maelstrom.protocol import canonical
-from labkit.maelstrom.verdict import Verdict, count, listed
+from labkit.maelstrom.verdict import CheckReport, count, listed
 
 NEVER = -1  # An index that is smaller than that of every event.
 
@@ -94,7 +94,7 @@ def _element_name(item: Any) -> str:
     return str(item) if type(item) is int else canonical(item)
 
 
-def check_set(history: History, *, add: str, noun: str) -> Verdict:
+def check_set(history: History, *, add: str, noun: str) -> CheckReport:
     """Check a history of additions and of reads that return lists of elements.
 
     Args:
@@ -136,15 +136,15 @@ def check_set(history: History, *, add: str, noun: str) -> Verdict:
         if impossible_reads:
             sentences.append("Reads returned nonsense.")
         findings = impossible_reads + [_describe_loss(history, element, noun) for element in lost]
-        return Verdict(False, " ".join(sentences), findings, details)
+        return CheckReport(False, " ".join(sentences), findings, details)
     if not stable:
         reason = "no read succeeded" if acknowledged_elements else "nothing was acknowledged"
-        return Verdict(None, f"Nothing can be said: {reason}.", details=details)
+        return CheckReport(None, f"Nothing can be said: {reason}.", details=details)
     summary = (
         f"Every one of {count(len(known), noun)} that was acknowledged or seen was there to the "
         "end, on every node."
     )
-    return Verdict(True, summary, details=details)
+    return CheckReport(True, summary, details=details)
 
 
 def _find_impossible_reads(

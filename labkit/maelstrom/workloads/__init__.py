@@ -2,7 +2,7 @@
 
 from labkit.maelstrom.workloads.base import Workload
 from labkit.maelstrom.workloads.broadcast import Broadcast, GSet
-from labkit.maelstrom.workloads.counter import GCounter, PNCounter
+from labkit.maelstrom.workloads.counter import GCounterWorkload, PNCounter
 from labkit.maelstrom.workloads.echo import Echo
 from labkit.maelstrom.workloads.kafka import Kafka
 from labkit.maelstrom.workloads.lin_kv import LinKV
@@ -12,7 +12,7 @@ from labkit.maelstrom.workloads.unique_ids import UniqueIds
 WORKLOAD_CLASSES = (
     Broadcast,
     Echo,
-    GCounter,
+    GCounterWorkload,
     GSet,
     Kafka,
     LinKV,

@@ -10,13 +10,13 @@ from labkit.check import History
 from labkit.maelstrom.client import Client
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.protocol import Body
-from labkit.maelstrom.verdict import Verdict
+from labkit.maelstrom.verdict import CheckReport
 
 DEFAULT_TIMEOUT = 5.0  # Seconds that a client waits for a reply.
 
 
 @dataclass
-class Op:
+class PlannedOp:
     """An operation to execute. `f` is its name, and `final` marks those after recovery."""
 
     f: str
@@ -26,7 +26,7 @@ class Op:
 
 
 @dataclass
-class Worker:
+class OperationSource:
     """A source of operations that always talks to the same node.
 
     After an operation whose outcome is unknown, the worker gets a new client and an empty `state`.
@@ -67,11 +67,11 @@ class Workload:
         """Return the request that a node must answer before the first operation, if any."""
         return None
 
-    def next(self, worker: Worker) -> Op:
+    def next(self, worker: OperationSource) -> PlannedOp:
         """Generate a worker's next operation."""
         raise NotImplementedError
 
-    async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def run(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         """Execute an operation, and return the fields to add to its completion in the history.
 
         Raises:
@@ -80,10 +80,10 @@ class Workload:
         """
         raise NotImplementedError
 
-    async def final(self, worker: Worker) -> AsyncIterator[Op]:
+    async def final(self, worker: OperationSource) -> AsyncIterator[PlannedOp]:
         """Generate a worker's operations after recovery. The default is one read."""
-        yield Op("read", final=True)
+        yield PlannedOp("read", final=True)
 
-    def check(self, history: History) -> Verdict:
+    def check(self, history: History) -> CheckReport:
         """Check the history of a finished test."""
         raise NotImplementedError

@@ -10,8 +10,8 @@ from labkit.maelstrom.checks.sets import check_set
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.protocol import Body
 from labkit.maelstrom.topology import neighbours
-from labkit.maelstrom.verdict import Verdict
-from labkit.maelstrom.workloads.base import Op, Worker, Workload
+from labkit.maelstrom.verdict import CheckReport
+from labkit.maelstrom.workloads.base import OperationSource, PlannedOp, Workload
 
 
 class GSet(Workload):
@@ -28,19 +28,19 @@ class GSet(Workload):
         super().__init__(options)
         self._elements = itertools.count()
 
-    def next(self, worker: Worker) -> Op:
+    def next(self, worker: OperationSource) -> PlannedOp:
         if self.rng.random() < 0.5:
-            return Op("read")
-        return Op(self.add_type, next(self._elements))
+            return PlannedOp("read")
+        return PlannedOp(self.add_type, next(self._elements))
 
-    async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def run(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         if op.f == self.add_type:
             await worker.request({"type": self.add_type, self.element_field: op.value})
             return {}
         reply = await worker.request({"type": "read"}, fields={self.read_field: list})
         return {"value": reply[self.read_field]}
 
-    def check(self, history: History) -> Verdict:
+    def check(self, history: History) -> CheckReport:
         return check_set(history, add=self.add_type, noun=self.element_field)
 
 

@@ -6,8 +6,8 @@ from typing import Any
 
 from labkit.check import History
 from labkit.maelstrom.checks.counters import check_counter
-from labkit.maelstrom.verdict import Verdict
-from labkit.maelstrom.workloads.base import Op, Worker, Workload
+from labkit.maelstrom.verdict import CheckReport
+from labkit.maelstrom.workloads.base import OperationSource, PlannedOp, Workload
 
 
 class PNCounter(Workload):
@@ -19,23 +19,23 @@ class PNCounter(Workload):
     min_delta = -5
     max_delta = 4
 
-    def next(self, worker: Worker) -> Op:
+    def next(self, worker: OperationSource) -> PlannedOp:
         if self.rng.random() < 0.5:
-            return Op("read")
-        return Op("add", self.rng.randint(self.min_delta, self.max_delta))
+            return PlannedOp("read")
+        return PlannedOp("add", self.rng.randint(self.min_delta, self.max_delta))
 
-    async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def run(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         if op.f == "add":
             await worker.request({"type": "add", "delta": op.value})
             return {}
         reply = await worker.request({"type": "read"}, fields={"value": int})
         return {"value": reply["value"]}
 
-    def check(self, history: History) -> Verdict:
+    def check(self, history: History) -> CheckReport:
         return check_counter(history)
 
 
-class GCounter(PNCounter):
+class GCounterWorkload(PNCounter):
     """A counter that only grows."""
 
     name = "g-counter"

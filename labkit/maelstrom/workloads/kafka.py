@@ -12,8 +12,8 @@ from labkit.maelstrom.checks.logs import check_logs
 from labkit.maelstrom.client import BadAnswer, OperationError
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.protocol import excerpt, is_integer
-from labkit.maelstrom.verdict import Verdict
-from labkit.maelstrom.workloads.base import Op, Worker, Workload
+from labkit.maelstrom.verdict import CheckReport
+from labkit.maelstrom.workloads.base import OperationSource, PlannedOp, Workload
 
 DEFAULT_KEY_COUNT = 4
 DEFAULT_WRITES_PER_KEY = 1024
@@ -48,18 +48,18 @@ class Kafka(Workload):
         # For each key, the highest offset that any client has sent to or polled.
         self._highest_offsets: dict[str, int] = {}
 
-    def next(self, worker: Worker) -> Op:
+    def next(self, worker: OperationSource) -> PlannedOp:
         draw = self.rng.random()
         if draw < CRASH_PROBABILITY:
-            return Op("crash")
+            return PlannedOp("crash")
         if draw < CRASH_PROBABILITY + ASSIGN_PROBABILITY or "offsets" not in worker.state:
             key_count = self.rng.randint(1, len(self._active_keys))
-            return Op("assign", sorted(self.rng.sample(self._active_keys, key_count)))
+            return PlannedOp("assign", sorted(self.rng.sample(self._active_keys, key_count)))
         if self.rng.random() < 0.5:
-            return Op("poll")
+            return PlannedOp("poll")
         return self._next_send()
 
-    def _next_send(self) -> Op:
+    def _next_send(self) -> PlannedOp:
         """Generate a send to a random key, and replace that key if its log is full."""
         index = self.rng.randrange(len(self._active_keys))
         key = self._active_keys[index]
@@ -68,9 +68,9 @@ class Kafka(Workload):
             new_key = str(len(self._all_keys))
             self._active_keys[index] = new_key
             self._all_keys.append(new_key)
-        return Op("send", value=self._send_counts[key], key=key)
+        return PlannedOp("send", value=self._send_counts[key], key=key)
 
-    async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def run(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         if op.f == "crash":
             raise OperationError(None, "the client was thrown away, as planned", definite=False)
         if op.f == "send":
@@ -79,13 +79,13 @@ class Kafka(Workload):
             return await self._assign(worker, op)
         return await self._poll(worker)
 
-    async def _send(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def _send(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         body = {"type": "send", "key": op.key, "msg": op.value}
         reply = await worker.request(body, fields={"offset": int})
         self._observe_offset(op.key, reply["offset"])
         return {"value": [reply["offset"], op.value]}
 
-    async def _assign(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def _assign(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         """Switch to the given keys.
 
         A key that was already assigned keeps its offset. A new one starts after the committed
@@ -111,7 +111,7 @@ class Kafka(Workload):
         }
         return {}
 
-    async def _poll(self, worker: Worker) -> dict[str, Any]:
+    async def _poll(self, worker: OperationSource) -> dict[str, Any]:
         """Poll the assigned keys, and commit the highest offset that was read of each."""
         offsets = worker.state.get("offsets", {})
         body = {"type": "poll", "offsets": dict(offsets)}
@@ -143,18 +143,18 @@ class Kafka(Workload):
     def _observe_offset(self, key: str, offset: int) -> None:
         self._highest_offsets[key] = max(self._highest_offsets.get(key, -1), offset)
 
-    async def final(self, worker: Worker) -> AsyncIterator[Op]:
+    async def final(self, worker: OperationSource) -> AsyncIterator[PlannedOp]:
         """Poll all keys from the beginning, until the end of each is reached or time is up."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + max(self.options.recovery, MIN_FINAL_POLL_TIME)
-        yield Op("assign", list(self._all_keys), final=True)
+        yield PlannedOp("assign", list(self._all_keys), final=True)
         while loop.time() < deadline:
-            yield Op("poll", final=True)
+            yield PlannedOp("poll", final=True)
             if self._has_read_everything(worker):
                 break
             await asyncio.sleep(FINAL_POLL_INTERVAL)
 
-    def _has_read_everything(self, worker: Worker) -> bool:
+    def _has_read_everything(self, worker: OperationSource) -> bool:
         offsets = worker.state.get("offsets")
         if not offsets:
             return False
@@ -163,7 +163,7 @@ class Kafka(Workload):
             for key, highest_offset in self._highest_offsets.items()
         )
 
-    def check(self, history: History) -> Verdict:
+    def check(self, history: History) -> CheckReport:
         return check_logs(history)
 
 

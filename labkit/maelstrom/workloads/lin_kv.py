@@ -9,8 +9,8 @@ from typing import Any
 from labkit.check import History
 from labkit.maelstrom.checks.consistency import check_lin_kv
 from labkit.maelstrom.options import Options
-from labkit.maelstrom.verdict import Verdict
-from labkit.maelstrom.workloads.base import Op, Worker, Workload
+from labkit.maelstrom.verdict import CheckReport
+from labkit.maelstrom.workloads.base import OperationSource, PlannedOp, Workload
 
 VALUE_COUNT = 5  # With few values, a compare-and-set often finds the one that it expects.
 # The cost of checking linearizability grows quickly with the number of operations on a key and
@@ -45,19 +45,19 @@ class LinKV(Workload):
         self._unused_keys = itertools.count()
         self._groups: dict[int, _Group] = {}
 
-    def next(self, worker: Worker) -> Op:
+    def next(self, worker: OperationSource) -> PlannedOp:
         key = self._choose_key(worker)
         kind = self.rng.choice(["read", "read", "read", "write", "cas", "cas"])
         if kind == "read":
-            return Op("read", key=key)
+            return PlannedOp("read", key=key)
         if kind == "write":
-            return Op("write", self._random_value(), key=key)
-        return Op("cas", [self._random_value(), self._random_value()], key=key)
+            return PlannedOp("write", self._random_value(), key=key)
+        return PlannedOp("cas", [self._random_value(), self._random_value()], key=key)
 
     def _random_value(self) -> int:
         return self.rng.randrange(VALUE_COUNT)
 
-    def _choose_key(self, worker: Worker) -> int:
+    def _choose_key(self, worker: OperationSource) -> int:
         """Return the key of the worker's group, after replacing it if it has reached a limit."""
         group_size = 2 * len(self.options.nodes)
         group = self._groups.setdefault(worker.number // group_size, _Group())
@@ -69,7 +69,7 @@ class LinKV(Workload):
         group.operations_left -= 1
         return group.key
 
-    async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def run(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         if op.f == "read":
             reply = await worker.request({"type": "read", "key": op.key}, fields={"value": None})
             return {"value": reply["value"]}
@@ -83,5 +83,5 @@ class LinKV(Workload):
             )
         return {}
 
-    def check(self, history: History) -> Verdict:
+    def check(self, history: History) -> CheckReport:
         return check_lin_kv(history)

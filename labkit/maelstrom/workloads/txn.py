@@ -10,8 +10,8 @@ from labkit.maelstrom.checks.consistency import check_transactions
 from labkit.maelstrom.client import BadAnswer
 from labkit.maelstrom.options import Options
 from labkit.maelstrom.protocol import canonical, excerpt
-from labkit.maelstrom.verdict import Verdict
-from labkit.maelstrom.workloads.base import Op, Worker, Workload
+from labkit.maelstrom.verdict import CheckReport
+from labkit.maelstrom.workloads.base import OperationSource, PlannedOp, Workload
 
 DEFAULT_KEY_COUNT = 10
 DEFAULT_WRITES_PER_KEY = 16
@@ -33,9 +33,9 @@ class TxnListAppend(Workload):
         self._active_keys = list(range(options.key_count or DEFAULT_KEY_COUNT))
         self._write_counts: Counter[int] = Counter()
 
-    def next(self, worker: Worker) -> Op:
+    def next(self, worker: OperationSource) -> PlannedOp:
         length = self.rng.randint(1, self.options.max_txn_length)
-        return Op("txn", [self._next_step() for _ in range(length)])
+        return PlannedOp("txn", [self._next_step() for _ in range(length)])
 
     def _next_step(self) -> list[Any]:
         """Generate a read or a write. A key that was written often enough is replaced."""
@@ -49,7 +49,7 @@ class TxnListAppend(Workload):
             self._active_keys[index] = max(self._active_keys) + 1
         return [self.write_function, key, self._write_counts[key]]
 
-    async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def run(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         reply = await worker.request({"type": "txn", "txn": op.value}, fields={"txn": list})
         mismatch = self._find_mismatch(op.value, reply["txn"])
         if mismatch is not None:
@@ -82,7 +82,7 @@ class TxnListAppend(Workload):
             return True
         return isinstance(value, list) and all(_is_scalar(item) for item in value)
 
-    def check(self, history: History) -> Verdict:
+    def check(self, history: History) -> CheckReport:
         workload = self.name.removeprefix("txn-")
         return check_transactions(history, self.options.consistency_models, workload)
 

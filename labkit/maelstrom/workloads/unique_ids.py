@@ -7,8 +7,8 @@ from typing import Any
 from labkit.check import History
 from labkit.maelstrom.history import answered, node_of
 from labkit.maelstrom.protocol import canonical, shortened
-from labkit.maelstrom.verdict import Verdict, count, listed
-from labkit.maelstrom.workloads.base import Op, Worker, Workload
+from labkit.maelstrom.verdict import CheckReport, count, listed
+from labkit.maelstrom.workloads.base import OperationSource, PlannedOp, Workload
 
 
 class UniqueIds(Workload):
@@ -16,14 +16,14 @@ class UniqueIds(Workload):
 
     name = "unique-ids"
 
-    def next(self, worker: Worker) -> Op:
-        return Op("generate")
+    def next(self, worker: OperationSource) -> PlannedOp:
+        return PlannedOp("generate")
 
-    async def run(self, worker: Worker, op: Op) -> dict[str, Any]:
+    async def run(self, worker: OperationSource, op: PlannedOp) -> dict[str, Any]:
         reply = await worker.request({"type": "generate"}, fields={"id": None})
         return {"value": reply["id"]}
 
-    def check(self, history: History) -> Verdict:
+    def check(self, history: History) -> CheckReport:
         generate_ops = answered(history, "generate")
         nodes_by_id: dict[str, list[str]] = {}
         for op in generate_ops:
@@ -41,9 +41,11 @@ class UniqueIds(Workload):
                 for id, nodes in duplicated_ids.items()
             ]
             summary = f"{count(len(duplicated_ids), 'id')} of {len(nodes_by_id):,} were not unique."
-            return Verdict(False, summary, findings, details)
+            return CheckReport(False, summary, findings, details)
         if not generate_ops:
-            return Verdict(None, "No id was given out, so nothing can be said.", details=details)
-        return Verdict(
+            return CheckReport(
+                None, "No id was given out, so nothing can be said.", details=details
+            )
+        return CheckReport(
             True, f"All {count(len(generate_ops), 'id')} were different.", details=details
         )

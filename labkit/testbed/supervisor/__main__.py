@@ -21,8 +21,8 @@ from pathlib import Path
 from typing import Any
 
 from labkit.testbed.engines.base import USER, EngineError, is_root
-from labkit.testbed.supervisor.network import Network
-from labkit.testbed.supervisor.processes import Processes
+from labkit.testbed.supervisor.network import ProxyNetwork
+from labkit.testbed.supervisor.processes import SupervisedProcesses
 
 MAX_REQUEST_BYTES = 2**24  # a request can hold a whole file
 POLL_INTERVAL = 0.2  # seconds between two checks of whether the supervisor should exit
@@ -36,8 +36,8 @@ async def serve(folder: Path, programs: list[Path], should_end: Callable[[], boo
     requests = asyncio.StreamReader(limit=MAX_REQUEST_BYTES)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)
 
-    processes = Processes(folder, programs)
-    network = Network(processes)
+    processes = SupervisedProcesses(folder, programs)
+    network = ProxyNetwork(processes)
     methods: dict[str, Callable[..., Any]] = {"folder": lambda: str(folder)}
     methods |= {name: getattr(network, name) for name in NETWORK_METHODS}
     methods |= {name: getattr(processes, name) for name in PROCESS_METHODS}

@@ -18,7 +18,7 @@ from typing import Any
 import psutil
 
 from labkit.testbed.engines.base import LOOPBACK, EngineError
-from labkit.testbed.supervisor.processes import Processes
+from labkit.testbed.supervisor.processes import SupervisedProcesses
 
 PORTS = range(20_000, 32_000)  # below the ports that the system gives to outgoing connections
 BUFFER_BYTES = 65536
@@ -26,10 +26,10 @@ BUFFER_BYTES = 65536
 Link = tuple[int, int]  # one end of a connection: its own port, and the other end's
 
 
-class Network:
+class ProxyNetwork:
     """The ports and proxies of a cluster, and its current partition."""
 
-    def __init__(self, processes: Processes):
+    def __init__(self, processes: SupervisedProcesses):
         self._processes = processes
         self._ports = iter(random.sample(PORTS, len(PORTS)))
         self._groups: list[list[str]] = []

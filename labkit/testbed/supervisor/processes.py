@@ -29,7 +29,7 @@ PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
 
 
-class Processes:
+class SupervisedProcesses:
     """Runs `programs` in `folder`.
 
     `running` holds the processes that were started for each node, but not their descendants.
