@@ -19,6 +19,7 @@ from labkit.course.kernel import INPUT_HISTORY, is_notebook
 from labkit.course.unrun_edits import record_run_times
 from labkit.display import STYLE, Card, markup
 from labkit.engine.trace import Trace
+from labkit.engine.values import is_number
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.figures.style import themed_svg
@@ -144,7 +145,7 @@ class Prediction:
         self.options = options
         self.answer = answer
         self.show = show
-        self.is_numeric = all(_is_number(value) for value in (answer, *options))
+        self.is_numeric = all(is_number(value) for value in (answer, *options))
         if not self.is_numeric and answer not in options:
             raise LabkitError(f"the answer to “{question}” is not among its options")
 
@@ -243,10 +244,6 @@ class _LivePrediction:
     def _on_reset(self) -> None:
         progress.delete(progress.Answer, self._prediction.question, self._record_key)
         self._show()
-
-
-def _is_number(value: Any) -> bool:
-    return isinstance(value, int | float) and not isinstance(value, bool)
 
 
 def _format_answer(value: Any) -> str:

@@ -16,7 +16,7 @@ from labkit.tracing.recording import (
     Sent,
     Source,
 )
-from labkit.tracing.sources import GIVEN_LABEL, HIDDEN_CODE_NOTICE, is_program_code
+from labkit.tracing.sources import GIVEN_LABEL, HIDDEN_CODE_NOTICE
 from labkit.tracing.step_list import detailed_events
 
 __all__ = [
@@ -32,6 +32,5 @@ __all__ = [
     "Source",
     "StepFinder",
     "detailed_events",
-    "is_program_code",
     "recording_of",
 ]

@@ -30,23 +30,15 @@ class StepFinder:
         n2
     """
 
-    def __init__(
-        self, recording: Recording, number: int, on_start: Callable[[Process], None] | None = None
-    ):
+    def __init__(self, recording: Recording, number: int, on_start: Callable[[Process], None]):
         self._step = recording.steps[number - 1]
-        self._on_start = on_start
+        self._on_start: Callable[[Process], None] | None = on_start
         self._trace = Trace()
         # A step is found by its first event. But wakeups that leave no event come before it with
         # the same `first_seq`, so those are counted.
         self._wakeups_left = sum(
             step.first_seq == self._step.first_seq for step in recording.steps[: number - 1]
         )
-
-    def is_next(self) -> bool:
-        """Return whether everything before the step has happened. `advance` can stop on this."""
-        if len(self._trace) == self._step.first_seq:
-            return self._wakeups_left == 0
-        return len(self._trace) > self._step.first_seq
 
     def begin_run(self, trace: Trace) -> None:
         """Implement `StepObserver`."""

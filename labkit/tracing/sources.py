@@ -47,11 +47,6 @@ class TracedFile:
             )
 
 
-def is_program_code(frame: FrameType) -> bool:
-    """Return whether a frame runs code that the learner wrote or was given."""
-    return origin_of(frame) in ("own", "given")
-
-
 def origin_of(frame: FrameType) -> Origin:
     """Return whose code a frame runs."""
     filename = frame.f_code.co_filename

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from labkit.errors import LabkitError
-from labkit.transport.frames import MAX_GREETING, FrameError, Splitter
+from labkit.transport.frames import MAX_FRAME, MAX_GREETING, FrameError, Splitter
 
 if TYPE_CHECKING:
     from labkit.transport.tcp import Endpoint
@@ -57,7 +57,7 @@ class PeerConnection(asyncio.Protocol):
                 if first_body is None:
                     return
                 self.peer = self._greet(self, first_body)
-                self._splitter.limit = self.endpoint.max_frame
+                self._splitter.limit = MAX_FRAME
                 self.greeted.set_result(None)
             complete_bodies = list(bodies)
             if complete_bodies:

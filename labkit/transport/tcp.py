@@ -33,7 +33,7 @@ from typing import Any
 
 from labkit.errors import LabkitError
 from labkit.transport.connection import CLOSE_TIMEOUT, Outgoing, PeerConnection, Refused
-from labkit.transport.frames import MAX_FRAME, VERSION, Hello, Welcome, greeting, read_greeting
+from labkit.transport.frames import VERSION, Hello, Welcome, greeting, read_greeting
 from labkit.transport.tls import Tls, names_in
 
 # These limits bound the memory that a slow or hostile party can make a node use.
@@ -67,7 +67,6 @@ class Endpoint:
         tls: The certificates. Without them, anyone who reaches the port can claim any id.
         loop: The asyncio loop; by default the running one.
         queue_limit: The most bytes that may wait for one peer.
-        max_frame: The most bytes in a frame that arrives.
     """
 
     def __init__(
@@ -80,7 +79,6 @@ class Endpoint:
         tls: Tls | None = None,
         loop: asyncio.AbstractEventLoop | None = None,
         queue_limit: int = QUEUE_LIMIT,
-        max_frame: int = MAX_FRAME,
     ):
         self.id = id
         self.addresses = peers
@@ -89,7 +87,6 @@ class Endpoint:
         self.dropped = dropped
         self.loop = loop or asyncio.get_running_loop()
         self.queue_limit = queue_limit
-        self.max_frame = max_frame
         self.queues = {peer: Outgoing(self, peer) for peer in peers if peer != id}
         self.connections: set[PeerConnection] = set()
         self.address: Address | None = None

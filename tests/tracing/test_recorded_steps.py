@@ -228,15 +228,13 @@ def test_a_trace_alone_gives_the_steps_without_code():
 
 
 @pytest.mark.parametrize("number", [3, 4, 5, 6])
-def test_a_finder_stops_before_its_step_and_is_called_at_its_start(number):
+def test_a_finder_is_called_at_the_start_of_its_step(number):
     recording = record_run(Caller, size=2)
     starts = []
     finder = StepFinder(recording, number, lambda process: starts.append(process.loop.now))
     cluster = Cluster(Caller, size=2)
     cluster.observe(finder)
 
-    cluster.advance(5.0, stop=finder.is_next)
-    assert (cluster.now, starts) == (recording.steps[number - 2].time, [])
     cluster.advance(5.0)
     assert starts == [recording.steps[number - 1].time]
 
