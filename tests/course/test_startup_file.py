@@ -32,17 +32,17 @@ def environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, st
     monkeypatch.setattr(os, "environ", variables)
     monkeypatch.setattr(LabApp, "launch_instance", lambda arguments: None)
     monkeypatch.chdir(scaffold.new_course(tmp_path / "source").root)
-    labkit("start", tmp_path / "work")
-    labkit("start", tmp_path / "work")  # as in a terminal of the first JupyterLab
+    labkit("start")
+    labkit("start")  # as in a terminal of the first JupyterLab
     return variables
 
 
-def test_a_kernel_explains_errors_and_keeps_the_users_configuration(environment, tmp_path) -> None:
+def test_a_kernel_explains_errors_and_keeps_the_users_configuration(environment) -> None:
     code = (
         "assert get_ipython().custom_exceptions\n"
         "assert (from_variable, from_profile, from_config) == (1, 2, 3)"
     )
-    with run_kernel(env=environment, cwd=tmp_path / "work") as kernel:
+    with run_kernel(env=environment, cwd="labkit-work") as kernel:
         reply = kernel.execute_interactive(code)["content"]
     assert reply["status"] == "ok", reply
 
