@@ -16,11 +16,11 @@ def _run_user_startup() -> None:
     import sys
     from pathlib import Path
 
+    own_file = Path(os.environ.pop("PYTHONSTARTUP", ""))
     # IPython puts this file's folder first, where its modules would hide the user's.
-    if sys.path[:1] == [str(Path(__file__).parent)]:
+    if sys.path[:1] == [str(own_file.parent)]:
         del sys.path[0]
 
-    os.environ.pop("PYTHONSTARTUP", None)
     user_startup = os.environ.pop(USER_STARTUP_VARIABLE, "")
     if not user_startup:
         return
