@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Protocol
 
+from labkit.engine.kinds import EventKind
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Network
 from labkit.errors import LabkitError, RemoteError
@@ -184,7 +185,7 @@ class Client:
             raise RemoteError(operation.reply.code, operation.reply.text)
         return operation.reply
 
-    def _record(self, operation: Operation, kind: str, data: Any) -> None:
+    def _record(self, operation: Operation, kind: EventKind, data: Any) -> None:
         self._cluster.network.record(
             (self._cluster.now, kind, self.id, operation.to, operation.number, None, data)
         )

@@ -11,14 +11,13 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from labkit.authoring.challenge import MESSAGE_CONTROLS, Challenge
+from labkit.authoring.challenge import Challenge
 from labkit.cluster import Cluster
+from labkit.engine.kinds import FAULTS, MESSAGE_ACTIONS, controls_for
 from labkit.engine.message_faults import in_flight
 from labkit.engine.tracebacks import program_stack
 from labkit.errors import LabkitError
 
-# The controls that offer a fault, for the faults that are not named like their control.
-_OFFERED_BY = {"resume": ("pause",), "heal": ("partition", "link")}
 # The options that the view's controls can give to a fault. The other faults have none.
 _OFFERED_OPTIONS = {
     "link": ("cut", "one_way"),
@@ -393,14 +392,14 @@ class Attempt:
     def _inject(self, move: Move) -> None:
         self._check_offered(move)
         args = move.args
-        if move.verb in MESSAGE_CONTROLS:
+        if move.verb in MESSAGE_ACTIONS:
             args = self._address_of(*args)
         getattr(self.cluster, move.verb)(*args, **move.options)
         self.moves.append(move)
 
     def _check_offered(self, move: Move) -> None:
         challenge = self.challenge
-        controls = _OFFERED_BY.get(move.verb, (move.verb,))
+        controls = controls_for(move.verb) if move.verb in FAULTS else [move.verb]
         if not any(control in challenge.controls for control in controls):
             challenge.refuse(f"it does not offer the control {controls[0]!r}")
         for option in move.options:

@@ -8,13 +8,12 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 from labkit.cluster import Cluster
+from labkit.engine.kinds import FAULTS
 from labkit.errors import LabkitError
 from labkit.view.director import Focus
 from labkit.view.views import DEFAULT_VIEWS, chosen
 
-NODE_CONTROLS = ("crash", "restart", "pause", "slow", "clock")
-MESSAGE_CONTROLS = ("drop", "delay", "duplicate", "deliver")
-CONTROLS = (*NODE_CONTROLS, "partition", "link", *MESSAGE_CONTROLS)
+CONTROLS = tuple(action for action, row in FAULTS.items() if row.verb)
 
 # More sliders than this do not fit in one row on a laptop's screen.
 MAX_PARAMETERS = 3

@@ -9,18 +9,24 @@ from typing import Any
 
 from labkit.check.pairing import NEMESIS
 from labkit.engine.descriptions import brief, sides
+from labkit.engine.kinds import FAULT_BY_EVENT, FAULTS, HEALED_SETTINGS, EventKind
 from labkit.engine.trace import Event
 
-# The kind of fault that an event begins or ends, by the event's `f`. In addition, "start-X" begins
-# a fault of the kind X, and "stop-X" ends it.
-_FAULT_BEGUN_BY = {
-    "partition": "partition",
-    "cut": "partition",
-    "crash": "crash",
-    "kill": "crash",
-    "pause": "pause",
+# The events that begin a period in a simulated run, each with the event that ends it.
+_ENDING_KINDS = {
+    kind: FAULTS[row.repair].event
+    for kind, row in FAULT_BY_EVENT.items()
+    if row.repair and not FAULTS[row.repair].settings
 }
-_FAULT_ENDED_BY = {"heal": "partition", "restart": "crash", "resume": "pause", "stop": "fault"}
+# The `f` of the event that ends each kind of fault. "stop" is Jepsen's.
+_REPAIRS: dict[str, str] = {
+    kind: "restart" if ending == "start" else ending for kind, ending in _ENDING_KINDS.items()
+}
+_REPAIRS |= dict.fromkeys(HEALED_SETTINGS, "heal") | {"fault": "stop"}
+# The kind of fault that an event begins, by the event's `f`. In addition, "start-X" begins a fault
+# of the kind X, and "stop-X" ends it.
+_FAULT_BEGUN_BY: dict[str, str] = {kind: kind for kind in _ENDING_KINDS}
+_FAULT_BEGUN_BY |= {"cut": "partition", "kill": "crash"}
 # How a label describes the nodes that a kind of fault affects.
 _NODE_CONDITIONS = {"partition": "cut off", "crash": "down", "pause": "paused"}
 # Jepsen uses these values to select the targets of a fault without naming the nodes.
@@ -28,7 +34,7 @@ _NODE_SELECTORS = ("all", "one", "primaries")
 _MAX_TARGET_LENGTH = 40
 
 # The kinds of trace event that can appear in a history as events of the nemesis.
-TRACE_KINDS = ("partition", "heal", "link", "crash", "start", "pause", "resume")
+TRACE_KINDS = frozenset[EventKind]({"link", *_ENDING_KINDS, *_ENDING_KINDS.values()})
 
 
 @dataclass
@@ -75,19 +81,19 @@ def fault_periods(events: list[dict[str, Any]]) -> list[FaultPeriod]:
     # Jepsen uses "start" in two ways: to restart killed nodes, or to begin what "stop" ends.
     if any(event["process"] in NEMESIS and event.get("f") == "kill" for event in events):
         fault_begun_by = _FAULT_BEGUN_BY
-        fault_ended_by = _FAULT_ENDED_BY | {"start": "crash"}
+        repairs = [*_REPAIRS.items(), ("crash", "start")]
     else:
         fault_begun_by = _FAULT_BEGUN_BY | {"start": "fault"}
-        fault_ended_by = _FAULT_ENDED_BY
+        repairs = list(_REPAIRS.items())
 
     periods: list[FaultPeriod] = []
     active_faults: dict[tuple[str, str], FaultPeriod] = {}  # by kind and target
     for index, f, event in _nemesis_actions(events):
         target = _describe_target(event.get("value"))
-        kind = fault_begun_by.get(f) or fault_ended_by.get(f) or re.sub("^(start|stop)-", "", f)
-        if f in fault_ended_by or f.startswith("stop-"):
-            repaired_kinds = (kind, "cut", "clog") if f == "heal" else (kind,)
-            _end_faults(active_faults, repaired_kinds, target, index)
+        kind = fault_begun_by.get(f) or re.sub("^(start|stop)-", "", f)
+        repaired_kinds = tuple(repaired for repaired, repair in repairs if repair == f)
+        if repaired_kinds or f.startswith("stop-"):
+            _end_faults(active_faults, repaired_kinds or (kind,), target, index)
             continue
 
         label = str(event.get("label") or _default_label(kind, target))

@@ -10,6 +10,7 @@ from labkit.check.explain import conflicting_operations
 from labkit.check.linearizability import Linearizability
 from labkit.check.operation import Op
 from labkit.check.verdict import Verdict
+from labkit.engine.kinds import EventKind
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.engine.violation import Evidence
@@ -73,7 +74,7 @@ def _involved_operations(verdict: Any) -> list[Op]:
     return sorted(operations, key=lambda op: op.end or 0.0, reverse=True)
 
 
-def _event_at(events: Iterable[Event], time: float | None, kind: str) -> Event | None:
+def _event_at(events: Iterable[Event], time: float | None, kind: EventKind) -> Event | None:
     """Return a client's event of this kind at a time, or else a node's last event at that time."""
     candidates = [event for event in events if event.time == time]
     of_kind = [event for event in candidates if event.kind == kind]

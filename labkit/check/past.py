@@ -9,7 +9,7 @@ from typing import Any, Literal, NamedTuple
 
 from labkit.check.evidence import cite
 from labkit.check.names import Kind, check_kind, is_of_kind, mention
-from labkit.check.stability import FAULTS, StablePeriod
+from labkit.check.stability import StablePeriod
 from labkit.check.steps import (
     Attributes,
     Call,
@@ -22,6 +22,7 @@ from labkit.check.steps import (
     read_steps,
 )
 from labkit.engine import signatures
+from labkit.engine.kinds import FAULT_KINDS, MESSAGE_FAULT_KINDS
 from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -380,9 +381,9 @@ class PastBuilder(Past):
             self._last_calls[node].question = event.data
         elif kind == "deliver":
             self._last_deliveries[node] = event.data
-        elif kind in FAULTS:
+        elif kind in FAULT_KINDS:
             self._add_fault(node, event)
-        elif kind in ("retime", "duplicate") or (kind == "drop" and event.data.dropped == "fault"):
+        elif kind in MESSAGE_FAULT_KINDS and (kind != "drop" or event.data.dropped == "fault"):
             self.faults.append(event)
         return self.period.apply(event)
 

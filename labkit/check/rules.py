@@ -39,8 +39,8 @@ from labkit.check.names import (
 )
 from labkit.check.past import Deadline, Past, PastBuilder
 from labkit.check.runner import collector_paused
-from labkit.check.stability import FAULTS
 from labkit.check.steps import Call, Step, read_steps
+from labkit.engine.kinds import FAULT_KINDS
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError, Undecided
@@ -279,8 +279,8 @@ def _check_key(trigger: str, key: Any, user: str) -> None:
         if not (isinstance(key, int | float) and key >= 0):
             raise LabkitError(f"{user} got {key!r}: pass a number of seconds")
     elif trigger == "fault":
-        if not (isinstance(key, str) and key in FAULTS):
-            advice = _ADVICE_BY_FAULT.get(str(key)) or suggestion(str(key), FAULTS)
+        if not (isinstance(key, str) and key in FAULT_KINDS):
+            advice = _ADVICE_BY_FAULT.get(str(key)) or suggestion(str(key), FAULT_KINDS)
             raise LabkitError(f"{user} got {key!r}, which is not a kind of fault event. {advice}")
     elif trigger == "change":
         if not isinstance(key, str) or key.startswith("_"):
@@ -559,7 +559,7 @@ class _Pass:
         if event.kind in _CALL_TRIGGERS:
             argument = self._past.last_call(str(event.node))
             handlers = self._message_handlers(_CALL_TRIGGERS[event.kind], argument.kind)
-        elif event.kind in FAULTS:
+        elif event.kind in FAULT_KINDS:
             argument = event
             handlers = self._matching_handlers("fault", event.kind)
         else:

@@ -8,39 +8,47 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from itertools import product
-from typing import Any
+from typing import Any, NamedTuple
 
 from labkit.check.steps import Envelope
+from labkit.engine.kinds import (
+    EVENTS,
+    FAULT_BY_EVENT,
+    FAULT_KINDS,
+    FAULTS,
+    HEALED_SETTINGS,
+    LINK_SCOPE,
+    LINK_SETTINGS,
+    EventKind,
+)
 from labkit.engine.state import Event
 
 # The highest latency of a default link, in virtual seconds. A higher one counts as a fault.
 MAX_NORMAL_LATENCY = 0.025
-# The kinds of event that record a fault or a repair.
-FAULTS = frozenset(
-    {
-        "crash",
-        "pause",
-        "resume",
-        "slow",
-        "faulty",
-        "partition",
-        "heal",
-        "link",
-        "clock",
-        "damage",
-        "add",
-        "remove",
-    }
-)
-
-# The settings of a link that do not make the network unstable.
-_HARMLESS_LINK_SETTINGS = ("duplicate", "burst", "checksum", "queue", "one_way", "clients")
-# The settings in "slow" and "faulty" events that make the network unstable, unless they are zero,
-# false or None.
-_HARMFUL_NODE_SETTINGS = {"seconds", "latency", "full", "lost", "misdirect", "rot"}
 _ANY_CLIENT = "*"  # stands for all clients as the endpoint of a link
 
 _Link = tuple[str, str]  # (sender, receiver)
+
+
+class _Disturbance(NamedTuple):
+    """A fault that is in effect: the kind, node and peer of its event, and perhaps a setting."""
+
+    kind: EventKind
+    ends: tuple[str | None, str | None]
+    setting: str = ""
+
+    def is_ended_by(self, event: Event) -> bool:
+        """Return whether an event repairs this fault. A setting lasts until it is set again."""
+        repair = FAULT_BY_EVENT[self.kind].repair
+        if repair is None or self.setting:
+            return False
+        is_everywhere = event.node is None and event.peer is None
+        if not is_everywhere and (event.node, event.peer) != self.ends:
+            return False
+        if EVENTS[self.kind].paused and EVENTS[event.kind].paused is False:
+            return True
+        # A restart repairs by the crash with which it begins.
+        return event.kind == ("crash" if repair == "restart" else FAULTS[repair].event)
 
 
 class StablePeriod:
@@ -51,7 +59,7 @@ class StablePeriod:
     - no link loses, holds, corrupts or delays messages;
     - no message that a fault held back is in flight;
     - no partition is one-way;
-    - no node is paused, slow or on a faulty disk.
+    - no other fault that `disturbs` is in effect, such as a pause or a full disk.
 
     Nodes may be down or partitioned. Every fault, repair and boot begins a new period. A message
     that was sent on a slow link may still arrive after the link's repair.
@@ -69,12 +77,11 @@ class StablePeriod:
         self.delayed_messages: set[Envelope] = set()
         self._nodes = tuple(nodes)
         self._faulty_links: dict[str, set[_Link]] = {}  # by the name of the harmful setting
-        # All other active faults, as (node, name). The node is None for a one-way partition.
-        self._active_faults: set[tuple[str | None, str]] = set()
+        self._active_faults: set[_Disturbance] = set()  # all others
 
     def apply(self, event: Event) -> bool:
         """Process an event outside any step, and return whether it ends the current period."""
-        if event.kind in FAULTS:
+        if event.kind in FAULT_KINDS:
             self._apply_fault(event)
         elif not self._apply_message_event(event):
             return False
@@ -102,30 +109,34 @@ class StablePeriod:
         if event.kind in ("deliver", "drop") and envelope in self.delayed_messages:
             self.delayed_messages.remove(envelope)
             return True
-        return event.kind == "drop" and envelope.dropped in ("fault", "loss")
+        if event.kind == "drop":
+            return envelope.dropped in ("fault", "loss")
+        return event.kind in FAULT_BY_EVENT and FAULT_BY_EVENT[event.kind].disturbs
 
     def _apply_fault(self, event: Event) -> None:
-        kind = event.kind
-        if kind == "link":
+        self._active_faults -= {fault for fault in self._active_faults if fault.is_ended_by(event)}
+        if event.kind == "link":
             self._apply_link_settings(event.node, event.peer, event.data)
-        elif kind in ("partition", "heal"):
-            self.groups = event.data or []
+        elif event.kind == "partition":
+            self.groups = event.data
             is_one_way = bool(event.id)
-            self._set_fault(None, "one-way", active=is_one_way)
-            if kind == "heal":
-                self._faulty_links.pop("cut", None)
-                self._faulty_links.pop("clog", None)
-        elif kind in ("pause", "resume", "crash"):
-            self._set_fault(event.node, "pause", active=kind == "pause")
-        elif kind in ("slow", "faulty"):
-            for name in event.data.keys() & _HARMFUL_NODE_SETTINGS:
-                self._set_fault(event.node, name, active=bool(event.data[name]))
+            self._set_fault(event, active=is_one_way)
+        elif event.kind == "heal":
+            self.groups = []
+            for name in HEALED_SETTINGS:
+                self._faulty_links.pop(name, None)
+        elif row := FAULT_BY_EVENT.get(event.kind):
+            self._set_fault(event, active=row.disturbs)
+            for name, setting in row.settings.items():
+                if setting.disturbs and name in event.data:
+                    self._set_fault(event, name, active=setting.is_active(event.data[name]))
 
-    def _set_fault(self, node: str | None, name: str, *, active: bool) -> None:
+    def _set_fault(self, event: Event, setting: str = "", *, active: bool) -> None:
+        fault = _Disturbance(kind=event.kind, ends=(event.node, event.peer), setting=setting)
         if active:
-            self._active_faults.add((node, name))
+            self._active_faults.add(fault)
         else:
-            self._active_faults.discard((node, name))
+            self._active_faults.discard(fault)
 
     def _apply_link_settings(
         self, sender: str | None, receiver: str | None, settings: dict[str, Any]
@@ -157,10 +168,12 @@ class StablePeriod:
 
 def _is_harmful(setting: str, value: Any) -> bool:
     """Return whether a link with this value of a setting makes the network unstable."""
-    if setting in _HARMLESS_LINK_SETTINGS:
+    if setting in LINK_SCOPE:
         return False
+    if setting not in LINK_SETTINGS:
+        return bool(value)  # A schedule or priorities decide when messages arrive.
     if setting != "latency":
-        return bool(value)
+        return LINK_SETTINGS[setting].disturbs and LINK_SETTINGS[setting].is_active(value)
 
     highest_latency = value[-1] if isinstance(value, list) else value
     if isinstance(highest_latency, int | float):

@@ -15,6 +15,13 @@ from typing import Any
 import msgspec
 
 from labkit.check.names import mention
+from labkit.engine.kinds import (
+    EFFECT_KINDS,
+    MESSAGE_KINDS,
+    SENDING_KINDS,
+    SIDE_EFFECT_KINDS,
+    EventKind,
+)
 from labkit.engine.state import Event
 from labkit.engine.trace import WIDTH, Trace
 from labkit.engine.values import plain
@@ -22,13 +29,9 @@ from labkit.engine.values import plain
 _encode = msgspec.msgpack.Encoder().encode
 
 # The kinds of event that begin a step, each with the step's `cause`.
-_CAUSES = {"start": "boot", "deliver": "message", "timer": "timer"}
-# The kinds of event that record what a node does during a step.
-_EFFECTS = frozenset({"send", "set", "cancel", "disk", "state", "note", "error"})
-# What the network and the disk can do to a node's messages and writes in the middle of its step.
-_SIDE_EFFECTS = frozenset({"drop", "duplicate", "corrupt", "damage"})
-# The kinds of event that concern one message in the network.
-_MESSAGE_EVENTS = frozenset({"send", "duplicate", "deliver", "drop", "corrupt", "retime"})
+_CAUSES: dict[EventKind, str] = {"start": "boot", "deliver": "message", "timer": "timer"}
+# The events that are yielded with their envelope. A "wait" keeps its reason.
+_MESSAGE_EVENTS = MESSAGE_KINDS - {"wait"}
 
 
 def encoded_size(value: Any) -> int:
@@ -314,6 +317,7 @@ class StepReader:
         envelopes = self._envelopes
         attributes = self._attributes
 
+        kind: EventKind
         step: Step | None = None  # the step being read
         has_state = False  # whether its "state" event has been read; then only timers are set
         side_effects: list[Event] = []  # the network and disk events to yield after that step
@@ -327,14 +331,14 @@ class StepReader:
                 # End the current step, unless this event belongs to it or occurs in its middle.
                 if step is not None:
                     same_node_and_time = node == step.node and time == step.time
-                    may_follow = kind == "set" if has_state else kind in _EFFECTS
+                    may_follow = kind == "set" if has_state else kind in EFFECT_KINDS
                     if not (same_node_and_time and may_follow):
                         if kind == "damage" and data["how"] == "rotten":
                             if same_node_and_time:
                                 # Rot is recorded during a boot, but the node already sees it.
                                 yield Event(seq, *record)
                                 continue
-                        elif kind in _SIDE_EFFECTS and time == step.time and not has_state:
+                        elif kind in SIDE_EFFECT_KINDS and time == step.time and not has_state:
                             side_effects.append(_attach_envelope(Event(seq, *record), envelopes))
                             continue
 
@@ -347,7 +351,7 @@ class StepReader:
 
                 # Begin a new step, unless this is a fault, or a client's or the network's event.
                 if step is None:
-                    if node not in nodes or not (kind in _EFFECTS or kind in _CAUSES):
+                    if node not in nodes or not (kind in EFFECT_KINDS or kind in _CAUSES):
                         yield _attach_envelope(Event(seq, *record), envelopes)
                         continue
                     cause = _CAUSES.get(kind, "wakeup")
@@ -431,7 +435,7 @@ def _attach_envelope(event: Event, envelopes: dict[Any, Envelope]) -> Event:
         envelopes[event.id].delivered = event.time
     elif kind == "drop":
         envelopes[event.id].dropped = event.data
-    elif kind == "corrupt":
+    elif kind in SENDING_KINDS:  # The network has altered the message.
         envelopes[event.id].uncorrupted = envelopes[event.id].message
         envelopes[event.id].message = event.data
     return event._replace(data=envelopes[event.id])

@@ -9,7 +9,7 @@ import click
 
 from labkit import Trace
 from labkit.engine.descriptions import describe
-from labkit.engine.faults import KINDS
+from labkit.engine.kinds import EVENTS, EventKind
 from labkit.errors import LabkitError
 from labkit.view.director import transcript
 from labkit.view.reprs import trace_text
@@ -41,7 +41,7 @@ BAD_INPUT = 3  # the exit status if a file cannot be read or written
     "--kind",
     "kinds",
     multiple=True,
-    type=click.Choice(sorted(set(KINDS) - {"write"})),
+    type=click.Choice(sorted(EVENTS)),
     metavar="KIND",
     help="With --events: only events of this kind. Repeatable.",
 )
@@ -54,7 +54,7 @@ def trace(
     story: bool,
     events: bool,
     node: str | None,
-    kinds: tuple[str, ...],
+    kinds: tuple[EventKind, ...],
 ) -> None:
     """Look at the run that `trace.save("run.json")` wrote to FILE, or write it in another form.
 
@@ -95,7 +95,7 @@ def _export_run(run: Trace, target: Path, views: str | None, at: float | None) -
 
 
 def _print_events(
-    run: Trace, node: str | None, kinds: tuple[str, ...], until: float | None
+    run: Trace, node: str | None, kinds: tuple[EventKind, ...], until: float | None
 ) -> None:
     clients = dict.fromkeys(event.node for event in run.select("invoke") if event.node)
     ids = [*run.nodes, *clients]

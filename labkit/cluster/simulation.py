@@ -18,6 +18,7 @@ from labkit.cluster.origin import Origin
 from labkit.engine import fault_effects
 from labkit.engine.faults import Fault, Faults
 from labkit.engine.faulty_disk import FaultyStore
+from labkit.engine.kinds import FAULTS, NODE_ACTIONS, EventKind
 from labkit.engine.latency import DEFAULT, Latency
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.network import Machine, Network
@@ -288,7 +289,7 @@ class Cluster(FaultInjection, display.Displayable):
 
     def _record(
         self,
-        kind: str,
+        kind: EventKind,
         node: str | None,
         *,
         peer: str | None = None,
@@ -353,7 +354,7 @@ class Cluster(FaultInjection, display.Displayable):
         if faults:
             self._log_input("inject", faults)
         for fault in faults:
-            if fault.action == "redeliver":
+            if FAULTS[fault.action].target == "past message":
                 self.network.keep_messages()
             if fault.time == 0:
                 self._activate_fault(fault)
@@ -441,8 +442,8 @@ class Cluster(FaultInjection, display.Displayable):
             self._triggers.arm(fault)
 
     def _apply_fault(self, fault: Fault) -> None:
-        has_absent_target = any(id not in self.ids for id in fault.nodes)
-        if has_absent_target and fault.action not in ("add", "partition", "prioritize"):
+        has_absent_target = fault.action in NODE_ACTIONS and fault.args[0] not in self.ids
+        if has_absent_target and fault.action != "add":
             return  # The node was removed, or has not joined yet.
 
         machines = self.network.machines

@@ -9,8 +9,9 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from labkit.authoring.attempt import Attempt, Move
-from labkit.authoring.challenge import MESSAGE_CONTROLS, NODE_CONTROLS, Challenge
+from labkit.authoring.challenge import Challenge
 from labkit.course import progress
+from labkit.engine.kinds import MESSAGE_ACTIONS, NODE_ACTIONS
 from labkit.engine.quiet import quietly
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
@@ -309,10 +310,10 @@ def _time_of(wanted: Move, trace: Trace) -> float:
     instant = unshown[0].time
     just_before = math.nextafter(instant, -math.inf)
     shown = trace[trace.count(just_before) : wanted.event_count]
-    if wanted.verb in NODE_CONTROLS:
+    if wanted.verb in NODE_ACTIONS:
         pending_nodes = {event.node for event in unshown} - {event.node for event in shown}
         return just_before if wanted.args[0] in pending_nodes else instant
-    if wanted.verb in MESSAGE_CONTROLS:
+    if wanted.verb in MESSAGE_ACTIONS:
         arrivals = [event.id for event in unshown if event.kind in ("deliver", "drop", "wait")]
         return just_before if wanted.args[0] in arrivals else instant
     return instant

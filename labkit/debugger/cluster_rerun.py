@@ -13,8 +13,9 @@ from labkit.cluster.forking import UNLIMITED_STEPS, Input, repeat_input
 from labkit.debugger.rerun import Intervention, Option, Rerun
 from labkit.engine.descriptions import brief
 from labkit.engine.envelope import Envelope
-from labkit.engine.faults import MESSAGE_ACTIONS, Fault
+from labkit.engine.faults import Fault
 from labkit.engine.futures import Waiter
+from labkit.engine.kinds import MESSAGE_ACTIONS
 from labkit.engine.loop import Entry, Handle
 from labkit.engine.message_faults import PendingDelivery, in_flight
 from labkit.engine.process import Process

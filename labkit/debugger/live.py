@@ -18,6 +18,7 @@ from labkit.debugger.rerun import Intervention, Move, Rerun
 from labkit.debugger.session import Session
 from labkit.debugger.status import MAX_LISTED_OPTIONS, due_text, status_of
 from labkit.display import Card
+from labkit.engine.kinds import Action
 from labkit.engine.quiet import quietly
 from labkit.engine.trace import Trace
 from labkit.explore.counterexample import Counterexample
@@ -46,7 +47,7 @@ class RerunBranches(Branches):
     """The runs of a session's view. Each `Branch.cluster` is a `Rerun`."""
 
     def strike(
-        self, run_number: int, action: str, args: list[Any], options: dict[str, Any]
+        self, run_number: int, action: Action, args: list[Any], options: dict[str, Any]
     ) -> None:
         """Inject a fault into a run now. For a fault of one message, `args` holds its id."""
         _strike(self[run_number].cluster, action, args, options)
@@ -56,7 +57,7 @@ class RerunBranches(Branches):
         run_number: int,
         time: float,
         count: int,
-        action: str,
+        action: Action,
         args: list[Any],
         options: dict[str, Any],
     ) -> int:
@@ -109,7 +110,7 @@ class RerunBranches(Branches):
         return len(self) - 1
 
 
-def _strike(rerun: Rerun, action: str, args: list[Any], options: dict[str, Any]) -> None:
+def _strike(rerun: Rerun, action: Action, args: list[Any], options: dict[str, Any]) -> None:
     check_action(action)
     rerun.intervene(Intervention(action, tuple(args), options_from_json(options)))
     if action == "deliver":

@@ -11,7 +11,7 @@ from labkit.check import Violation
 from labkit.debugger.case import Case
 from labkit.debugger.rerun import Intervention, Option, Rerun
 from labkit.debugger.status import Options, status_of
-from labkit.engine.faults import ACTIONS
+from labkit.engine.kinds import FAULTS
 from labkit.engine.trace import Trace
 from labkit.engine.values import is_number
 from labkit.errors import LabkitError
@@ -230,12 +230,12 @@ class Session:
         return self._intervene("invoke", client, to, msg, timeout=timeout)
 
     def __getattr__(self, name: str) -> Callable[..., Session]:
-        if name not in ACTIONS:
+        if name not in FAULTS:
             raise AttributeError(f"a session has no attribute {name!r}: see help(session)")
         return partial(self._intervene, name)
 
     def __dir__(self) -> Iterable[str]:
-        return [*super().__dir__(), *ACTIONS]
+        return [*super().__dir__(), *FAULTS]
 
     def _intervene(self, action: str, /, *args: Any, **options: Any) -> Session:
         self.rerun.intervene(Intervention(action, args, options), aloud=True)

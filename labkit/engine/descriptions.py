@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec import structs
 
+from labkit.engine.kinds import DROP_REASONS, EVENTS, WAIT_REASONS
 from labkit.engine.state import Event
 from labkit.errors import LabkitError
 from labkit.message import Message
@@ -15,53 +16,8 @@ from labkit.message import Message
 if TYPE_CHECKING:
     from labkit.engine.trace import Trace
 
-DROP_REASONS = {
-    "loss": "the network dropped it",
-    "partition": "a partition blocked it",
-    "cut": "the link is cut",
-    "down": "the receiver was not running",
-    "corrupt": "its checksum did not match",
-    "queue": "the queue was full",
-}
 # Most floats are times, and a microsecond tells them apart. The rest is noise: 1.0010999999999999.
 _FLOAT_DECIMALS = 6
-_WAIT_REASONS = {
-    "pause": "the node is paused",
-    "slow": "the node is busy",
-    "disk": "the node is waiting for its disk",
-    "clog": "the link is clogged",
-    "withhold": "the network withholds it",
-}
-
-# Templates for events whose data is text or absent.
-_TEXT_TEMPLATES = {
-    "heal": "the partition heals",
-    "pause": "{node} pauses",
-    "resume": "{node} resumes",
-    "note": "{node} notes: {data}",
-    "timer": "{node}'s timer {data} fires",
-    "set": "{node} sets its timer {data}",
-    "cancel": "{node} cancels a timer",
-    "remove": "{node} is removed from the cluster",
-    "info": "{node} does not know the outcome: {data}",
-}
-# Templates for events whose data is a message.
-_MESSAGE_TEMPLATES = {
-    "send": "{node} sends {message} to {peer}",
-    "duplicate": "the network duplicates a message to {peer}: {message}",
-    "corrupt": "the network corrupts a message to {peer}: {message}",
-    "invoke": "{node} asks {peer}: {message}",
-    "ok": "{node} receives the reply {message}",
-}
-# Templates for events whose data maps names to new values.
-_SETTINGS_TEMPLATES = {
-    "state": "{node}: {settings}",
-    "disk": "{node} writes to disk: {settings}",
-    "clock": "{node}'s clock: {settings}",
-    "slow": "{node}'s speed: {settings}",
-    "faulty": "{node}'s disk: {settings}",
-}
-
 # With less room than this, `brief` gives the size of a long collection instead of its first items.
 _MIN_LENGTH_FOR_ITEMS = 60
 # A sentence lists at most this many names, and then the number of the others.
@@ -80,14 +36,12 @@ def describe(event: Event, trace: Trace | None = None) -> str:
 
 def _describe(event: Event, trace: Trace | None) -> str:
     kind = event.kind
-    if kind in _TEXT_TEMPLATES:
-        return _TEXT_TEMPLATES[kind].format(node=event.node, data=event.data)
-    if kind in _MESSAGE_TEMPLATES:
-        message = brief(event.data)
-        return _MESSAGE_TEMPLATES[kind].format(node=event.node, peer=event.peer, message=message)
-    if kind in _SETTINGS_TEMPLATES:
-        settings = _settings_text(event.data)
-        return _SETTINGS_TEMPLATES[kind].format(node=event.node, settings=settings)
+    if template := EVENTS[kind].text:
+        message = brief(event.data) if "{message}" in template else ""
+        settings = _settings_text(event.data) if "{settings}" in template else ""
+        return template.format(
+            node=event.node, peer=event.peer, data=event.data, message=message, settings=settings
+        )
     if kind in ("deliver", "drop", "wait", "retime"):
         return _describe_in_transit(event, _message_text(event, trace))
     if kind == "partition":
@@ -109,7 +63,7 @@ def _describe_in_transit(event: Event, message: str) -> str:
     if event.kind == "drop":
         return f"{subject} is lost: {DROP_REASONS.get(reason, reason)}"
     if event.kind == "wait":
-        return f"{subject} waits: {_WAIT_REASONS.get(reason, reason)}"
+        return f"{subject} waits: {WAIT_REASONS.get(reason, reason)}"
     if reason == "deliver":
         return f"{subject} is made to arrive now"
     return f"{subject} is delayed to {event.due:g} s"
@@ -133,7 +87,7 @@ def _describe_node_event(event: Event) -> str:
         case "damage":
             return f"{node}'s disk: {', '.join(map(str, data['disk']))} {data['how']}"
         case _:
-            return f"{node} {event.kind}s"
+            raise NotImplementedError(f"the event {event.kind!r} has no text")
 
 
 def partition_text(groups: Iterable[Iterable[str]], *, is_one_way: bool) -> str:

@@ -9,6 +9,7 @@ from itertools import zip_longest
 from typing import Any
 
 from labkit.engine.descriptions import join_names
+from labkit.engine.kinds import EventKind
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
 
@@ -81,6 +82,7 @@ def describe(row: Row | None) -> str:
     """Describe an event in one line, with the exact times and ids in which runs may differ."""
     if row is None:
         return "the run is over"
+    kind: EventKind
     time, kind, node, peer, id, due, data = row
     if kind == "error":
         text = f"{node} fails with {data['error']} ({data['where']})"
@@ -97,7 +99,7 @@ def describe(row: Row | None) -> str:
 
 
 # The placeholders are the event's columns, and `value` is its data in abbreviated form.
-_TEMPLATES = {
+_TEMPLATES: dict[EventKind, str] = {
     "send": "{node} sends {value} to {peer}, to arrive at {due:.6g} s",
     "duplicate": "the network duplicates {value} from {node} to {peer}, to arrive at {due:.6g} s",
     "deliver": "{node} receives message {id} from {peer}",

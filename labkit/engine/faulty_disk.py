@@ -15,23 +15,13 @@ from typing import TYPE_CHECKING, Any
 from labkit.engine import latency
 from labkit.engine.corruption import alter, mix
 from labkit.engine.disk import Store, Write
+from labkit.engine.kinds import DISK_SETTINGS, FAULTS, EventKind
 from labkit.engine.values import is_number, plain
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
     from labkit.engine.network import Machine, Network
 
-# The settings of a disk without faults. `Cluster.disk` explains them.
-HEALTHY: dict[str, Any] = {
-    "latency": None,
-    "full": False,
-    "survive": "prefix",
-    "torn": 0.0,
-    "lost": 0.0,
-    "misdirect": 0.0,
-    "rot": 0.0,
-    "checksum": True,
-}
 # The policies for which unsynced writes survive a crash.
 SURVIVAL_POLICIES = ("prefix", "subset", "none")
 
@@ -39,8 +29,8 @@ SURVIVAL_POLICIES = ("prefix", "subset", "none")
 def check_settings(settings: dict[str, Any]) -> None:
     """Raise LabkitError if a disk setting is unknown or out of range."""
     for name, value in settings.items():
-        if name not in HEALTHY:
-            raise LabkitError(f"a disk has no setting {name!r}; it has {', '.join(HEALTHY)}")
+        if name not in DISK_SETTINGS:
+            raise LabkitError(f"a disk has no setting {name!r}; it has {', '.join(DISK_SETTINGS)}")
         if name == "latency":
             if value is not None:
                 latency.check(value)
@@ -69,7 +59,7 @@ class FaultyStore(Store):
         self._machine = machine
         self.durable = machine.store.durable
         self.pending = machine.store.pending
-        self._settings = dict(HEALTHY)
+        self._settings = FAULTS["disk"].healthy
         self._streams: dict[str, random.Random] = {}
         self._sample_latency: Callable[[], float] | None = None
         self._syncs_in_progress: list[list[Write]] = []  # the writes of each unfinished sync
@@ -208,7 +198,7 @@ class FaultyStore(Store):
         contents = "unreadable" if key in self.broken else self.durable.get(key)
         self._record("damage", {"how": damage_kind, "disk": plain({key: contents})})
 
-    def _record(self, kind: str, data: Any) -> None:
+    def _record(self, kind: EventKind, data: Any) -> None:
         self._network.record((self._network.now, kind, self._machine.id, None, None, None, data))
 
 

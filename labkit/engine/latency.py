@@ -230,9 +230,9 @@ def to_json(value: Any) -> Any:
     raise TypeError(f"{value!r} cannot be stored as JSON")
 
 
-def from_json(data: dict[str, Any]) -> Any:
-    """Reverse `to_json`, for `json.loads(object_hook=...)`. Other dicts are returned unchanged."""
-    if "$" not in data:
+def from_json(data: Any) -> Any:
+    """Reverse `to_json`. Other JSON data is returned unchanged."""
+    if not isinstance(data, dict) or "$" not in data:
         return data
     if data["$"] not in MODELS:
         raise ValueError(f"there is no distribution latency.{data['$']}")

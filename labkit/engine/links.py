@@ -20,29 +20,12 @@ import msgspec
 from labkit.engine import latency
 from labkit.engine.corruption import alter
 from labkit.engine.envelope import Envelope
+from labkit.engine.kinds import HEALED_SETTINGS, LINK_SCOPE, LINK_SETTINGS
 from labkit.engine.values import is_number, messages_in, plain
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
     from labkit.engine.network import Network
-
-# The settings of a link without faults. `Cluster.link` explains them.
-HEALTHY: dict[str, Any] = {
-    "latency": None,
-    "loss": 0.0,
-    "burst": None,
-    "duplicate": 0.0,
-    "reorder": 0.0,
-    "corrupt": 0.0,
-    "checksum": True,
-    "bandwidth": None,
-    "queue": None,
-    "cut": False,
-    "clog": False,
-    "withhold": None,
-}
-SETTINGS = tuple(HEALTHY)
-SCOPE = ("one_way", "clients")  # the options of a link fault that select the links
 
 # A reordered message is held back for an extra 1 to `1 + _REORDER_SPREAD` times its latency, so
 # that later messages can overtake it.
@@ -56,15 +39,15 @@ _encode = msgspec.msgpack.Encoder().encode
 
 def without_scope(options: dict[str, Any]) -> dict[str, Any]:
     """Return the settings among the options of a link fault."""
-    return {name: value for name, value in options.items() if name not in SCOPE}
+    return {name: value for name, value in options.items() if name not in LINK_SCOPE}
 
 
 def check_settings(settings: dict[str, Any]) -> None:
     """Raise LabkitError if a link setting is unknown or out of range."""
     for name, value in settings.items():
-        if name not in SETTINGS:
-            raise LabkitError(f"a link has no setting {name!r}; it has {', '.join(SETTINGS)}")
-        if value is None and HEALTHY[name] is None:
+        if name not in LINK_SETTINGS:
+            raise LabkitError(f"a link has no setting {name!r}; it has {', '.join(LINK_SETTINGS)}")
+        if value is None and LINK_SETTINGS[name].healthy is None:
             continue  # None restores the default.
         if name == "latency":
             latency.check(value)
@@ -76,7 +59,7 @@ def check_settings(settings: dict[str, Any]) -> None:
 
 def _validate_setting(name: str, value: Any) -> tuple[bool, str]:
     """Return whether a value is valid for a setting, and a description of the valid values."""
-    if name in ("cut", "clog", "checksum"):
+    if isinstance(LINK_SETTINGS[name].healthy, bool):
         return isinstance(value, bool), "True or False"
     if name == "withhold":
         is_valid = isinstance(value, list) and all(isinstance(item, dict) for item in value)
@@ -96,7 +79,7 @@ def _validate_setting(name: str, value: Any) -> tuple[bool, str]:
 class Link:
     """The settings and state of one direction of a link.
 
-    Each setting of `HEALTHY` is an attribute, except that `latency` becomes `sample_latency`.
+    Each of `LINK_SETTINGS` is an attribute, except that `latency` becomes `sample_latency`.
 
     Attributes:
         draw: Returns the link's next random number in [0, 1).
@@ -405,11 +388,11 @@ class Links:
     def heal(self) -> None:
         """End the partition, all cuts and all clogs. Other link settings stay."""
         self._group_masks = {}
-        self._settings_for_all.pop("cut", None)
-        self._settings_for_all.pop("clog", None)
+        for name in HEALED_SETTINGS:
+            self._settings_for_all.pop(name, None)
         for link in self._links.values():
-            link.cut = False
-            link.clog = False
+            for name, value in HEALED_SETTINGS.items():
+                setattr(link, name, value)
             self._release_held_messages(link)
 
     def _release_held_messages(self, link: Link) -> None:

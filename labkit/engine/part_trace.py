@@ -6,6 +6,7 @@ from typing import Any
 
 from msgspec.structs import asdict
 
+from labkit.engine.kinds import CLIENT_KINDS, MESSAGE_KINDS, SENDING_KINDS
 from labkit.engine.parts import kind_for, origin
 from labkit.engine.trace import Event, Trace
 from labkit.errors import LabkitError
@@ -45,9 +46,9 @@ class _Projection:
     def project(self, event: Event) -> Event | None:
         """Return the event as the part sees it, or None if it does not concern the part."""
         match event.kind:
-            case "send" | "duplicate" | "corrupt":
+            case kind if kind in SENDING_KINDS:
                 return self._project_message(event)
-            case "deliver" | "drop" | "wait" | "retime":
+            case kind if kind in MESSAGE_KINDS:
                 return event if event.id in self.message_ids else None
             case "set" | "timer":
                 return self._project_timer(event)
@@ -55,7 +56,7 @@ class _Projection:
                 return event if (event.node, event.id) in self.timers else None
             case "state" | "disk":
                 return self._project_changes(event)
-            case "invoke" | "ok" | "info":
+            case kind if kind in CLIENT_KINDS:
                 return None  # Clients talk to whole nodes.
             case _:
                 return event

@@ -208,7 +208,8 @@ def _hash_varies(value: Any) -> bool:
         return any(map(_hash_varies, value))
     if isinstance(value, frozenset):
         return any(map(_hash_varies, _iterate_frozenset(value)))
-    if type(value).__hash__ is object.__hash__ or isinstance(value, enum.Enum | msgspec.Struct):
+    hash_method: object = type(value).__hash__
+    if hash_method is object.__hash__ or isinstance(value, enum.Enum | msgspec.Struct):
         return True
     if dataclasses.is_dataclass(value):
         fields = [field for field in dataclasses.fields(value) if field.compare]

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from labkit.display import Displayable, bundle
+from labkit.engine.kinds import HEALED_SETTINGS, PAUSED_AFTER, EventKind
 
 
 class Event(NamedTuple):
@@ -35,7 +36,7 @@ class Event(NamedTuple):
 
     seq: int
     time: float
-    kind: str
+    kind: EventKind
     node: str | None
     peer: str | None
     id: int | None
@@ -47,8 +48,8 @@ class Event(NamedTuple):
 
 
 # The kinds of events that change a `ClusterState`.
-STATE_CHANGING_KINDS = frozenset(
-    {"state", "start", "crash", "pause", "resume", "partition", "heal", "link", "add", "remove"}
+STATE_CHANGING_KINDS = frozenset[EventKind](
+    {"state", "start", "crash", "partition", "heal", "link", "add", "remove", *PAUSED_AFTER}
 )
 
 
@@ -91,17 +92,15 @@ class ClusterState(Displayable):
         # Inner dicts are replaced and never modified, so that `copy` can share them.
         self.event = event
         node = event.node or ""
+        if event.kind in PAUSED_AFTER:
+            self.paused = self.paused | {node} if PAUSED_AFTER[event.kind] else self.paused - {node}
+
         if event.kind == "state":
             self.state[node] = {**self.state.get(node, {}), **event.data}
         elif event.kind == "start":
             self.state[node] = {}
         elif event.kind == "crash":
             self.state.pop(node, None)
-            self.paused -= {node}
-        elif event.kind == "pause":
-            self.paused |= {node}
-        elif event.kind == "resume":
-            self.paused -= {node}
         elif event.kind == "add":
             self.added |= {node}
         elif event.kind == "remove":
@@ -116,10 +115,7 @@ class ClusterState(Displayable):
         elif event.kind == "heal":
             self.sides = []
             self.is_one_way = False
-            self.links = {
-                pair: {**settings, "cut": False, "clog": False}
-                for pair, settings in self.links.items()
-            }
+            self.links = {pair: settings | HEALED_SETTINGS for pair, settings in self.links.items()}
         else:
             pairs = [(event.node, event.peer)]
             if not event.node and not event.peer:

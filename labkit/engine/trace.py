@@ -24,6 +24,7 @@ from typing import IO, Any, cast, overload
 import msgspec
 
 from labkit.display import Displayable, renderer
+from labkit.engine.kinds import KINDS_WITH_MESSAGE, SENDING_KINDS, EventKind
 from labkit.engine.state import STATE_CHANGING_KINDS, ClusterState, Event
 from labkit.engine.values import plain
 from labkit.errors import LabkitError
@@ -49,10 +50,6 @@ ARCHIVE_MEMORY_LIMIT = 64 << 20
 _MAX_CACHED_CHUNKS = 4
 # `Trace.after` saves the cluster's state at intervals of this many events, and replays from there.
 CHECKPOINT_INTERVAL = 2_000
-
-# The kinds of events that put a message on the network, and all kinds whose data is a message.
-_SENDING_KINDS = frozenset({"send", "duplicate", "corrupt"})
-_KINDS_WITH_MESSAGE = _SENDING_KINDS | {"invoke", "ok"}
 
 _encode = msgspec.msgpack.Encoder(order="sorted").encode
 _decode = msgspec.msgpack.Decoder(list).decode
@@ -178,7 +175,7 @@ class Trace(Displayable):
         for first_seq, values in self._values_by_chunk():
             yield from _events(first_seq, values)
 
-    def select(self, *kinds: str, node: str | None = None) -> Iterator[Event]:
+    def select(self, *kinds: EventKind, node: str | None = None) -> Iterator[Event]:
         """Yield the matching events in order.
 
         Args:
@@ -224,7 +221,7 @@ class Trace(Displayable):
         Raises:
             LabkitError: The event is not about a message of this trace.
         """
-        if event.kind in _SENDING_KINDS:
+        if event.kind in SENDING_KINDS:
             return event.data
 
         # Search backwards for the event that sent it.
@@ -234,7 +231,7 @@ class Trace(Displayable):
             for offset in range(end - WIDTH, -1, -WIDTH):
                 if (
                     values[offset + _ID_OFFSET] == event.id
-                    and values[offset + _KIND_OFFSET] in _SENDING_KINDS
+                    and values[offset + _KIND_OFFSET] in SENDING_KINDS
                 ):
                     return values[offset + _DATA_OFFSET]
         raise LabkitError(f"event {event.seq} ({event.kind}) is not about a message")
@@ -507,7 +504,7 @@ class Trace(Displayable):
         values = list(raw_values)
         for offset in range(0, len(values), WIDTH):
             data = values[offset + _DATA_OFFSET]
-            if type(data) is dict and values[offset + _KIND_OFFSET] in _KINDS_WITH_MESSAGE:
+            if type(data) is dict and values[offset + _KIND_OFFSET] in KINDS_WITH_MESSAGE:
                 message_class = self._message_classes.get(data.get("$", ""))
                 if message_class is not None:
                     values[offset + _DATA_OFFSET] = msgspec.convert(data, message_class)

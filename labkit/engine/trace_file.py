@@ -13,15 +13,13 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.faults import KINDS
+from labkit.engine.kinds import EVENTS
 from labkit.engine.trace import CHUNK_EVENTS, COLUMNS, WIDTH, Trace, compact, empty_trace
 from labkit.engine.values import plain
 from labkit.engine.world import Event
 from labkit.errors import LabkitError
 
 _decode_event = msgspec.json.Decoder(Event).decode
-# A write can trigger a fault, but is not traced. The trace has a "disk" event once it is durable.
-_TRACED_KINDS = frozenset(KINDS) - {"write"}
 
 
 def write(trace: Trace, path: Path) -> None:
@@ -86,10 +84,6 @@ def _parse_event(line: bytes) -> Sequence[Any]:
             values = msgspec.convert(json.loads(line), Event)
         except (ValueError, RecursionError):
             raise ValueError(f"invalid JSON ({error})") from None
-
-    kind = values[1]
-    if kind not in _TRACED_KINDS:
-        raise ValueError(f"unknown event kind {kind!r}")
     return values
 
 
@@ -98,6 +92,9 @@ def _explain_invalid_event(line: bytes, error: msgspec.ValidationError) -> str:
     values = json.loads(line)
     if not isinstance(values, list) or len(values) != WIDTH:
         return f"an event must be an array of {WIDTH} values: {', '.join(COLUMNS)}"
+    kind = values[1]
+    if isinstance(kind, str) and kind not in EVENTS:
+        return f"unknown event kind {kind!r}"
     text = str(error)
     for index, name in enumerate(COLUMNS):
         text = text.replace(f" - at `$[{index}]`", f" as its {name}")

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.faults import KINDS, Fault
+from labkit.engine.faults import TRIGGER_KINDS, Fault, TriggerKind
 from labkit.engine.process import MidStepCrash
 from labkit.engine.trace import Trace
 from labkit.errors import LabkitError
@@ -49,9 +49,11 @@ class FaultTriggers:
         if self._network.triggers is None:
             self._network.attach_triggers(self)
         self.armed.append((fault, fault.count))
-        self._awaited_kinds.update([fault.when[0]] if isinstance(fault.when, tuple) else KINDS)
+        self._awaited_kinds.update(
+            [fault.when[0]] if isinstance(fault.when, tuple) else TRIGGER_KINDS
+        )
 
-    def notify(self, kind: str, node: str | None, data: Any) -> None:
+    def notify(self, kind: TriggerKind, node: str | None, data: Any) -> None:
         """Count the newest event of the trace, or a disk write, towards the armed faults."""
         if kind not in self._awaited_kinds:
             return

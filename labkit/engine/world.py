@@ -10,12 +10,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
+from labkit.engine.kinds import EventKind
+
 if TYPE_CHECKING:
     from labkit.engine.gate import Gate
     from labkit.engine.process import Process
 
 # (time, kind, node, peer, id, due, data); see `labkit.engine.trace`
-Event = tuple[float, str, str | None, str | None, int | None, float | None, Any]
+Event = tuple[float, EventKind, str | None, str | None, int | None, float | None, Any]
 Send = Callable[..., None]  # send(to, message, call=None, reply=None)
 
 

@@ -18,15 +18,15 @@ from collections.abc import Iterator
 from itertools import takewhile
 from typing import Any
 
-from labkit.check import stability
 from labkit.check.invariants import Violation
 from labkit.check.steps import Envelope, Step, read_steps
+from labkit.engine.kinds import FAULT_KINDS, INJECTED_KINDS
 from labkit.engine.trace import Event, Trace
 
 # What `read_steps` yields: a node's step, or an event of a client, the network or a fault.
 Happening = Step | Event
 
-_FAULT_EVENTS = stability.FAULTS | {"retime"}
+_FAULT_EVENTS = FAULT_KINDS | INJECTED_KINDS
 # A message that is dropped for one of these reasons is a fault in itself. The other reasons, such
 # as a partition, are consequences of a fault.
 LOSSES = ("loss", "fault")

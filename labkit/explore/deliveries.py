@@ -11,6 +11,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from labkit.check.steps import Envelope, Step, read_steps
+from labkit.engine.kinds import WAITS_AT_NODE
 from labkit.engine.timetable import Delivery, Timetable
 from labkit.engine.trace import Trace
 from labkit.explore.causes import Happening, first_seq, incoming_message, is_delivery, trigger_seqs
@@ -19,8 +20,6 @@ from labkit.explore.script import Request
 # A client's id, and the number of a request among that client's, from 1.
 RequestId = tuple[str, int]
 
-# A message that waits for one of these reasons has crossed the network. It waits again in a replay.
-_WAITS_AT_THE_RECEIVER = ("pause", "slow", "disk")
 # Virtual seconds between two arrivals that a timetable must keep in order. No protocol notices it.
 _TIE_BREAK = 1e-9
 
@@ -143,7 +142,7 @@ def _arrivals(trace: Trace, happenings: list[Happening]) -> list[Arrival]:
     planned_times = {event.id: event.due for event in trace.select("send", "duplicate")}
     queued_at: dict[int | None, float] = {}
     for event in trace.select("wait"):
-        if event.data in _WAITS_AT_THE_RECEIVER:
+        if event.data in WAITS_AT_NODE:  # It has crossed the network, and waits again in a replay.
             queued_at.setdefault(event.id, event.time)
 
     arrivals = []

@@ -10,8 +10,17 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import Any, NamedTuple
 
-from labkit.engine import faulty_disk, links
+from labkit.engine import links
 from labkit.engine.faults import Fault, Faults
+from labkit.engine.kinds import (
+    FAULTS,
+    HEALED_SETTINGS,
+    LINK_SCOPE,
+    NODE_ACTIONS,
+    Action,
+    is_only_repair,
+    repaired_by,
+)
 from labkit.engine.trace import Trace
 from labkit.explore.system_model import fault_kinds
 
@@ -21,15 +30,12 @@ Episode = tuple[int, ...]
 # Virtual seconds by which a fault is moved to put it after everything else at its instant.
 JUST_AFTER = 1e-6
 
-_ENDED_BY = {"crash": "restart", "pause": "resume"}
-# These actions determine which nodes exist, and which of them the rules exempt.
-_MEMBERSHIP_ACTIONS = ("add", "remove", "twin")
-# The actions that change settings, each with the values that undo them.
-_HEALTHY_SETTINGS: dict[str, dict[str, Any]] = {
-    "link": links.HEALTHY,
-    "disk": faulty_disk.HEALTHY,
-    "slow": {"seconds": None},
-    "clock": {"drift": 0.0},
+# The faults of a node that last until another action on that node, such as a crash and a restart.
+_ENDED_BY = {
+    action: repair
+    for repair in NODE_ACTIONS
+    if not FAULTS[repair].settings
+    for action in repaired_by(repair)
 }
 # A scenario that sets one of these for good describes its network, which rules about cost assume.
 _NETWORK_SETTINGS = frozenset({"latency", "bandwidth"})
@@ -84,7 +90,7 @@ def with_bounded_triggers(faults: Faults, trace: Trace) -> Faults:
 def _time_of_crash(crash: Fault, faults: Faults, trace: Trace) -> float | None:
     """Return when a crash with a trigger struck, or None if it did not."""
 
-    def times_of(action: str) -> set[float]:
+    def times_of(action: Action) -> set[float]:
         fixed_faults = faults.only(action, where=lambda fault: fault.when is None)
         return {fault.time for fault in fixed_faults if fault.args == crash.args}
 
@@ -118,7 +124,8 @@ def episodes(faults: Faults) -> list[Episode]:
 
 
 def _is_optional(fault: Fault, later_faults: Faults) -> bool:
-    if fault.action in _MEMBERSHIP_ACTIONS:
+    # These determine which nodes exist, and which of them the rules exempt.
+    if FAULTS[fault.action].event in ("add", "remove"):
         return False
     if fault.action == "link":
         lasting_settings = _NETWORK_SETTINGS & fault.options.keys()
@@ -151,43 +158,47 @@ def _without_idle_repairs(faults: Iterable[Fault]) -> Faults:
             kept.append(fault)
         elif any(_may_mend(target, damage) for target in targets for damage in damages):
             # A node's other settings may remain, so its repairs never count as complete.
-            if fault.action not in ("disk", "clock"):
+            row = FAULTS[fault.action]
+            has_several_settings = bool(row.settings) and len(row.settings) + len(row.options) > 1
+            if fault.action == "link" or not has_several_settings:
                 damages = {damage for damage in damages if not _surely_mend(targets, damage)}
             kept.append(fault)
     return Faults(kept)
 
 
 def _targets(fault: Fault) -> set[_Damage]:
-    """Return what a fault breaks or repairs. The set is empty for crashes and single messages."""
-    match fault.action:
-        case "partition" | "prioritize":
-            return {_Damage(fault.action)}
-        case "heal":
-            return {_Damage("partition"), _Damage("cut"), _Damage("clog")}
-        case "pause" | "resume":
-            return {_Damage("pause", fault.args)}
-        case "slow" | "disk" | "clock":
-            return {_Damage(fault.action, fault.args)}
-        case "link":
-            ends = (*fault.args, *_ALL_LINKS)[:2]
-            scope = tuple(item for item in fault.options.items() if item[0] in links.SCOPE)
-            return {_Damage(name, ends, scope) for name in links.without_scope(fault.options)}
-    return set()
+    """Return what a fault breaks or repairs."""
+    row = FAULTS[fault.action]
+    where = _ALL_LINKS if row.target in ("groups", "network") else fault.args
+    if row.target == "link":
+        where = (*fault.args, *_ALL_LINKS)[:2]
+
+    if fault.action == "link":
+        scope = tuple(item for item in fault.options.items() if item[0] in LINK_SCOPE)
+        targets = {_Damage(name, where, scope) for name in links.without_scope(fault.options)}
+    elif fault.action == "heal":
+        targets = {_Damage(name) for name in HEALED_SETTINGS}
+    else:
+        targets = {_Damage(fault.action, where)}
+
+    if _restored_settings(fault) == row.settings.keys():
+        targets |= {_Damage(action, where) for action in repaired_by(fault.action)}
+    return targets
 
 
 def _restored_settings(fault: Fault) -> set[str]:
-    healthy_settings = _HEALTHY_SETTINGS.get(fault.action, {})
+    healthy_settings = FAULTS[fault.action].healthy
     return {
         name for name, value in healthy_settings.items() if (name, value) in fault.options.items()
     }
 
 
 def _is_repair(fault: Fault) -> bool:
-    if fault.action in _HEALTHY_SETTINGS:
+    if FAULTS[fault.action].settings:
         return _restored_settings(fault) == links.without_scope(fault.options).keys()
     if fault.action == "prioritize":
         return not fault.nodes
-    return fault.action in ("heal", "resume")
+    return is_only_repair(fault.action)
 
 
 def _may_mend(target: _Damage, damage: _Damage) -> bool:

@@ -19,6 +19,7 @@ from typing import Any
 
 from labkit.check.invariants import Violation
 from labkit.check.steps import Envelope, read_steps
+from labkit.engine.kinds import FAULT_KINDS, HEALED_SETTINGS, SETTING_KINDS
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -39,7 +40,7 @@ _MAX_NAMES_IN_REASON = 3
 
 # The faults that stop or separate nodes. They can matter through what they prevent, so they are
 # listed even if no step depends on them.
-_MAJOR_FAULTS = frozenset({"crash", "partition", "heal", "pause", "resume", "damage", "remove"})
+_MAJOR_FAULTS = FAULT_KINDS - SETTING_KINDS - {"add"}
 _WITHOUT_CODE = ("client", "fault")
 
 
@@ -388,7 +389,7 @@ def _is_major_fault(run: _FailingRun, step: RecordedStep) -> bool:
         return run.is_restart(step)
     event = run.trace[step.first_seq]
     if event.kind == "link":
-        return bool({"cut", "clog"} & event.data.keys())
+        return bool(HEALED_SETTINGS.keys() & event.data.keys())
     return event.kind in _MAJOR_FAULTS
 
 

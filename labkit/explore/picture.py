@@ -18,6 +18,7 @@ import msgspec
 from msgspec.structs import replace
 
 from labkit.check.invariants import Violation
+from labkit.engine.kinds import CLIENT_KINDS, MESSAGE_KINDS, EventKind
 from labkit.engine.state import Event
 from labkit.engine.trace import COLUMNS, Trace
 from labkit.engine.values import likely_key, plain
@@ -42,12 +43,10 @@ _MAX_VALUE_CHARACTERS = 1_000
 # What is drawn in its place. Null would say that the value is None, or that it was deleted.
 TOO_LARGE = "<too large to show>"
 
-_VALUE_EVENTS = ("state", "disk")
-_CLIENT_EVENTS = frozenset({"invoke", "ok", "info"})
-_MESSAGE_EVENTS = frozenset({"send", "duplicate", "corrupt", "retime", "wait", "deliver", "drop"})
+_VALUE_EVENTS: tuple[EventKind, ...] = ("state", "disk")
 # A replay draws no pending timers, and a note belongs to its step.
-_STEP_EVENTS = frozenset({"timer", "note"})
-_UNDRAWN_EVENTS = frozenset({"set", "cancel"})
+_STEP_EVENTS = frozenset[EventKind]({"timer", "note"})
+_UNDRAWN_EVENTS = frozenset[EventKind]({"set", "cancel"})
 _STEP_FIELDS = ("cause", "printed", "reads", "changes", "sent", "timers", "error")
 
 
@@ -194,9 +193,9 @@ class _Writer:
         operations = self._drawn_operations(own_seqs, detail)
 
         def is_drawn(event: Event) -> bool:
-            if event.kind in _MESSAGE_EVENTS:
+            if event.kind in MESSAGE_KINDS:
                 return event.id in message_ids
-            if event.kind in _CLIENT_EVENTS:
+            if event.kind in CLIENT_KINDS:
                 return (event.node, event.id) in operations
             return event.kind not in _STEP_EVENTS or event.seq in own_seqs
 
@@ -230,7 +229,7 @@ class _Writer:
         return {
             (event.node, event.id)
             for event in self._events
-            if event.kind in _CLIENT_EVENTS and (draws_all or event.seq in own_seqs)
+            if event.kind in CLIENT_KINDS and (draws_all or event.seq in own_seqs)
         }
 
     # --- The debugger

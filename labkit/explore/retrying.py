@@ -27,6 +27,7 @@ import msgspec
 from labkit.check.invariants import Violation
 from labkit.check.runner import collector_paused
 from labkit.engine.descriptions import brief, count_of
+from labkit.engine.kinds import EventKind
 from labkit.engine.state import Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -52,7 +53,7 @@ MAX_VALUE_CHARACTERS = 300
 # Of two values that differ, this many words are quoted on each side of the first difference.
 _CONTEXT_WORDS = 2
 
-_ACTION_KINDS = ("send", "deliver", "timer", "disk", "crash", "start")
+_ACTION_KINDS: tuple[EventKind, ...] = ("send", "deliver", "timer", "disk", "crash", "start")
 
 
 class _Action(NamedTuple):

@@ -7,6 +7,7 @@ from typing import Any
 
 from labkit.check import Envelope, Fields
 from labkit.check.steps import kind_of
+from labkit.engine.kinds import EventKind
 from labkit.engine.trace import COLUMNS, WIDTH, Trace
 
 # The offsets of an event's fields in the flat lists of `Trace.raw`.
@@ -63,7 +64,7 @@ class RunLog:
         for first_seq, values in self._trace.raw(start):
             first_unread = max(0, start - first_seq)
             for offset in range(first_unread * WIDTH, len(values), WIDTH):
-                kind = values[offset + _KIND]
+                kind: EventKind = values[offset + _KIND]
                 if kind in ("send", "duplicate"):
                     id = values[offset + _ID]
                     seq = first_seq + offset // WIDTH

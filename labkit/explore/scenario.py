@@ -24,8 +24,9 @@ from labkit.check.names import (
 )
 from labkit.client import Operation
 from labkit.cluster import Cluster
-from labkit.engine import faulty_disk, links, message_faults
+from labkit.engine import message_faults
 from labkit.engine.faults import Fault
+from labkit.engine.kinds import FAULTS, HEALED_SETTINGS, LINK_SCOPE, LINK_SETTINGS, Action
 from labkit.errors import LabkitError
 from labkit.explore.expectations import UnmetExpectation, check_purpose, timeout_violation
 from labkit.explore.requests import request
@@ -657,7 +658,7 @@ class Scenario:
         ignored_faults = self.cluster.ignored_faults
         faults = list(self.cluster.faults)
         self._repair_links(faults)
-        self._repair_nodes(faults)
+        self._repair_others(faults)
         down_nodes = [node for node in self.cluster.ids if not self.cluster.up(node)]
         self.restart(*(node for node in down_nodes if node not in self.lost))
         # A replay never omits a repair that is needed, so these do not count as missing.
@@ -665,31 +666,35 @@ class Scenario:
 
     def _repair_links(self, faults: list[Fault]) -> None:
         settings = {name for fault in faults if fault.action == "link" for name in fault.options}
-        undone_by_heal = {"cut", "clog"}
-        if settings & undone_by_heal or any(fault.action == "partition" for fault in faults):
+        needs_heal = any(FAULTS[fault.action].repair == "heal" for fault in faults)
+        if needs_heal or settings & HEALED_SETTINGS.keys():
             self.cluster.heal()
 
         priorities = [fault for fault in faults if fault.action == "prioritize"]
         if priorities and priorities[-1].nodes:
             self.cluster.prioritize([])
 
-        degraded_settings = sorted(settings - undone_by_heal - set(links.SCOPE))
+        degraded_settings = sorted(settings - {*HEALED_SETTINGS, *LINK_SCOPE})
         if degraded_settings:
-            self.cluster.link(**{name: links.HEALTHY[name] for name in degraded_settings})
+            self.cluster.link(**{name: LINK_SETTINGS[name].healthy for name in degraded_settings})
 
-    def _repair_nodes(self, faults: list[Fault]) -> None:
-        cluster = self.cluster
-        undo_by_action: dict[str, Callable[[str], None]] = {
-            "pause": cluster.resume,
-            "slow": lambda node: cluster.slow(node, None),
-            "disk": lambda node: cluster.disk(node, **faulty_disk.HEALTHY),
-            "clock": lambda node: cluster.clock(node, drift=0.0),
-        }
-        to_undo = [
-            (fault.action, fault.args[0]) for fault in faults if fault.action in undo_by_action
-        ]
-        for action, node in dict.fromkeys(to_undo):
-            undo_by_action[action](node)
+    def _repair_others(self, faults: list[Fault]) -> None:
+        """Undo all faults but crashes and those of `_repair_links`, as their rows say."""
+        repairs: dict[tuple[Action, tuple[Any, ...]], None] = {}  # an ordered set, with arguments
+        for fault in faults:
+            repair = FAULTS[fault.action].repair
+            if fault.action == "restart":
+                # Unlike the other repairs, a restart does harm if it is repeated.
+                repairs.pop(("restart", fault.args), None)
+            elif (
+                repair and repair != "heal" and fault.action not in ("crash", "link", "prioritize")
+            ):
+                args = () if FAULTS[repair].target == "network" else fault.args
+                repairs[repair, args] = None
+        for node in self.lost:
+            repairs.pop(("restart", (node,)), None)
+        for repair, args in repairs:
+            getattr(self.cluster, repair)(*args, **FAULTS[repair].healthy)
 
     def attack(self, model: SystemModel | None = None, seconds: float = DEFAULT_ATTACK) -> None:
         """Inject random faults that a model allows, and then `repair` them.

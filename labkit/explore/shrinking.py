@@ -31,7 +31,8 @@ from itertools import pairwise, product
 from operator import attrgetter
 
 from labkit.check import Rule, no_errors
-from labkit.engine.faults import NODE_ACTIONS, Fault, Faults
+from labkit.engine.faults import Fault, Faults
+from labkit.engine.kinds import NODE_ACTIONS
 from labkit.engine.timetable import Delivery, Timetable
 from labkit.errors import LabkitError
 from labkit.explore.candidates import BudgetExhausted, Candidates, omit_most

@@ -14,8 +14,8 @@ from labkit.check.names import suggestion
 from labkit.check.stability import MAX_NORMAL_LATENCY
 from labkit.check.vocabulary import family
 from labkit.engine import latency as latencies
-from labkit.engine import links
 from labkit.engine.faults import Fault
+from labkit.engine.kinds import FAULTS
 from labkit.engine.latency import DEFAULT
 from labkit.errors import LabkitError
 from labkit.explore.scenario import Activity, Scenario, Until, matches
@@ -445,27 +445,6 @@ def _join_words(words: list[str], conjunction: str) -> str:
     return f"{', '.join(words[:-1])} {conjunction} {words[-1]}"
 
 
-# The kind of each action or link setting whose name is not itself a kind of fault.
-_FAULT_KIND_OF = {
-    "restart": "crash",
-    "remove": "crash",
-    "cut": "partition",
-    "drop": "loss",
-    "corrupt": "loss",
-    "clog": "delay",
-    "latency": "delay",
-    "reorder": "delay",
-    "bandwidth": "delay",
-    "withhold": "delay",
-    "prioritize": "delay",
-    "redeliver": "duplicate",
-}
-# Options that only adjust how another fault behaves.
-_LINK_MODIFIERS = {"burst", "queue", "checksum"}
-_NODE_MODIFIERS = {"checksum", "survive"}
-_HARMLESS_ACTIONS = {"heal", "resume", "deliver"}
-
-
 def fault_kinds(fault: Fault, max_latency: float = 0.0) -> set[str]:
     """Classify a fault, so that it can be compared with what a system model allows.
 
@@ -474,23 +453,27 @@ def fault_kinds(fault: Fault, max_latency: float = 0.0) -> set[str]:
         max_latency: A latency of up to this many virtual seconds is no fault.
 
     Returns:
-        Some of "crash", "wipe", "partition", "loss", "duplicate", "delay", "pause", "slow",
-        "clock", "disk", "add" and "twin". The set is empty for a repair.
+        What it counts as in `labkit.engine.kinds`, such as "crash" or "loss", or "wipe" for a
+        restart with an empty disk. The set is empty for a repair.
     """
-    active_options = {name for name, value in fault.options.items() if value}
-    if fault.action == "link":
-        names = active_options.intersection(links.HEALTHY) - _LINK_MODIFIERS
-        if "latency" in names and _upper_bound(fault.options["latency"]) <= max_latency:
-            names.remove("latency")
-    elif fault.action in ("slow", "disk", "clock"):
-        names = {fault.action} if active_options - _NODE_MODIFIERS else set()
-    elif fault.action == "prioritize" and not fault.nodes:
-        names = set()
-    elif "wipe" in active_options:
-        names = {"wipe"}
-    else:
-        names = {fault.action} - _HARMLESS_ACTIONS
-    return {_FAULT_KIND_OF.get(name, name) for name in names}
+    row = FAULTS[fault.action]
+    if fault.action == "prioritize" and not fault.nodes:
+        return set()
+    if fault.options.get("wipe"):
+        return {"wipe"}
+    if not row.settings:
+        return {row.counts_as} - {""}
+
+    kinds = set()
+    for name, value in fault.options.items():
+        if name not in row.settings:
+            if value:
+                kinds.add(row.counts_as)
+        elif row.settings[name].is_active(value):
+            is_link_latency = fault.action == "link" and name == "latency"
+            if not is_link_latency or _upper_bound(value) > max_latency:
+                kinds.add(row.settings[name].counts_as)
+    return kinds - {""}
 
 
 def _upper_bound(latency: Any) -> float:

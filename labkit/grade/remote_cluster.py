@@ -19,6 +19,7 @@ import msgspec
 
 from labkit.cluster import Cluster
 from labkit.engine.gate import Gate
+from labkit.engine.kinds import EventKind
 from labkit.engine.network import Machine, Network
 from labkit.engine.parts import kind_for
 from labkit.engine.process import MidStepCrash
@@ -296,7 +297,7 @@ class RemoteProcess:
             raise wire.WireError("an effect after its end")
         _EFFECT_HANDLERS[type(effect)](self, effect)
 
-    def _record(self, kind: str, id: int | None, due: float | None, data: Any) -> None:
+    def _record(self, kind: EventKind, id: int | None, due: float | None, data: Any) -> None:
         self._network.record((self._network.now, kind, self.id, None, id, due, data))
 
     def _apply_send(self, effect: wire.Send) -> None:

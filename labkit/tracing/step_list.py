@@ -6,7 +6,17 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from labkit.engine.descriptions import DROP_REASONS, brief, describe, partition_text
+from labkit.engine.descriptions import brief, describe, partition_text
+from labkit.engine.kinds import (
+    CAUSE_KINDS,
+    CLIENT_KINDS,
+    DROP_REASONS,
+    EFFECT_KINDS,
+    EVENTS,
+    FAULT_KINDS,
+    SENDING_KINDS,
+    EventKind,
+)
 from labkit.engine.links import without_scope
 from labkit.engine.observation import NodeStepKind
 from labkit.engine.state import Event
@@ -27,8 +37,6 @@ MAX_TIMERS_PER_STEP = 100
 _MAX_DUPLICATE_SEARCH = 2_000
 _MAX_ERROR_LENGTH = 1_000
 
-_EFFECTS = frozenset({"send", "set", "cancel", "disk", "state", "note", "error"})
-_FAULTS_OF_MESSAGES = frozenset({"drop", "duplicate", "corrupt", "retime"})
 # What each kind of damage does to a key of the disk.
 _DAMAGE_VERBS = {
     "rotten": "corrupts the value of",
@@ -118,7 +126,9 @@ class StepList:
         numbers = [step.number for step in self.steps if step.first_seq in self._detailed]
         return (numbers[0], numbers[-1]) if 0 < len(numbers) < len(self.steps) else None
 
-    def last_fault(self, kind: str, node: str | None = None, peer: str | None = None) -> int | None:
+    def last_fault(
+        self, kind: EventKind, node: str | None = None, peer: str | None = None
+    ) -> int | None:
         """Return the latest fault so far whose event has this kind, node and peer."""
         return self._faults.get((kind, node, peer))
 
@@ -144,16 +154,16 @@ class StepList:
         if end_seq <= self._unread_seq:
             return
         for event in self._trace[self._unread_seq : end_seq]:
-            if event.kind in _EFFECTS:
+            if event.kind in EFFECT_KINDS:
                 self._read_effect(event)
-            elif event.kind in ("start", "deliver", "timer"):
+            elif event.kind in CAUSE_KINDS:
                 self._read_trigger(event)
-            elif event.kind in ("invoke", "ok", "info"):
+            elif event.kind in CLIENT_KINDS:
                 self._read_client_event(event)
-            elif event.kind in _FAULTS_OF_MESSAGES:
-                self._read_message_fault(event)
-            elif event.kind != "wait":
+            elif event.kind in FAULT_KINDS:
                 self._read_fault(event)
+            elif event.kind != "wait":
+                self._read_message_fault(event)
         self._unread_seq = end_seq
 
     def _read_trigger(self, event: Event) -> None:
@@ -256,7 +266,7 @@ class StepList:
     def _read_message_fault(self, event: Event) -> None:
         if event.kind == "duplicate" and (original := self._original_of(event)):
             self._messages[event.id] = original
-        if event.kind in ("duplicate", "corrupt"):
+        if EVENTS[event.kind].text:
             step = self._add_for(event, "fault", _without_subject(describe(event), event))
         else:
             text = _transit_text(event, self._message_text(event))
@@ -271,7 +281,7 @@ class StepList:
         if event.kind == "drop":
             message.dropped = event.data
             step.need(self._reason_for_loss(event))
-        elif event.kind == "corrupt":
+        elif event.kind in SENDING_KINDS and event.kind != "duplicate":
             self._corrupted_texts[event.id] = text_of(event.data)
 
     def _original_of(self, duplicate: Event) -> _Message | None:

@@ -109,8 +109,8 @@ class TcpNode:
                         raise Unreadable(id, why_none(self.host.program, type(message)))
                 except Unreadable as error:
                     log.warning("%s dropped a message from %s: %s", self.id, sender, error)
-                    drop = (self.time.now, "drop", self.id, sender, error.id, None, str(error))
-                    self._record(drop)
+                    reason = str(error)
+                    self._record((self.time.now, "drop", self.id, sender, error.id, None, reason))
                 else:
                     deliver(message, sender, call, reply, id)
         finally:

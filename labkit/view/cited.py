@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from labkit.engine.descriptions import brief
+from labkit.engine.kinds import EventKind
 from labkit.engine.values import likely_key
 from labkit.view.parts import inner, inner_state
 
@@ -109,6 +110,7 @@ def _states(document: dict[str, Any]) -> Iterator[tuple[int, str, dict[str, Any]
     events = document["events"]
     states: dict[str, dict[str, Any]] = {node: {} for node in document["nodes"]}
     rows = zip(events["kind"], events["node"], events["data"], strict=True)
+    kind: EventKind
     for count, (kind, node, data) in enumerate(rows, start=1):
         if node not in states:
             continue

@@ -7,6 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations, pairwise
 from typing import Any, TypeVar
 
+from labkit.engine.kinds import EventKind
+
 Place = tuple[float, float]
 # The names of a node's first public attributes. Nodes that run the same program share them.
 Program = tuple[str, ...]
@@ -149,6 +151,7 @@ def _place_by_traffic(nodes: Sequence[str], events: dict[str, list[Any]]) -> lis
     called_by_clients = set()
     talking_among_themselves = set()
     rows = zip(events["kind"][:LAYOUT_EVENTS], events["node"], events["peer"], strict=False)
+    kind: EventKind
     for kind, sender, receiver in rows:
         if kind == "invoke" and receiver in programs:
             called_by_clients.add(programs[receiver])
@@ -180,6 +183,7 @@ def _place_by_traffic(nodes: Sequence[str], events: dict[str, list[Any]]) -> lis
 def _program_by_node(nodes: Sequence[str], events: dict[str, list[Any]]) -> dict[str, Program]:
     programs: dict[str, Program] = dict.fromkeys(nodes, ())
     rows = zip(events["kind"][:LAYOUT_EVENTS], events["node"], events["data"], strict=False)
+    kind: EventKind
     for kind, node, attributes in rows:
         if kind == "state" and node in programs and not programs[node]:
             programs[node] = tuple(sorted(attributes))

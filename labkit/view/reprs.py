@@ -13,6 +13,7 @@ from labkit.cluster.membership import Nodes
 from labkit.display import STYLE, markup
 from labkit.engine.descriptions import describe, id_list, partition_text, sides
 from labkit.engine.faults import Fault, Faults
+from labkit.engine.kinds import EventKind
 from labkit.engine.state import ClusterState, Event
 from labkit.engine.trace import Trace
 from labkit.engine.values import plain
@@ -87,7 +88,9 @@ def recent(trace: Trace, time: float | None = None) -> dict[str, Any]:
     return document | {"events": events}
 
 
-def _event_row(time: float, kind: str, node: str | None, data: Any = None, id: Any = None) -> Any:
+def _event_row(
+    time: float, kind: EventKind, node: str | None, data: Any = None, id: Any = None
+) -> Any:
     """Return an event's values in the order of a trace's columns."""
     return (time, kind, node, None, id, None, data)
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.engine.faults import ACTIONS, MESSAGE_ACTIONS, Fault
+from labkit.engine.faults import Fault
+from labkit.engine.kinds import FAULTS, MESSAGE_ACTIONS, Action
 from labkit.engine.message_faults import in_flight
 from labkit.errors import LabkitError
 
@@ -96,7 +97,7 @@ class Branches(list[Branch]):
         return bases
 
     def strike(
-        self, run_number: int, action: str, args: list[Any], options: dict[str, Any]
+        self, run_number: int, action: Action, args: list[Any], options: dict[str, Any]
     ) -> None:
         """Inject a fault into a run now. For a fault of one message, `args` holds its id."""
         cluster = self[run_number].cluster
@@ -112,7 +113,7 @@ class Branches(list[Branch]):
         run_number: int,
         time: float,
         count: int,
-        action: str,
+        action: Action,
         args: list[Any],
         options: dict[str, Any],
     ) -> int:
@@ -146,7 +147,7 @@ class Branches(list[Branch]):
 
 def check_action(action: str) -> None:
     """Raise LabkitError unless the `action` that a player asks for is a fault."""
-    if action not in ACTIONS:
+    if action not in FAULTS:
         raise LabkitError(f"the view does not support the action {action!r}")
 
 

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.engine.descriptions import count_of, id_list, partition_text
+from labkit.engine.kinds import PAUSED_AFTER, STEP_BEGINNING_KINDS, EventKind
 from labkit.view.parts import inner, inner_state
 
 # The roles that are drawn as a leader or as a candidate.
@@ -18,12 +19,7 @@ CANDIDATE_ROLES = frozenset(
     {"candidate", "precandidate", "pre-candidate", "proposer", "campaigning"}
 )
 # A flight ends when the message is delivered, is dropped, or begins to wait at its receiver.
-FLIGHT_ENDING_KINDS = frozenset({"deliver", "drop", "wait"})
-# Each of these events begins a step, even at the same instant as the one before.
-CAUSE_KINDS = frozenset(
-    {"start", "deliver", "wait", "timer", "crash", "pause", "resume", "slow", "faulty"}
-    | {"partition", "heal", "link", "clock", "add", "remove", "invoke", "retime"}
-)
+FLIGHT_ENDING_KINDS = frozenset[EventKind]({"deliver", "drop", "wait"})
 
 Columns = dict[str, list[Any]]
 
@@ -178,14 +174,14 @@ def _step_bounds(events: Columns, seq: int) -> tuple[int, int]:
 
 
 def _begins_step(events: Columns, seq: int) -> bool:
-    kinds = events["kind"]
+    kinds: list[EventKind] = events["kind"]
     if seq == 0 or events["time"][seq] != events["time"][seq - 1]:
         return True
     if kinds[seq] == "crash":
         return kinds[seq - 1] != "error"  # a crash belongs to the step that raised the error
     if kinds[seq] == "drop":
         return not _was_just_sent(events, seq)
-    return kinds[seq] in CAUSE_KINDS
+    return kinds[seq] in STEP_BEGINNING_KINDS
 
 
 def _was_just_sent(events: Columns, drop_seq: int) -> bool:
@@ -210,6 +206,7 @@ def _nodes_after(document: dict[str, Any], count: int, step_start: int) -> dict[
         id: SceneNode(id, drawn=drawn.get(id, {})) for id in document["nodes"] if id not in joined
     }
     rows = zip(events["kind"][:count], events["node"], events["data"], strict=False)
+    kind: EventKind
     for seq, (kind, id, data) in enumerate(rows):
         node = nodes.get(id)
         if kind == "add":
@@ -226,27 +223,25 @@ def _nodes_after(document: dict[str, Any], count: int, step_start: int) -> dict[
             nodes[id] = SceneNode(id, up=True, paused=node.paused, boot=boot, drawn=node.drawn)
         elif kind == "remove":
             del nodes[id]
-        elif kind in ("pause", "resume", "error", "crash"):
+        else:
             _apply_fault(node, kind, data)
     return nodes
 
 
-def _apply_fault(node: SceneNode, kind: str, data: Any) -> None:
+def _apply_fault(node: SceneNode, kind: EventKind, data: Any) -> None:
+    node.paused = PAUSED_AFTER.get(kind, node.paused)
     if kind == "error":
         node.error = data["error"]
     elif kind == "crash":
         node.up = False
-        node.paused = False
         node.attributes = {}
         node.changed = set()
-    else:
-        node.paused = kind == "pause"
 
 
 def _partition_after(events: Columns, count: int) -> tuple[list[list[str]] | None, bool]:
     """Return the sides of the partition after `count` events, if any, and whether it is one-way."""
     for seq in reversed(range(count)):
-        kind = events["kind"][seq]
+        kind: EventKind = events["kind"][seq]
         if kind == "partition":
             return events["data"][seq], bool(events["id"][seq])
         if kind == "heal":
@@ -260,6 +255,7 @@ def _flights_after(document: dict[str, Any], count: int, time: float) -> list[Dr
     # By message id, the seq of its send and the time at which its flight ends.
     in_flight: dict[Any, int] = {}
     end_times: dict[Any, float] = {}
+    kind: EventKind
     for seq, (kind, id) in enumerate(zip(events["kind"], events["id"], strict=True)):
         if kind in FLIGHT_ENDING_KINDS:
             end_times.setdefault(id, events["time"][seq])

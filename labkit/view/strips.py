@@ -15,6 +15,7 @@ from markupsafe import Markup
 
 from labkit.display import SVG_STYLE, ink, markup
 from labkit.engine.descriptions import brief
+from labkit.engine.kinds import SIGNS, EventKind
 from labkit.engine.trace import WIDTH as VALUES_PER_EVENT
 from labkit.engine.trace import Trace
 
@@ -34,18 +35,8 @@ MAX_FAULTS_IN_TEXT = 8
 TIME_BINS = 110  # a node's events are counted in this many equal periods
 NETWORK_ROW = -1
 
-SIGNS = {
-    "crash": "✕",
-    "start": "↻",
-    "partition": "⊘",
-    "heal": "○",
-    "pause": "‖",
-    "resume": "▸",
-    "add": "+",
-    "remove": "−",
-}
 # The singular and the plural for each kind of event that `tally` counts.
-NOUNS = {
+NOUNS: dict[EventKind, tuple[str, str]] = {
     "send": ("message", "messages"),
     "drop": ("lost", "lost"),
     "timer": ("timer", "timers"),
@@ -91,7 +82,7 @@ class _Change(NamedTuple):
     """An event that has a sign: a fault, or the start of a node."""
 
     time: float
-    kind: str
+    kind: EventKind
     node: str | None
     is_fault: bool  # false only for a node's first start
 
@@ -170,7 +161,7 @@ def _read_events(
     # The raw values are much faster to read than `Event` objects, and a run may have millions.
     for _, values in trace.raw():
         times = values[0::VALUES_PER_EVENT]
-        kinds = values[1::VALUES_PER_EVENT]
+        kinds: list[EventKind] = values[1::VALUES_PER_EVENT]
         nodes = values[2::VALUES_PER_EVENT]
         ids = values[4::VALUES_PER_EVENT]
         for time, kind, node, id in zip(times, kinds, nodes, ids, strict=True):
@@ -238,7 +229,7 @@ def _describe_faults(faults: list[_Change]) -> str:
         return "no faults"
     parts = []
     for fault in faults[:MAX_FAULTS_IN_TEXT]:
-        name = "restart" if fault.kind == "start" else fault.kind
+        name: str = "restart" if fault.kind == "start" else fault.kind
         if fault.node:
             name += f" of {fault.node}"
         parts.append(f"{name} at {fault.time:.3f} s")

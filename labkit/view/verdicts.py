@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from labkit.engine.kinds import EventKind
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
@@ -73,9 +74,10 @@ def _completion_seq(events: dict[str, list[Any]], invocation: int) -> int:
 def _invocations(document: dict[str, Any]) -> dict[tuple[Any, Any], int]:
     """Return the `seq` of each invocation, by client and time."""
     events = document["events"]
+    kinds: list[EventKind] = events["kind"]
     return {
         (events["node"][seq], events["time"][seq]): seq
-        for seq, kind in enumerate(events["kind"])
+        for seq, kind in enumerate(kinds)
         if kind == "invoke"
     }
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from labkit.engine.kinds import EventKind
 from labkit.errors import LabkitError
 
 
@@ -100,9 +101,8 @@ def chosen(requested: Iterable[str] | None) -> list[str]:
 def height(views: list[str], document: dict[str, Any]) -> int:
     """Estimate the height in pixels of a page that shows a run with these views."""
     events = document["events"]
-    clients = {
-        node for kind, node in zip(events["kind"], events["node"], strict=True) if kind == "invoke"
-    }
+    kinds: list[EventKind] = events["kind"]
+    clients = {node for kind, node in zip(kinds, events["node"], strict=True) if kind == "invoke"}
     node_count = len(document["nodes"])
 
     heights = [VIEW_HEIGHTS[name].pixels(node_count, len(clients)) for name in views]

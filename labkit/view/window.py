@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from labkit.engine.kinds import FAULT_KINDS, PAUSED_AFTER, SETTING_KINDS, EventKind
 from labkit.engine.trace import COLUMNS, Trace
+
+# These faults add up, so all are kept. Of the others the latest suffices, or the disk shows them.
+_CUMULATIVE_KINDS = (FAULT_KINDS - {*SETTING_KINDS, *PAUSED_AFTER, "partition", "damage"}) | {
+    "link"
+}
 
 
 def last(trace: Trace, events: int) -> dict[str, Any]:
@@ -54,6 +60,7 @@ def _seqs_in_effect(columns: dict[str, list[Any]]) -> list[int]:
     """Find the latest event about each subject, such as one timer, unless another has undone it."""
     latest_seqs: dict[tuple[Any, ...], int] = {}  # the seq of the latest event, by subject
     rows = zip(columns["kind"], columns["node"], columns["id"], strict=True)
+    kind: EventKind
     for seq, (kind, node, id) in enumerate(rows):
         if kind in ("send", "duplicate"):
             latest_seqs["flight", id] = seq
@@ -62,25 +69,23 @@ def _seqs_in_effect(columns: dict[str, list[Any]]) -> list[int]:
             latest_seqs.pop(("wait", id), None)
         elif kind in ("wait", "retime"):
             latest_seqs["wait", id] = seq
-        elif kind in ("partition", "heal"):
+        elif kind == "partition":
             latest_seqs["partition",] = seq
-        elif kind in ("link", "add", "remove"):
-            latest_seqs[kind, seq] = seq  # these add up, so all are kept
+        elif kind in _CUMULATIVE_KINDS:
+            latest_seqs[kind, seq] = seq
         else:
             _record_node_event(latest_seqs, seq, kind, node, id)
     return sorted(latest_seqs.values())
 
 
 def _record_node_event(
-    latest_seqs: dict[tuple[Any, ...], int], seq: int, kind: str, node: str, id: Any
+    latest_seqs: dict[tuple[Any, ...], int], seq: int, kind: EventKind, node: str, id: Any
 ) -> None:
     if kind == "set":
         latest_seqs["timer", node, id] = seq
     elif kind in ("timer", "cancel"):
         latest_seqs.pop(("timer", node, id), None)
-    elif kind in ("pause", "resume"):
-        latest_seqs["pause", node] = seq
-    elif kind in ("state", "disk", "slow", "clock", "faulty", "error"):
+    elif kind in ("state", "disk", "error") or kind in SETTING_KINDS:
         latest_seqs[kind, node] = seq
     elif kind == "start":
         latest_seqs["start", node] = seq
@@ -88,14 +93,18 @@ def _record_node_event(
             latest_seqs.pop((undone_kind, node), None)
     elif kind == "crash":
         latest_seqs["crash", node] = seq
+        latest_seqs.pop(("pause", node), None)
         timers = [subject for subject in latest_seqs if subject[:2] == ("timer", node)]
         for timer in timers:
             del latest_seqs[timer]
+    elif kind in PAUSED_AFTER:
+        latest_seqs["pause", node] = seq
 
 
 def _merged_values(columns: dict[str, list[Any]]) -> dict[tuple[str, str], dict[str, Any]]:
     """Return each node's final attributes and disk, under ("state", node) and ("disk", node)."""
     values: dict[tuple[str, str], dict[str, Any]] = {}
+    kind: EventKind
     for kind, node, data in zip(columns["kind"], columns["node"], columns["data"], strict=True):
         if kind in ("state", "disk"):
             values.setdefault((kind, node), {}).update(data)

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labkit import Cluster, LabkitError, Trace
-from labkit.engine.faults import KINDS
+from labkit.engine.kinds import EVENTS
 from labkit.protocols.raft import RaftLog
 
 DOCS = Path(__file__).parents[2] / "docs" / "trace.md"
@@ -74,6 +74,8 @@ def test_a_missing_file_or_one_that_is_not_a_trace_is_refused(lines, tmp_path):
 def test_the_docs_list_every_event_kind_and_header_key():
     text = DOCS.read_text()
     table = text[text.index("| kind | node |") : text.index("## The steps of a counterexample")]
-    assert set(re.findall(r"^\| `(\w+)` \|", table, re.MULTILINE)) == set(KINDS) - {"write"}
+    assert set(re.findall(r"^\| `(\w+)` \|", table, re.MULTILINE)) == set(EVENTS), (
+        "each kind of event needs a row in the table of docs/trace.md"
+    )
     header = json.loads(re.search(r"^\{.*\}$", text, re.MULTILINE)[0])
     assert set(header) == set(Trace().header())

@@ -1,14 +1,20 @@
 """Generated sentences read well and are true, also in unusual cases."""
 
-from labkit import Node
+from labkit import Cluster, Fault, Node
 from labkit.check import Rule, Violation
 from labkit.explore import explore
 from labkit.view import Replay
-from labkit.view.director import duration, say
+from labkit.view.director import duration, say, transcript
 
 
 def test_the_possessive_of_a_twin_has_no_double_apostrophe():
     assert say(("{}'s timer expires.", "n1'")) == "n1's twin's timer expires."
+
+
+def test_a_node_that_takes_no_time_per_event_is_not_called_slow():
+    cluster = Cluster(Node, size=1, faults=[Fault(0.5, "slow", "n1", seconds=0)])
+    cluster.run(1.0)
+    assert "n1 is back to normal speed." in transcript(cluster.trace)
 
 
 def test_a_short_duration_is_not_rounded_to_nothing():

@@ -2,7 +2,7 @@
 
 import pytest
 
-from labkit import Cluster, Fault
+from labkit import Cluster, Fault, Trace
 from labkit.view.scene import moment
 from labkit.view.window import last
 from tests.engine.faults.broken_nodes import Keeper
@@ -56,3 +56,18 @@ def test_a_shortened_run_has_the_same_scenes_as_the_whole_run(run: Cluster, even
 
 def test_a_short_run_is_kept_whole(run: Cluster):
     assert last(run.trace, len(run.trace)) == run.trace.document()
+
+
+def test_a_shortened_run_does_not_bring_back_faults_that_have_ended():
+    faults = [
+        Fault(0.1, "pause", "n1"),
+        Fault(0.1, "link", "n1", "n2", cut=True),
+        Fault(0.2, "restart", "n1"),
+        Fault(0.2, "heal"),
+        Fault(0.3, "partition", ["n1", "n2"], ["n3"]),
+    ]
+    cluster = Cluster(Keeper, size=3, seed=1, faults=faults)
+    cluster.run(0.5)
+    state = Trace.from_document(last(cluster.trace, 1)).at(0.5)
+    assert not state.paused
+    assert not state.links["n1", "n2"]["cut"]

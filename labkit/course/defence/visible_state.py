@@ -150,7 +150,8 @@ def _format_value(value: Any, depth: int) -> str:
         return "{" + ", ".join(pairs) + "}"
     if depth and cls in BRACKETS and value:
         return _format_collection(value, depth)
-    if cls.__repr__ is not object.__repr__ and not callable(value):
+    repr_method: object = cls.__repr__
+    if repr_method is not object.__repr__ and not callable(value):
         return without_addresses(repr(value))
     if depth and _is_plain_object(value):
         fields = [f"{name}={_format_value(item, depth - 1)}" for name, item in vars(value).items()]

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, Literal, NamedTuple
 
+from labkit.engine.kinds import EventKind
 from labkit.engine.values import plain
 from labkit.view.director.elements import Element
 from labkit.view.director.templates import Phrase
@@ -16,6 +17,9 @@ LABELS_ONLY = 0
 DETAIL = 1
 STEP = 2
 HEADLINE = 3
+
+# A step that no event has caused, such as the end of a sleep, is the node's "own".
+NarratedKind = EventKind | Literal["own"]
 
 
 @dataclass(slots=True)
@@ -121,10 +125,11 @@ class NarratedStep(NamedTuple):
         sent: The messages that the node sent.
         notes: The texts that the node passed to `Node.note`.
         seq: The sequence number of its last event. A loss has none, and says -1.
+        peer: For a fault, the other end of its link or message.
     """
 
     time: float
-    kind: str
+    kind: NarratedKind
     node: str
     flight: SendRecord | None
     data: Any
@@ -133,6 +138,7 @@ class NarratedStep(NamedTuple):
     sent: Sequence[SendRecord]
     notes: Sequence[str]
     seq: int = -1
+    peer: str | None = None
 
     @property
     def message(self) -> dict[str, Any]:

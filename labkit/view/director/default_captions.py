@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 from labkit.engine.descriptions import sides
+from labkit.engine.kinds import EVENTS, LINK_SETTINGS, SETTING_KINDS, EventKind, EventRow
 from labkit.engine.values import is_number
 from labkit.view.director.caption import (
     DETAIL,
@@ -21,8 +23,6 @@ from labkit.view.director.templates import SHORT_LENGTH, Phrase, duration, short
 
 # The fields that best tell what a message is about, in order of preference.
 _SUBJECT_FIELDS = ("text", "value", "amount", "key", "name", "number")
-# At time 0 these steps only set up the run, and get no caption.
-_SETUP_KINDS = ("link", "clock", "slow", "faulty")
 # A message that is dropped for another reason is explained by a fault with its own caption.
 UNPREDICTABLE_DROPS = ("loss", "corrupt", "queue")
 
@@ -38,10 +38,12 @@ class DefaultNarrator(Narrator):
         self._other_narrators = others
 
     def tell(self, step: NarratedStep) -> Iterable[Caption]:
-        if step.time == 0.0 and step.kind in _SETUP_KINDS:
-            return ()
+        if step.time == 0.0 and step.kind in SETTING_KINDS:
+            return ()  # This only sets up the run.
         if step.kind in _CAPTIONERS:
             return _CAPTIONERS[step.kind](step)
+        if step.kind != "own" and EVENTS[step.kind].caption:
+            return _caption_from_row(step, EVENTS[step.kind])
         if step.notes:
             why = _describe_cause(step) if step.flight or step.kind == "timer" else ()
             return [
@@ -229,30 +231,40 @@ def _as_sentence(text: str) -> str:
     return text if text.endswith((".", "!", "?")) else f"{text}."
 
 
-# The rest of this module captions faults and client operations, with a function for each kind.
+# The rest of this module captions faults and client operations. A kind has a function of its own
+# if its caption depends on its data. The other captions are in `labkit.engine.kinds`.
 
 
 def _fault_chapter(
     step: NarratedStep, template: str, why: str = "", weight: int = STEP
 ) -> list[Caption]:
-    """Return a caption that begins a chapter. The template takes the step's node, if it has one."""
-    nodes = [] if step.node is None else [step.node]
-    words = (template, *nodes)
+    """Return a caption that begins a chapter. The template may use {node} and {peer}."""
+    ends = {"{node}": step.node, "{peer}": step.peer}
+    placeholder = re.compile("|".join(ends))
+    named_ends = [ends[name] for name in placeholder.findall(template)]
+    nodes = [end for end in named_ends if end]
+    words = (placeholder.sub("{}", template), *(end or "any node" for end in named_ends))
     reason = (why,) if why else ()
     return [Caption(words, reason, nodes, weight=weight, kind="fault", chapter=words)]
+
+
+def _caption_from_row(step: NarratedStep, row: EventRow) -> Sequence[Caption]:
+    return _fault_chapter(step, row.caption, row.why, HEADLINE if row.is_headline else STEP)
 
 
 def _caption_start(step: NarratedStep) -> Sequence[Caption]:
     boot_count = step.data
     if boot_count is None or boot_count <= 1:
         return ()
-    return _fault_chapter(step, "{} restarts.", "Only the data on its disk has survived.", HEADLINE)
+    return _fault_chapter(
+        step, "{node} restarts.", "Only the data on its disk has survived.", HEADLINE
+    )
 
 
 def _caption_crash(step: NarratedStep) -> Sequence[Caption]:
     if step.data == "removed":
         return ()  # the "remove" step that follows has a caption
-    template = "{} crashes with an error." if step.data == "error" else "{} crashes."
+    template = "{node} crashes with an error." if step.data == "error" else "{node} crashes."
     [caption] = _fault_chapter(step, template, "Whatever was in memory is lost.", HEADLINE)
     caption.many = "{} crash."
     return [caption]
@@ -262,7 +274,7 @@ def _caption_add(step: NarratedStep) -> Sequence[Caption]:
     twin = step.data
     if twin is None:
         why = "The other nodes do not know about it yet."
-        return _fault_chapter(step, "{} joins the cluster.", why, HEADLINE)
+        return _fault_chapter(step, "{node} joins the cluster.", why, HEADLINE)
     words = ("{} is a twin of {}.", step.node, twin)
     caption = Caption(
         words,
@@ -273,11 +285,6 @@ def _caption_add(step: NarratedStep) -> Sequence[Caption]:
         chapter=words,
     )
     return [caption]
-
-
-def _caption_remove(step: NarratedStep) -> Sequence[Caption]:
-    why = "Its disk is removed with it."
-    return _fault_chapter(step, "{} is removed from the cluster.", why, HEADLINE)
 
 
 _DROP_REASONS = {
@@ -350,31 +357,6 @@ def _partition_phrases(
     return words, nothing_crosses
 
 
-def _caption_heal(step: NarratedStep) -> Sequence[Caption]:
-    why = "All nodes can reach each other again."
-    return _fault_chapter(step, "The network heals.", why, HEADLINE)
-
-
-def _caption_pause(step: NarratedStep) -> Sequence[Caption]:
-    return _fault_chapter(step, "{} pauses.", "Messages to it are queued until it resumes.")
-
-
-def _caption_resume(step: NarratedStep) -> Sequence[Caption]:
-    return _fault_chapter(step, "{} resumes.", "It now handles the messages that were waiting.")
-
-
-_LINK_EFFECTS = {
-    "loss": "{} of the messages are lost",
-    "duplicate": "{} of the messages are duplicated",
-    "corrupt": "{} of the messages are corrupted",
-    "reorder": "{} of the messages are reordered",
-    "latency": "messages take {}",
-    "cut": "no message gets through",
-    "clog": "messages are held back",
-    "withhold": "some messages are held back",
-}
-
-
 def _caption_link(step: NarratedStep) -> Sequence[Caption]:
     source, target, _, settings = step.data
     if "schedule" in settings or "priorities" in settings:
@@ -396,13 +378,14 @@ def _caption_link(step: NarratedStep) -> Sequence[Caption]:
 
 def _link_effect(settings: Mapping[str, Any]) -> Phrase:
     """Describe the first of a link's settings that is in effect, as part of a sentence."""
-    for name, template in _LINK_EFFECTS.items():
-        value = settings.get(name)
-        if not value:
+    for name, setting in LINK_SETTINGS.items():
+        template = setting.caption
+        value = settings.get(name, setting.healthy)
+        if not template or not setting.is_active(value):
             continue
         if name == "latency":
             return template, _format_latency(value)
-        if is_number(value):
+        if "{}" in template:
             return template, f"{value:.0%}"
         return (template,)
     return ("messages are delivered normally",)
@@ -415,7 +398,7 @@ def _format_latency(latency: Any) -> str:
 
 def _caption_slow(step: NarratedStep) -> Sequence[Caption]:
     seconds = step.data["seconds"]
-    if seconds is None:
+    if not seconds:
         words = ("{} is back to normal speed.", step.node)
         why: Phrase = ()
     else:
@@ -440,14 +423,10 @@ def _caption_clock(step: NarratedStep) -> Sequence[Caption]:
     return [Caption(words, why, [step.node], kind="fault")]
 
 
-def _caption_faulty(step: NarratedStep) -> Sequence[Caption]:
-    return _fault_chapter(step, "{}'s disk fault settings change.")
-
-
 def _caption_damage(step: NarratedStep) -> Sequence[Caption]:
     if step.data["how"] == "wiped":
-        return _fault_chapter(step, "{} loses its disk.")
-    return _fault_chapter(step, "{}'s disk is corrupted.")
+        return _fault_chapter(step, "{node} loses its disk.")
+    return _fault_chapter(step, "{node}'s disk is corrupted.")
 
 
 def _caption_error(step: NarratedStep) -> Sequence[Caption]:
@@ -477,20 +456,15 @@ def _caption_info(step: NarratedStep) -> Sequence[Caption]:
     return [Caption(("{} receives no reply.", step.node), why, [step.node])]
 
 
-_CAPTIONERS: dict[str, Callable[[NarratedStep], Sequence[Caption]]] = {
+_CAPTIONERS: dict[EventKind, Callable[[NarratedStep], Sequence[Caption]]] = {
     "start": _caption_start,
     "crash": _caption_crash,
     "add": _caption_add,
-    "remove": _caption_remove,
     "drop": _caption_drop,
     "partition": _caption_partition,
-    "heal": _caption_heal,
-    "pause": _caption_pause,
-    "resume": _caption_resume,
     "link": _caption_link,
     "slow": _caption_slow,
     "clock": _caption_clock,
-    "faulty": _caption_faulty,
     "damage": _caption_damage,
     "error": _caption_error,
     "invoke": _caption_invoke,

@@ -9,14 +9,20 @@ from heapq import heappop, heappush
 from typing import Any
 
 from labkit.check.steps import Envelope, Step, StepReader
+from labkit.engine.kinds import EVENTS, TRANSIT_KINDS, EventKind
 from labkit.engine.trace import Event, Trace
-from labkit.view.director.caption import NarratedStep, RunState, SendRecord
+from labkit.view.director.caption import NarratedKind, NarratedStep, RunState, SendRecord
 from labkit.view.parts import inner, inner_message, inner_state
 
 # The `NarratedStep.kind` for each `Step.cause`.
-_KIND_BY_CAUSE = {"boot": "start", "message": "deliver", "timer": "timer", "wakeup": "own"}
+_KIND_BY_CAUSE: dict[str, NarratedKind] = {
+    "boot": "start",
+    "message": "deliver",
+    "timer": "timer",
+    "wakeup": "own",
+}
 # These events are bookkeeping. The envelopes show their effects.
-_IGNORED_KINDS = frozenset({"wait", "retime", "duplicate", "corrupt"})
+_IGNORED_KINDS = {kind for kind in TRANSIT_KINDS if kind != "drop" and not EVENTS[kind].caption}
 
 
 class Arrivals:
@@ -185,7 +191,7 @@ class NarratedSteps:
             head = _bare_step(event.time, "deliver", node)
             return self._complete(head, event.data, responses)
 
-        head = _bare_step(event.time, event.kind, node, _step_data(event))
+        head = _bare_step(event.time, event.kind, node, _step_data(event))._replace(peer=event.peer)
         if event.kind == "crash":
             head = head._replace(before=self._run.state.pop(node, {}))
         elif event.kind == "damage":
@@ -277,7 +283,7 @@ class NarratedSteps:
         if values:
             self._run.disk.setdefault(node, {}).update(inner_state(values, self._parts.get(node)))
 
-    def _apply_membership_event(self, kind: str, node: str) -> None:
+    def _apply_membership_event(self, kind: EventKind, node: str) -> None:
         """Update the run's state if a node joins or leaves. Other kinds have no effect."""
         if kind == "add":
             self._run.nodes = (*self._run.nodes, node)
@@ -296,7 +302,7 @@ class NarratedSteps:
         )
 
 
-def _bare_step(time: float, kind: str, node: str, data: Any = None) -> NarratedStep:
+def _bare_step(time: float, kind: NarratedKind, node: str, data: Any = None) -> NarratedStep:
     """Return a step in which no message arrives, and the node does nothing."""
     return NarratedStep(
         time=time,

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 
 from labkit import Cluster, Fault, Faults, latency
-from labkit.engine.faults import ACTIONS
+from labkit.engine.kinds import FAULTS, MESSAGE_ACTIONS
 from labkit.engine.message_faults import in_flight
 from labkit.protocols.raft import RaftElection
 
@@ -33,7 +33,7 @@ def test_every_line_of_code_in_the_docs_runs():
     for code in lines:
         cluster = Cluster(RaftElection, size=5, seed=7)
         cluster.run(0.1)
-        if re.match(r"cluster\.(drop|deliver|delay|duplicate)\(", code):
+        if any(code.startswith(f"cluster.{action}(") for action in MESSAGE_ACTIONS):
             cluster.run(until=n1_sends_to_n2, limit=5)
         if code.startswith("cluster.redeliver("):
             cluster.keep_messages()
@@ -44,7 +44,7 @@ def test_every_line_of_code_in_the_docs_runs():
         cluster.run(0.5)
         done |= {fault.action for fault in cluster.faults}
     assert len(lines) > 30
-    assert done == set(ACTIONS)
+    assert done == set(FAULTS), "each fault needs an example in a table of docs/faults.md"
 
 
 def test_the_example_in_the_docs_runs():
