@@ -68,8 +68,9 @@ lint: $(DEV) ## Check format and lint
 	elif [ -n "$(CI)" ]; then echo "npm is not installed, and continuous integration must check the bundles." >&2; exit 1; \
 	else echo "Skipped: npm is not installed. The frontend's bundles were not checked."; fi
 
-frontend: | $(VENV)/bin/python ## Rebuild labkit/view/bundles/ after a change in labkit/view/frontend/; needs npm
+frontend: $(DEV) ## Rebuild labkit/view/bundles/ after a change in labkit/view/frontend/ or kinds.py; needs npm
 	@command -v npm >/dev/null || { echo "Bundling the frontend needs npm. Install Node.js." >&2; exit 1; }
+	@$(RUN) tests.repo.frontend_kinds
 	@$(call bundle,$(BUNDLES))
 
 types: $(DEV) ## Check types

@@ -24,7 +24,7 @@ WORDS = {
     "pause": "pauses",
     "resume": "n3 resumes",
     "slow": "n3 takes 0.01 s per event",
-    "faulty": "n2's disk is set: survive 'none', torn 1",
+    "faulty": "n2's disk: survive 'none', torn 1",
     "wait": "waits: the node is paused",
     "corrupt": "is corrupted on its way to",
     "damage": "was half written",

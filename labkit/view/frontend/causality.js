@@ -6,23 +6,17 @@
    suffix. */
 import { gather } from "./gather.js";
 import { appendTo, countHappened } from "./indexes.js";
+import { NETWORK_KINDS } from "./kinds.js";
 import { upperBound } from "./numbers.js";
 
+/** @import { EventKind } from "./kinds.js" */
 /** @import { Trace } from "./trace.js" */
 
-/** These kinds of event happen in the network or are bookkeeping, so they have no causal order. */
-const UNORDERED_KINDS = new Set([
-  "set",
-  "cancel",
-  "retime",
-  "duplicate",
-  "corrupt",
-  "wait",
-  "drop",
-  "partition",
-  "heal",
-  "link",
-]);
+/**
+ * These kinds of event happen in the network or are bookkeeping, so they have no causal order.
+ * @type {Set<EventKind>}
+ */
+const UNORDERED_KINDS = new Set([...NETWORK_KINDS, "set", "cancel"]);
 
 /** The events of each node, and the delivered messages that connect them. */
 export class CausalGraph {

@@ -5,11 +5,13 @@
  */
 import { ChallengePanel } from "./challenge_panel.js";
 import { focusedElement } from "./dom.js";
+import { MESSAGE_ACTIONS } from "./kinds.js";
 import { clamp, TIME_EPSILON } from "./numbers.js";
-import { MESSAGE_FAULTS, Player } from "./player.js";
+import { Player } from "./player.js";
 import { Session } from "./session.js";
 import { Trace } from "./trace.js";
 
+/** @import { Action } from "./kinds.js" */
 /** @import { PlayerOptions } from "./player.js" */
 /** @import { AttemptMessage, ChallengeOffer, EventsMessage, KernelMessage } from "./types.d.ts" */
 /** @import { LiveModel, Reading, Selection, Value, Values } from "./types.d.ts" */
@@ -41,16 +43,17 @@ class ChallengePlayer extends Player {
   }
 
   /**
-   * @param {string} control
+   * @param {Action | "advanced"} control
    * @override
    */
   offers(control) {
+    if (control === "advanced") return false;
     return this.challenge.offer?.controls.includes(control) ?? false;
   }
 
   /** @override */
   get areMessagesTargets() {
-    return [...MESSAGE_FAULTS].some((control) => this.offers(control));
+    return [...MESSAGE_ACTIONS].some((control) => this.offers(control));
   }
 
   /**
@@ -72,14 +75,14 @@ class ChallengePlayer extends Player {
   }
 
   /**
-   * @param {string} action
+   * @param {Action} action
    * @param {Value[]} args
    * @param {Values} [options]
    * @override
    */
   fault(action, args, options = {}) {
     // One message is rarely enough, so the picture stays still for the next.
-    const thenPlay = this.isUnderWay && !MESSAGE_FAULTS.has(action);
+    const thenPlay = this.isUnderWay && !MESSAGE_ACTIONS.has(action);
     this.challenge.move({ verb: action, args, options }, thenPlay);
   }
 

@@ -1,20 +1,12 @@
 /* What a challenge adds to the player: a line of instructions, its buttons, and its notes. */
 import { button, html, setAttribute, setChildren, setText } from "./dom.js";
+import { FAULTS } from "./kinds.js";
 import { clamp } from "./numbers.js";
-import { MESSAGE_FAULTS } from "./player.js";
 
 /** @import { ChallengeSession } from "./challenge.js" */
 /** @import { Player } from "./player.js" */
 /** @import { ChallengeNotes, ChallengeOffer, Reading, Selection } from "./types.d.ts" */
 
-/** How the instructions name what a click on a node offers. */
-const NODE_VERBS = {
-  crash: "crash",
-  restart: "restart",
-  pause: "pause",
-  slow: "slow",
-  clock: "skew",
-};
 /** The list of messages in flight has at most this many buttons. */
 const MAX_LISTED_MESSAGES = 30;
 /** The pixels between a node or a message and its menu. */
@@ -187,14 +179,13 @@ export class ChallengePanel {
 function describeMoves({ controls, actions, has_sliders: hasSliders }, player) {
   if (player.isChoosingPartition) return "Click the nodes on one side, and then press Split.";
 
-  const nodeVerbs = Object.entries(NODE_VERBS)
-    .filter(([control]) => controls.includes(control))
-    .map(([, verb]) => verb);
-  const messageVerbs = controls.filter((control) => MESSAGE_FAULTS.has(control));
   const clicks = [];
-  if (nodeVerbs.length) clicks.push(`a node to ${joinWithOr(nodeVerbs)} it`);
-  if (messageVerbs.length) clicks.push(`a message to ${joinWithOr(messageVerbs)} it`);
-  if (controls.includes("link")) clicks.push("a link to cut it");
+  for (const target of ["node", "message", "link"]) {
+    const verbs = controls
+      .filter((control) => FAULTS[control].target === target)
+      .map((control) => FAULTS[control].verb);
+    if (verbs.length) clicks.push(`a ${target} to ${joinWithOr(verbs)} it`);
+  }
 
   const sentences = [];
   if (clicks.length) sentences.push(`Click ${clicks.join(", ")}.`);

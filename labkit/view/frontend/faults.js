@@ -3,7 +3,9 @@
  * faults without settings, and small forms for the others.
  */
 import { button, html } from "./dom.js";
+import { BUTTONS, FAULTS, PAUSED_AFTER } from "./kinds.js";
 
+/** @import { Action } from "./kinds.js" */
 /** @import { Player } from "./player.js" */
 /** @import { Child, SceneNode, Value, Values } from "./types.d.ts" */
 
@@ -24,8 +26,8 @@ const MAX_LINK_OPTIONS = 200;
 
 /**
  * @typedef {object} Form
- * @property {string} action The name of the fault.
- * @property {string} control The control that offers it. See `Player.offers`.
+ * @property {Action} action The name of the fault.
+ * @property {Action | "advanced"} control The control that offers it. See `Player.offers`.
  * @property {string} title
  * @property {string} submitText
  * @property {string} [hint]
@@ -155,33 +157,26 @@ function stoppedNodeButtons(player, { id }) {
  * @param {SceneNode} node
  */
 function runningNodeButtons(player, { id, paused }) {
-  const crashButton = button({
-    text: "Crash",
-    title: `Stop ${id}: it loses everything except its disk`,
-    kind: "lk-danger",
-    onclick: () => player.fault("crash", [id]),
-  });
-  const restartButton = button({
-    text: "Restart",
-    title: `Crash and restart ${id}`,
-    onclick: () => player.fault("restart", [id]),
-  });
-  const pauseButton = button({
-    text: "Pause",
-    title: `Pause ${id}, like a long garbage collection: incoming messages wait`,
-    onclick: () => player.fault("pause", [id]),
-  });
-  const resumeButton = button({
-    text: "Resume",
-    title: `Resume ${id}`,
-    kind: "lk-primary",
-    onclick: () => player.fault("resume", [id]),
-  });
-  return [
-    player.offers("crash") && crashButton,
-    player.offers("restart") && restartButton,
-    player.offers("pause") && (paused ? resumeButton : pauseButton),
-  ];
+  /** @param {Action} action Pausing a paused node changes nothing, nor does resuming another. */
+  const isUseful = (action) => action === "crash" || PAUSED_AFTER[FAULTS[action].event] !== paused;
+  return faultButtons(player, "node", [id], isUseful);
+}
+
+/**
+ * Create the buttons that the table of faults (kinds.py) has for a target.
+ * @param {Player} player
+ * @param {"node" | "link" | "message"} target
+ * @param {Value[]} args The arguments that name the target.
+ * @param {(action: Action) => boolean} [isUseful]
+ */
+function faultButtons(player, target, args, isUseful = () => true) {
+  return BUTTONS
+    .filter(({ action }) => FAULTS[action].target === target && isUseful(action))
+    .filter(({ controls }) => controls.some((control) => player.offers(control)))
+    .map(({ action, text, tooltip, style }) => {
+      const title = tooltip.replaceAll("{node}", args[0]);
+      return button({ text, title, kind: style, onclick: () => player.fault(action, args) });
+    });
 }
 
 /**
@@ -209,7 +204,7 @@ function linkMenu(player, id, otherIds) {
 /**
  * Return the values with which one of a node's forms is filled in.
  * @param {SceneNode} node
- * @param {string} action
+ * @param {Action} action
  * @returns {Values}
  */
 function currentSettings({ record }, action) {
@@ -260,6 +255,7 @@ export function linkFaultControls(player, { from, to }, settings) {
       button({ ...cutButtonOptions, onclick: () => applyFault({ cut: !settings.cut }) }),
       isAdvanced &&
         button({ ...clogButtonOptions, onclick: () => applyFault({ clog: !settings.clog }) }),
+      !isAllLinks && faultButtons(player, "link", [from, to]),
     ),
     forkNotice(player),
     isAdvanced && html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, applyFault)),
@@ -271,24 +267,6 @@ export function linkFaultControls(player, { from, to }, settings) {
  * @param {number} messageId
  */
 export function messageFaultControls(player, messageId) {
-  const deliverButton = button({
-    text: "Deliver now",
-    title: "Deliver this message before all others",
-    kind: "lk-primary",
-    onclick: () => player.fault("deliver", [messageId]),
-  });
-  const dropButton = button({
-    text: "Drop",
-    title: "Drop this message",
-    kind: "lk-danger",
-    onclick: () => player.fault("drop", [messageId]),
-  });
-  const duplicateButton = button({
-    text: "Duplicate",
-    title: "Deliver this message twice",
-    onclick: () => player.fault("duplicate", [messageId]),
-  });
-
   const delayInput = html("input", {
     class: "lk-input lk-short",
     type: "number",
@@ -308,9 +286,7 @@ export function messageFaultControls(player, messageId) {
   const delayControls = html("span", { class: "lk-pair" }, delayButton, delayInput, "s");
 
   const controls = [
-    player.offers("deliver") && deliverButton,
-    player.offers("drop") && dropButton,
-    player.offers("duplicate") && duplicateButton,
+    ...faultButtons(player, "message", [messageId]),
     player.offers("delay") && delayControls,
   ];
   return [html("div", { class: "lk-row" }, controls), forkNotice(player)];

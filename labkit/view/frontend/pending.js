@@ -1,5 +1,7 @@
 /* Tracks the faults that the reader has requested but that the picture does not show yet. */
+import { FAULTS } from "./kinds.js";
 
+/** @import { Action } from "./kinds.js" */
 /** @import { Trace } from "./trace.js" */
 /** @import { Value } from "./types.d.ts" */
 
@@ -8,7 +10,7 @@ const NODE_TEXTS = { crash: "crashing…", restart: "starting…" };
 
 /**
  * @typedef {object} FaultRequest
- * @property {string} action
+ * @property {Action} action
  * @property {string | null} node The node to crash or restart. Null for other actions.
  * @property {number | null} seq The event that carried it out, once the kernel has sent it.
  */
@@ -27,7 +29,7 @@ export class PendingFaults {
   }
 
   /**
-   * @param {string} action
+   * @param {Action} action
    * @param {Value[]} args
    */
   add(action, args) {
@@ -35,7 +37,7 @@ export class PendingFaults {
     this._requests.set(`${action} ${node ?? ""}`, { action, node, seq: null });
   }
 
-  /** @param {string} action Such as "partition". */
+  /** @param {Action} action Such as "partition". */
   has(action) {
     return [...this._requests.values()].some((request) => request.action === action);
   }
@@ -52,9 +54,9 @@ export class PendingFaults {
   matchEvents(trace, firstNewSeq) {
     for (const request of this._requests.values()) {
       for (let seq = firstNewSeq; seq < trace.length && request.seq === null; seq += 1) {
-        const action = trace.kind[seq] === "start" ? "restart" : trace.kind[seq];
+        const isItsEvent = trace.kind[seq] === FAULTS[request.action].event;
         const isSameNode = request.node === null || trace.node[seq] === request.node;
-        if (action === request.action && isSameNode) request.seq = seq;
+        if (isItsEvent && isSameNode) request.seq = seq;
       }
     }
   }

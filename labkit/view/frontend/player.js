@@ -12,6 +12,7 @@ import { assignGlyphs } from "./glyphs.js";
 import { Header } from "./header.js";
 import { Inspector } from "./inspector.js";
 import { handleKey, KEY_SUMMARY } from "./keys.js";
+import { MESSAGE_ACTIONS } from "./kinds.js";
 import { Legend } from "./legend.js";
 import { upperBound } from "./numbers.js";
 import { watchSize, watchTheme, watchVisibility } from "./page.js";
@@ -23,15 +24,13 @@ import { Timeline } from "./timeline.js";
 import { VIEWS } from "./views.js";
 import { formatPhrase } from "./words.js";
 
+/** @import { Action } from "./kinds.js" */
 /** @import { KernelPort } from "./port.js" */
 /** @import { Session } from "./session.js" */
 /** @import { Trace } from "./trace.js" */
 /** @import { RunTree } from "./tree.js" */
 /** @import { Bookmark, Cause, Direction, Emphasis, EventColumns, Glyph } from "./types.d.ts" */
 /** @import { Handlers, Scene, Selection, Unit, Value, Values } from "./types.d.ts" */
-
-/** The faults whose first argument is the id of a message. */
-export const MESSAGE_FAULTS = new Set(["drop", "delay", "duplicate", "deliver"]);
 
 /** The delay that the "Delay by" button suggests, in virtual seconds. */
 const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
@@ -254,7 +253,7 @@ export class Player extends Playback {
 
   /**
    * Return whether a live view has a control. Only that of a challenge lacks some.
-   * @param {string} _control The name of a fault, or "advanced" for what no challenge offers.
+   * @param {Action | "advanced"} _control A fault, or "advanced" for what no challenge offers.
    */
   offers(_control) {
     return true;
@@ -277,7 +276,7 @@ export class Player extends Playback {
 
   /**
    * Inject a fault into the live cluster. In the past, this forks a new run.
-   * @param {string} action
+   * @param {Action} action
    * @param {Value[]} args
    * @param {Values} [options]
    */
@@ -297,19 +296,19 @@ export class Player extends Playback {
   /**
    * Return whether the cluster has moved on too far for a fault: the cursor is in the past, or the
    * fault's message is still shown in flight but has arrived in the cluster.
-   * @param {string} action
+   * @param {Action} action
    * @param {Value[]} args
    */
   _needsFork(action, args) {
     if (this.inPast()) return true;
-    if (!MESSAGE_FAULTS.has(action)) return false;
+    if (!MESSAGE_ACTIONS.has(action)) return false;
     const send = this.trace.sendOf.get(args[0]);
     return send !== undefined && this.trace.match[send] >= this.count;
   }
 
   /**
    * Fork a new run at the cursor, which begins with a fault.
-   * @param {{action: string, args: Value[], options: Values}} fault
+   * @param {{action: Action, args: Value[], options: Values}} fault
    * @param {{compare: boolean}} options Whether to play the two runs side by side.
    */
   _fork(fault, { compare }) {

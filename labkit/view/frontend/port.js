@@ -3,6 +3,7 @@
  * the kernel answers each with a batch of events.
  */
 
+/** @import { Action } from "./kinds.js" */
 /** @import { Player } from "./player.js" */
 /** @import { Session } from "./session.js" */
 /** @import { Trace } from "./trace.js" */
@@ -94,7 +95,7 @@ export class KernelPort {
 
   /**
    * Inject a fault into the cluster.
-   * @param {string} action
+   * @param {Action} action
    * @param {Value[]} args
    * @param {Values} options
    */

@@ -3,6 +3,7 @@ import { alignBatch, KernelPort } from "./port.js";
 import { Trace } from "./trace.js";
 import { RunTree } from "./tree.js";
 
+/** @import { Action } from "./kinds.js" */
 /** @import { PlayerOptions } from "./player.js" */
 /** @import { EventsMessage, ForkedMessage, KernelMessage, LiveModel } from "./types.d.ts" */
 /** @import { RunEntry, Value, Values } from "./types.d.ts" */
@@ -36,7 +37,7 @@ export class Session extends RunTree {
 
   /**
    * Ask the kernel to fork the current run at a moment, and to inject a fault there.
-   * @param {{time: number, count: number, action: string, args: Value[], options: Values}} request
+   * @param {{time: number, count: number, action: Action, args: Value[], options: Values}} request
    * @param {{compare: boolean}} options Whether to play the new run beside the current one.
    */
   fork(request, { compare }) {

@@ -3,12 +3,13 @@
 import { CausalGraph, pastOf, relation, vectorClock } from "./causality.js";
 import { gather } from "./gather.js";
 import { appendTo } from "./indexes.js";
+import { REPAIR_KINDS, SIGNS } from "./kinds.js";
 import { clamp, upperBound } from "./numbers.js";
 import { flightEnd } from "./scene.js";
 import { isLeaderRole } from "./trace.js";
 
 /** @import { LightCone, Relation } from "./causality.js" */
-/** @import { Trace } from "./trace.js" */
+/** @import { MomentKind, Trace } from "./trace.js" */
 /** @import { Glyph, Mark, Palette, RoleSpan } from "./types.d.ts" */
 
 /* Beyond these limits, the symbols and vector clocks in the visible window would be illegible. */
@@ -22,8 +23,8 @@ const CLOCK_CHARACTER_WIDTH = 5.3;
 export const SYMBOL_OVERHANG_FRACTION = 0.02;
 const FULL_CIRCLE = 2 * Math.PI;
 
-/** @type {Record<string, string>} */
-const FAULT_SIGNS = { crash: "×", error: "!", restart: "↑", pause: "‖", resume: "▸" };
+/** @type {Partial<Record<MomentKind, string>>} */
+const FAULT_SIGNS = { ...SIGNS, crash: "×", error: "!", restart: "↑" };
 /** @type {Record<Relation, string>} The palette's colour for each relation. */
 const RELATION_COLOURS = { here: "text", past: "tint1", future: "tint2", concurrent: "muted" };
 
@@ -175,7 +176,7 @@ function partitionPeriods({ moments, time, now }, from, to) {
   return periods;
 }
 
-/** @param {string} kind */
+/** @param {MomentKind} kind */
 function isPartitionOrHeal(kind) {
   return kind === "partition" || kind === "heal";
 }
@@ -457,7 +458,7 @@ function paintFaults(sheet, from, to) {
       strokeLines(ctx, [{ x1: cx, y1: 2, x2: cx, y2: bottom }], style);
     } else if (FAULT_SIGNS[kind] && rowY.has(node[seq])) {
       const cy = rowY.get(node[seq]);
-      const colour = kind === "restart" || kind === "resume" ? palette.green : palette.fault;
+      const colour = REPAIR_KINDS.has(trace.kind[seq]) ? palette.green : palette.fault;
       ctx.fillStyle = palette.panel;
       ctx.strokeStyle = colour;
       ctx.lineWidth = 1.4;

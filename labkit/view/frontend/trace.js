@@ -5,33 +5,19 @@
  * with the node's response at the same instant: its state changes, sends and new timers.
  */
 import { Film } from "./film.js";
+import { INJECTED_KINDS, STEP_BEGINNING_KINDS, TRANSIT_KINDS } from "./kinds.js";
 import { upperBound } from "./numbers.js";
 import { World } from "./world.js";
 
+/** @import { EventKind } from "./kinds.js" */
 /** @import { Direction, EventColumns, RoleSpan, TraceHeader, Value } from "./types.d.ts" */
+
+/** @typedef {EventKind | "restart" | "leader"} MomentKind */
 
 /** The fewest events between two checkpoints. See `Trace._checkpointIfDue`. */
 const MIN_CHECKPOINT_INTERVAL = 256;
 
 const COLUMNS = /** @type {const} */ (["time", "kind", "node", "peer", "id", "due", "data"]);
-
-const FAULT_KINDS = new Set([
-  "crash",
-  "partition",
-  "heal",
-  "link",
-  "clock",
-  "pause",
-  "resume",
-  "slow",
-  "faulty",
-  "add",
-  "remove",
-  "retime",
-]);
-
-/** The kinds of event that begin a step. */
-const TRIGGER_KINDS = new Set([...FAULT_KINDS, "start", "deliver", "timer", "wait", "invoke"]);
 
 const LEADER_ROLES = new Set(["leader", "primary", "coordinator", "master"]);
 
@@ -46,7 +32,7 @@ export function isLeaderRole(role) {
 /**
  * Remove a prefix such as "raft." from the attribute, timer and message names in an event's data.
  * A node that is drawn as one of its parts then looks like that part running alone.
- * @param {string} kind
+ * @param {EventKind} kind
  * @param {Value} data
  * @param {string} prefix
  * @returns {Value}
@@ -70,7 +56,7 @@ export class Trace {
 
   /** @type {number[]} */
   time = [];
-  /** @type {string[]} */
+  /** @type {EventKind[]} */
   kind = [];
   /** @type {string[]} */
   node = [];
@@ -99,7 +85,7 @@ export class Trace {
   drops = [];
   /** @type {number[]} The seqs at which a node started, crashed or changed its role. */
   roleChanges = [];
-  /** @type {{seq: number, kind: string}[]} The faults, errors, restarts and new leaders. */
+  /** @type {{seq: number, kind: MomentKind}[]} The faults, errors, restarts and new leaders. */
   moments = [];
   /** @type {Map<number, number>} The seq of each message's send, by the message's id. */
   sendOf = new Map();
@@ -312,7 +298,7 @@ export class Trace {
     } else if (kind === "wait") {
       const send = this._matchWithSend(seq);
       if (!this.waitingSince.has(send)) this.waitingSince.set(send, this.time[seq]);
-    } else if (kind === "corrupt") {
+    } else if (TRANSIT_KINDS.has(kind)) {
       this._matchWithSend(seq);
     }
   }
@@ -386,7 +372,7 @@ export class Trace {
     if (kind === "drop") {
       return this.match[seq] < 0 || this.time[this.match[seq]] !== this.time[seq];
     }
-    return TRIGGER_KINDS.has(kind);
+    return STEP_BEGINNING_KINDS.has(kind);
   }
 
   /** @param {number} seq */
@@ -402,7 +388,9 @@ export class Trace {
       this.roleChanges.push(seq);
       if (up && this.id[seq] > 1) this.moments.push({ seq, kind: "restart" });
       if (!up && data === "fault") this.moments.push({ seq, kind: "crash" });
-    } else if (kind === "error" || FAULT_KINDS.has(kind) || (kind === "drop" && data === "fault")) {
+    } else if (
+      kind === "error" || INJECTED_KINDS.has(kind) || (kind === "drop" && data === "fault")
+    ) {
       this.moments.push({ seq, kind });
     }
   }

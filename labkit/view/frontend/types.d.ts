@@ -10,6 +10,7 @@
  * seconds, unless its comment says otherwise.
  */
 import type { Film } from "./film.js";
+import type { Action, EventKind } from "./kinds.js";
 import type { Trace } from "./trace.js";
 
 /* --- Values of the simulated program --- */
@@ -28,7 +29,7 @@ export interface EventColumns {
   /** When the event happened. Never decreases. */
   time: number[];
   /** "send", "deliver", "crash" and so on. */
-  kind: string[];
+  kind: EventKind[];
   /** The node or client at which the event happened. */
   node: (string | null)[];
   /** The other party, such as the receiver of a "send" or the sender of a "deliver". */
@@ -654,11 +655,11 @@ export interface Handlers {
   /** Report a click on a node, which selects it or puts it on one side of a new partition. */
   clickNode: (id: string) => void;
   /** Inject a fault, such as "crash", into the running cluster. */
-  fault: (action: string, args: Value[]) => void;
+  fault: (action: Action, args: Value[]) => void;
   /** Return why no fault can be injected, or null if one can. */
   whyNoFaults: () => string | null;
   /** Return whether a live view has a control, such as "partition". */
-  offers: (control: string) => boolean;
+  offers: (control: Action | "advanced") => boolean;
   /** Choose what the arrow keys step by, and take a step if a direction is given. */
   stepBy: (unit: Unit, direction?: Direction) => void;
 }
@@ -879,7 +880,7 @@ export interface Reading {
 /** What the learner can do in an attempt at a challenge. */
 export interface ChallengeOffer {
   /** The names of the faults, and the labels of the actions. */
-  controls: string[];
+  controls: Action[];
   actions: string[];
   /** The virtual seconds that the control "delay" suggests. */
   delay: number;

@@ -1,4 +1,5 @@
 /* Turns values, events and the templates of captions into text. */
+import { DROP_REASONS, EVENT_TEXTS, WAIT_REASONS } from "./kinds.js";
 
 /** @import { Trace } from "./trace.js" */
 /** @import { Phrase, Value, Values } from "./types.d.ts" */
@@ -17,26 +18,6 @@ const WIDE_CHARACTER_WIDTH = 1.8;
 
 /** Fields that identify a request but do not say what it asks for. */
 const BOOKKEEPING_FIELDS = new Set(["serial", "id", "client", "request", "seq"]);
-
-/** @type {Record<string, string>} */
-const DROP_REASONS = {
-  loss: "the network dropped it",
-  partition: "a partition blocked it",
-  cut: "the link is cut",
-  down: "the receiver was not running",
-  corrupt: "its checksum did not match",
-  fault: "it was dropped by an injected fault",
-  queue: "the link's queue was full",
-};
-
-/** @type {Record<string, string>} */
-const WAIT_REASONS = {
-  pause: "the node is paused",
-  slow: "the node is busy",
-  disk: "the node is waiting for its disk",
-  clog: "the link is clogged",
-  withhold: "the network withholds it",
-};
 
 /** @type {Record<string, string>} */
 const DISK_DAMAGE = {
@@ -226,7 +207,8 @@ function eventClause(trace, seq) {
   const data = trace.data[seq];
   const describeIncoming = () => `${trace.name(seq)} from ${peer} to ${node}`;
 
-  switch (trace.kind[seq]) {
+  const kind = trace.kind[seq];
+  switch (kind) {
     case "start":
       return trace.id[seq] > 1 ? `${node} restarts` : `${node} starts`;
     case "send":
@@ -244,8 +226,9 @@ function eventClause(trace, seq) {
       return `${describeIncoming()} is delayed to ${formatSeconds(trace.due[seq])}`;
     case "corrupt":
       return `${trace.name(seq)} is corrupted on its way to ${peer}: ${clip(repr(data), 60)}`;
-    case "timer":
-      return `${node}'s timer ${data} fires`;
+    case "set":
+    case "cancel":
+      return "";
     case "state":
       return Object.entries(data)
         .map(([name, value]) => `${name} = ${clip(repr(value), 60)}`)
@@ -262,37 +245,28 @@ function eventClause(trace, seq) {
       return `${node} fails: ${data.error}`;
     case "crash":
       return `${node} crashes`;
-    case "pause":
-      return `${node} pauses`;
-    case "resume":
-      return `${node} resumes`;
     case "slow":
       if (!data.seconds) return `${node} is no longer slow`;
       return `${node} takes ${repr(data.seconds)} s per event`;
-    case "faulty":
-      return `${node}'s disk is set: ${formatSettings(data)}`;
     case "add":
       return trace.id[seq] ? `${node} starts as a twin of ${peer}` : `${node} joins the cluster`;
-    case "remove":
-      return `${node} is removed from the cluster`;
     case "partition": {
       const direction = trace.id[seq] ? " (blocks only left to right)" : "";
       return `the network splits: ${formatGroups(data)}${direction}`;
     }
-    case "heal":
-      return "the network heals";
     case "link":
       return `the link ${node ?? "any"} – ${peer ?? "any"} is set: ${formatSettings(data)}`;
-    case "clock":
-      return `${node}'s clock is set: ${formatSettings(data)}`;
     case "invoke":
       return `${node} asks ${peer} for ${brief(data, 40)}`;
     case "ok":
       return `${node} gets ${brief(data, 40)}`;
-    case "info":
-      return `${node} does not know the outcome: ${data}`;
-    default:
-      return "";
+    default: // A type error here means that a kind has neither a case nor a text in kinds.py.
+      return EVENT_TEXTS[kind].replace(/\{(\w+)\}/g, (_, name) => {
+        if (name === "node") return node;
+        if (name === "peer") return peer;
+        if (name === "message") return brief(data, 40);
+        return name === "settings" ? formatSettings(data) : data;
+      });
   }
 }
 

@@ -3,6 +3,7 @@
  * partition and the links. Records are replaced and never modified, so a shallow copy is enough
  * for a checkpoint.
  */
+import { HEALED_SETTINGS, PAUSED_AFTER } from "./kinds.js";
 
 /** @import { Trace } from "./trace.js" */
 /** @import { Links, NodeRecord, Values } from "./types.d.ts" */
@@ -89,7 +90,7 @@ export class World {
         this.groups = null;
         this.isOneWay = false;
         for (const [link, settings] of this.links) {
-          this.links.set(link, { ...settings, cut: false, clog: false });
+          this.links.set(link, { ...settings, ...HEALED_SETTINGS });
         }
         break;
       case "link":
@@ -183,8 +184,9 @@ export function linkSettings(links, from, to) {
  * @returns {Partial<NodeRecord> | null}
  */
 function nodeChanges(node, trace, seq) {
+  const kind = trace.kind[seq];
   const data = trace.data[seq];
-  switch (trace.kind[seq]) {
+  switch (kind) {
     case "start": {
       // The disk and the injected faults survive a restart.
       const { disk, clock, paused, faulty, slow } = node;
@@ -210,10 +212,6 @@ function nodeChanges(node, trace, seq) {
       return { disk: { ...node.disk, ...data } };
     case "damage":
       return { disk: { ...node.disk, ...data.disk } };
-    case "pause":
-      return { paused: true };
-    case "resume":
-      return { paused: false };
     case "slow":
       return { slow: data.seconds };
     case "faulty":
@@ -237,6 +235,6 @@ function nodeChanges(node, trace, seq) {
     case "clock":
       return { clock: data };
     default:
-      return null;
+      return kind in PAUSED_AFTER ? { paused: PAUSED_AFTER[kind] } : null;
   }
 }

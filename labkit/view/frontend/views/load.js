@@ -6,6 +6,7 @@ import { joinPresent } from "../format.js";
 import { attributeName } from "../gather.js";
 import { requestOf } from "../glyphs.js";
 import { addTo, gatherWith, getOrCreate, latestChange } from "../indexes.js";
+import { PAUSED_AFTER, WAITS_ON_LINK } from "../kinds.js";
 import { setRowName, StripTable } from "../strip.js";
 import { plural } from "../words.js";
 
@@ -19,8 +20,6 @@ const MAX_BOXES = 10;
 const MAX_TALL_ROWS = 12;
 const TALL_STRIP_HEIGHT = 28;
 const LOW_STRIP_HEIGHT = 17;
-/** A message that waits for one of these reasons is held by the network, not by its receiver. */
-const NETWORK_WAITS = new Set(["clog", "withhold"]);
 
 /** @typedef {{waiting: number, active: number}} Load */
 /** @typedef {"" | "slow" | "paused" | "crashed"} Condition */
@@ -135,7 +134,7 @@ class Servers {
         readDeclaredLoad(trace, id, data, server);
         break;
       case "wait":
-        if (!NETWORK_WAITS.has(data)) server.undelivered.add(trace.match[seq]);
+        if (!WAITS_ON_LINK.has(data)) server.undelivered.add(trace.match[seq]);
         break;
       case "deliver":
       case "drop":
@@ -153,12 +152,12 @@ class Servers {
         server.conditions.push({ seq, condition: kind === "crash" ? "crashed" : server.condition });
         break;
       case "slow":
-        server.isSlow = data.seconds != null;
+        server.isSlow = Boolean(data.seconds);
         server.conditions.push({ seq, condition: server.condition });
         break;
-      case "pause":
-      case "resume":
-        server.isPaused = kind === "pause";
+      default:
+        if (!(kind in PAUSED_AFTER)) break;
+        server.isPaused = PAUSED_AFTER[kind];
         server.conditions.push({ seq, condition: server.condition });
         break;
     }
