@@ -1,6 +1,6 @@
 # labkit's commands: `make` lists them. Everything is installed into .venv, nothing outside this folder.
 .DEFAULT_GOAL := help
-.PHONY: help lab install dev lock test test-all lint frontend types tests audit bench bench-view notebooks check-notebooks clean
+.PHONY: help lab install dev lock test test-all lint frontend types tests audit bench bench-view notebooks readme check-notebooks clean
 
 # Another Python needs another environment: make test VENV=.venv-3.13 PYTHON=python3.13
 VENV := .venv

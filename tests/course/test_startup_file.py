@@ -21,7 +21,9 @@ USER_FILES = {
 
 
 @pytest.fixture
-def environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
+def environment(
+    subprocesses: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> dict[str, str]:
     """The environment that `labkit start` gives JupyterLab, for a user with `USER_FILES`."""
     home = tmp_path / "home"
     for name, text in USER_FILES.items():

@@ -284,6 +284,7 @@ def test_a_client_is_told_what_went_wrong(program, start):
     assert node.end()[1] == 0
 
 
+@pytest.mark.usefixtures("subprocesses")
 def test_a_node_process_ends_when_its_parent_is_killed(tmp_path):
     """The parent gets no chance to clean up, as when a kernel is killed."""
     code = """
