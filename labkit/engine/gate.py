@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any
 from labkit.engine import latency
 
 if TYPE_CHECKING:
+    from labkit.engine.kinds import RawEvent
     from labkit.engine.network import Machine, Network
-    from labkit.engine.world import Event, ProcessHandle
+    from labkit.engine.world import ProcessHandle
 
 QueuedCall = tuple[float, Callable[[Any], Any], Any]  # original due time, callback, argument
 
@@ -94,7 +95,7 @@ class Gate:
             return "disk"
         return "slow"
 
-    def show(self, event: Event) -> None:
+    def show(self, event: RawEvent) -> None:
         """Record a state change once the node's preceding disk writes are durable.
 
         If the node crashes before then, the change is never recorded.
@@ -105,7 +106,7 @@ class Gate:
         else:
             self._network.record(event)
 
-    def _record_deferred(self, deferred_event: tuple[Event, ProcessHandle]) -> None:
+    def _record_deferred(self, deferred_event: tuple[RawEvent, ProcessHandle]) -> None:
         event, process = deferred_event
         if self._machine.process is process:
             self._network.record((self._network.now, *event[1:]))

@@ -67,6 +67,9 @@ Action = Literal[
     "prioritize",
 ]
 
+# An event as the engine records it: (time, kind, node, peer, id, due, data). See docs/trace.md.
+RawEvent = tuple[float, EventKind, str | None, str | None, int | None, float | None, Any]
+
 Role = Literal["cause", "effect", "transit", "client", "fault"]
 
 

@@ -8,7 +8,7 @@ from msgspec.structs import asdict
 from labkit.message import Message
 
 
-class Origin(NamedTuple):
+class MessageOrigin(NamedTuple):
     """What a prefixed message class stands for: `log.Vote` is `Vote` in the part "log"."""
 
     kind: type
@@ -16,7 +16,7 @@ class Origin(NamedTuple):
 
 
 _prefixed_kinds: dict[tuple[type, str], type] = {}
-_origins: dict[type, Origin] = {}  # the inverse of `_prefixed_kinds`
+_origins: dict[type, MessageOrigin] = {}  # the inverse of `_prefixed_kinds`
 
 
 def kind_for(kind: type, part: str) -> type:
@@ -28,11 +28,11 @@ def kind_for(kind: type, part: str) -> type:
             name, [], bases=(kind,), frozen=True, gc=False, module=kind.__module__, tag=name
         )
         _prefixed_kinds[kind, part] = prefixed_kind
-        _origins[prefixed_kind] = Origin(kind, part)
+        _origins[prefixed_kind] = MessageOrigin(kind, part)
     return prefixed_kind
 
 
-def origin(kind: type) -> Origin | None:
+def origin(kind: type) -> MessageOrigin | None:
     """Reverse `kind_for`. Return None for a message class that is not addressed to a part."""
     return _origins.get(kind)
 

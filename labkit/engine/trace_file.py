@@ -13,13 +13,12 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.kinds import EVENTS
+from labkit.engine.kinds import EVENTS, RawEvent
 from labkit.engine.trace import CHUNK_EVENTS, COLUMNS, WIDTH, Trace, compact, empty_trace
 from labkit.engine.values import plain
-from labkit.engine.world import Event
 from labkit.errors import LabkitError
 
-_decode_event = msgspec.json.Decoder(Event).decode
+_decode_event = msgspec.json.Decoder(RawEvent).decode
 
 
 def write(trace: Trace, path: Path) -> None:
@@ -81,7 +80,7 @@ def _parse_event(line: bytes) -> Sequence[Any]:
     except msgspec.DecodeError as error:
         # Unlike msgspec, the standard library's parser accepts NaN and Infinity.
         try:
-            values = msgspec.convert(json.loads(line), Event)
+            values = msgspec.convert(json.loads(line), RawEvent)
         except (ValueError, RecursionError):
             raise ValueError(f"invalid JSON ({error})") from None
     return values

@@ -10,14 +10,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol
 
-from labkit.engine.kinds import EventKind
+from labkit.engine.kinds import RawEvent
 
 if TYPE_CHECKING:
     from labkit.engine.gate import Gate
     from labkit.engine.process import Process
 
-# (time, kind, node, peer, id, due, data); see `labkit.engine.trace`
-Event = tuple[float, EventKind, str | None, str | None, int | None, float | None, Any]
 Send = Callable[..., None]  # send(to, message, call=None, reply=None)
 
 
@@ -69,7 +67,7 @@ class World(Protocol):
     def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         """Call `callback(argument)` at the time `due`, as a separate step."""
 
-    def record(self, event: Event) -> None:
+    def record(self, event: RawEvent) -> None:
         """Add a state, set, cancel, timer, note or error event to the trace."""
 
     def store(self, process: ProcessHandle, key: Any, value: Any, deleted: bool) -> None:

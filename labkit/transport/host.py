@@ -18,11 +18,12 @@ from itertools import count
 from typing import Any
 
 from labkit.engine.disk import Store
+from labkit.engine.kinds import RawEvent
 from labkit.engine.loop import VirtualLoop
 from labkit.engine.process import Clock, Process
 from labkit.engine.values import plain
 from labkit.engine.watchdog import watchdog
-from labkit.engine.world import Event, ProcessHandle, Send
+from labkit.engine.world import ProcessHandle, Send
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value
 from labkit.node import Node
@@ -190,7 +191,7 @@ class Host:
         time: RealTime,
         seed: int | None = None,
         reaches: Callable[[str], bool] | None = None,
-        record: Callable[[Event], None] | None = None,
+        record: Callable[[RawEvent], None] | None = None,
         store: Store | None = None,
         failed: Callable[[BaseException], None] | None = None,
         numbers: Iterator[int] | None = None,
@@ -210,7 +211,7 @@ class Host:
         self._random = random.Random() if seed is None else random.Random(f"{seed}/{id}")
         self._reaches = reaches or frozenset(self.peers).__contains__
         self._traced = traced and record is not None
-        self.record: Callable[[Event], None] = record or (lambda event: None)
+        self.record: Callable[[RawEvent], None] = record or (lambda event: None)
         self._on_failure = failed or (lambda error: None)
         self._message_ids = numbers or count(1)
         time.on_failure = self._on_turn_failed

@@ -12,9 +12,9 @@ from typing import Any
 
 from labkit.engine.disk import Store
 from labkit.engine.handlers import handled, why_none
+from labkit.engine.kinds import RawEvent
 from labkit.engine.trace import FORMAT, VERSION
 from labkit.engine.values import plain
-from labkit.engine.world import Event
 from labkit.errors import LabkitError
 from labkit.node import Node
 from labkit.transport.frames import Codec, Unreadable, modules_of
@@ -39,7 +39,7 @@ class TcpNode:
         peers: Mapping[str, Address],
         *,
         seed: int | None = None,
-        record: Callable[[Event], None] | None = None,
+        record: Callable[[RawEvent], None] | None = None,
         store: Store | None = None,
         tls: Tls | None = None,
         failed: Callable[[BaseException], None] | None = None,
@@ -73,7 +73,7 @@ class TcpNode:
             # The nodes number their messages in turn, so no two messages have the same id.
             numbers=count(1 + ids.index(id), len(ids)),
         )
-        self._record: Callable[[Event], None] = record or (lambda event: None)
+        self._record: Callable[[RawEvent], None] = record or (lambda event: None)
         self.time.flush.append(self.endpoint.flush)
 
     def listen(self, address: Address = ("127.0.0.1", 0)) -> Address:
@@ -142,7 +142,7 @@ class TraceFile:
         }
         self._file.write(json.dumps(header) + "\n")
 
-    def record(self, event: Event) -> None:
+    def record(self, event: RawEvent) -> None:
         self._file.write(json.dumps([*event[:-1], plain(event[-1])]) + "\n")
 
     def flush(self) -> None:
