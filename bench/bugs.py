@@ -13,8 +13,8 @@ from bench.measure import show, time_once
 from bench.peers import BARE
 from bench.published_bugs import diskless, kafka, paxos, raft_figure_8, raft_membership, viewstamped
 from labkit.explore import Experiment
-from labkit.explore.randomized import DEFAULT_MAX_EVENTS, DEFAULT_MAX_RUNS
-from labkit.explore.search import RunSummary, Search, make_runs
+from labkit.explore.searches.randomized import DEFAULT_MAX_EVENTS, DEFAULT_MAX_RUNS
+from labkit.explore.searches.search import RunSummary, Search, make_runs
 
 # A search counts up from its seed, for at most 10,000 runs. So these searches share no run.
 FIRST_SEEDS = (0, 10_000, 20_000)

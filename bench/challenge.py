@@ -12,8 +12,8 @@ from playwright.sync_api import Page, sync_playwright
 
 from labkit.catalog import use_course
 from labkit.cli.doctor import find_chromium
-from labkit.course.challenge_game import Game
-from labkit.course.challenges import challenges_of
+from labkit.course.notebook.challenge_game import Game
+from labkit.course.notebook.challenges import challenges_of
 from tests.harness.browser import CHROMIUM_FLAGS
 from tests.harness.challenge_page import ChallengePage, show_without_jupyter
 from tests.harness.challenges import finder

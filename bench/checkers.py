@@ -12,7 +12,7 @@ from bench.histories import appends, register, store, timeouts
 from bench.measure import ratio, show, time_once, turns
 from bench.peers import BARE
 from labkit.check import History, consistent, linearizable, serializable
-from labkit.check.models import CasRegisterModel
+from labkit.check.histories.models import CasRegisterModel
 
 
 def plain_wing_gong(history: History) -> bool:

@@ -17,8 +17,8 @@ from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.parts import Build, Part
 from labkit.authoring.variants import Mutant, read_variants
 from labkit.explore import Counterexample
-from labkit.explore.experiment import Run
-from labkit.explore.explanation import MAX_LISTED_STEPS
+from labkit.explore.counterexamples.explanation import MAX_LISTED_STEPS
+from labkit.explore.runs.experiment import Run
 
 FURTHER_BUGS = Path(__file__).with_name("explained_bugs")
 

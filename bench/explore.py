@@ -16,7 +16,7 @@ from rich.table import Table
 from bench.measure import time_once
 from bench.peers import BARE
 from labkit.explore import Experiment, SystemModel, explore
-from labkit.explore.exhaustive import StateSearch
+from labkit.explore.searches.exhaustive import StateSearch
 from labkit.protocols.raft import RaftElection
 from tests.explore.models import paxos_register
 from tests.explore.models.elections import Election, Waiting, one_leader

@@ -16,12 +16,12 @@ from msgspec.structs import replace
 from bench.grading import pace
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import current_course
-from labkit.grade import similarity
-from labkit.grade.gradebook import Gradebook
-from labkit.grade.grader import grade
 from labkit.grade.grades import Job, Submission
-from labkit.grade.reports import write_reports
-from labkit.grade.sandbox import probe
+from labkit.grade.judging.grader import grade
+from labkit.grade.results.gradebook import Gradebook
+from labkit.grade.results.reports import write_reports
+from labkit.grade.review import similarity
+from labkit.grade.sandboxing.sandbox import probe
 
 LAB = "raft-election"
 SIZE = 2_000

@@ -20,8 +20,8 @@ from contextlib import contextmanager
 from types import FunctionType
 from typing import Any, NamedTuple
 
-from labkit.engine.quiet import quietly
-from labkit.engine.values import plain
+from labkit.engine.data.values import plain
+from labkit.engine.stdlib.quiet import quietly
 from labkit.explore import Experiment, Plan
 
 Namespace = dict[str, Any]

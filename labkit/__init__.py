@@ -6,10 +6,10 @@ Write nodes, run them in virtual time, inject faults, and replay the run.
 from labkit.client import Client, Operation
 from labkit.cluster import Cluster
 from labkit.cluster.system import DistributedSystem
-from labkit.engine import latency
-from labkit.engine.faults import Fault, Faults
-from labkit.engine.timers import Timer
-from labkit.engine.trace import Event, Trace
+from labkit.engine.faults.faults import Fault, Faults
+from labkit.engine.network import latency
+from labkit.engine.runtime.timers import Timer
+from labkit.engine.trace.trace import Event, Trace
 from labkit.errors import (
     BudgetExceeded,
     HandlerError,

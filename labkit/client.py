@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Protocol
 
-from labkit.engine.kinds import EventKind
-from labkit.engine.loop import VirtualLoop
-from labkit.engine.network import Network
+from labkit.engine.data.kinds import EventKind
+from labkit.engine.network.network import Network
+from labkit.engine.runtime.loop import VirtualLoop
 from labkit.errors import LabkitError, RemoteError
 from labkit.message import Error, Message
 from labkit.node import Node

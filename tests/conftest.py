@@ -20,7 +20,7 @@ from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from labkit.catalog import use_course
 from labkit.cli.doctor import CHROMIUM_ADVICE, find_chromium
-from labkit.grade.sandbox import CONTAINER, NAMES, Sandbox, SandboxError, probe
+from labkit.grade.sandboxing.sandbox import CONTAINER, NAMES, Sandbox, SandboxError, probe
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.lab import LAB_NOISE, Lab, LabServer
 from tests.harness.loops import no_running_loop

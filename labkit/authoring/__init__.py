@@ -43,11 +43,11 @@ from labkit.check import (
     encoded_size,
     show,
 )
-from labkit.check.plain_data import hash_key, nested_values
-from labkit.check.semantics import refused
-from labkit.engine.descriptions import brief, id_list
-from labkit.engine.values import plain
-from labkit.explore.nemeses import (
+from labkit.check.histories.semantics import refused
+from labkit.check.runs.plain_data import hash_key, nested_values
+from labkit.engine.data.values import plain
+from labkit.engine.trace.descriptions import brief, id_list
+from labkit.explore.scenarios.nemeses import (
     ClockSkew,
     Crashes,
     Delays,
@@ -59,9 +59,9 @@ from labkit.explore.nemeses import (
     SlowDisks,
     Twins,
 )
-from labkit.explore.requests import request
-from labkit.explore.scenario import Activity, Scenario, Until
-from labkit.explore.system_model import Attack, Nemesis, SystemModel
+from labkit.explore.scenarios.requests import request
+from labkit.explore.scenarios.scenario import Activity, Scenario, Until
+from labkit.explore.scenarios.system_model import Attack, Nemesis, SystemModel
 
 __all__ = [
     "Action",

@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 
 from labkit.authoring.challenge import Challenge
 from labkit.cluster import Cluster
-from labkit.engine.kinds import FAULTS, MESSAGE_ACTIONS, controls_for
-from labkit.engine.message_faults import in_flight
-from labkit.engine.tracebacks import program_stack
+from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, controls_for
+from labkit.engine.data.tracebacks import program_stack
+from labkit.engine.faults.message_faults import in_flight
 from labkit.errors import LabkitError
 
 # The options that the view's controls can give to a fault. The other faults have none.

@@ -17,12 +17,12 @@ from labkit.authoring.result import PartResult
 from labkit.authoring.soak import outcomes
 from labkit.authoring.variants import Mutant
 from labkit.check import Violation
-from labkit.check.names import Usage, problem_with, recording_usage
-from labkit.check.vocabulary import read_vocabulary
+from labkit.check.runs.names import Usage, problem_with, recording_usage
+from labkit.check.runs.vocabulary import read_vocabulary
 from labkit.errors import LabkitError
-from labkit.explore.counterexample import Counterexample
-from labkit.explore.saved_plan import SavedPlan
-from labkit.explore.shrinking import SHRINKING_BUDGET
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.runs.saved_plan import SavedPlan
+from labkit.explore.shrinking.shrinker import SHRINKING_BUDGET
 from labkit.node import Node, as_node
 
 # A cheat must be exposed within this many seeds, because the grader does not use many more.

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 from labkit.cluster import Cluster
-from labkit.engine.kinds import FAULTS
+from labkit.engine.data.kinds import FAULTS
 from labkit.errors import LabkitError
 from labkit.view.director import Focus
 from labkit.view.views import DEFAULT_VIEWS, chosen

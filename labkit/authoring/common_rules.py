@@ -20,8 +20,8 @@ from labkit.check import (
     cite_stall,
     encoded_size,
 )
-from labkit.check.names import Kind, is_of_kind
-from labkit.engine.descriptions import brief
+from labkit.check.runs.names import Kind, is_of_kind
+from labkit.engine.trace.descriptions import brief
 from labkit.errors import LabkitError
 
 NodeFilter = Callable[[str], bool]  # selects nodes by id

@@ -10,11 +10,11 @@ import msgspec
 
 from labkit.authoring.parts import Judge, ModelCheckedPart, Part
 from labkit.authoring.result import PartResult
-from labkit.engine.descriptions import count_of
-from labkit.explore.counterexample_view import Remark
-from labkit.explore.experiment import Experiment, Plan, Run
-from labkit.explore.retrying import Outline, Retrial, retry_similar, similar_runs
-from labkit.explore.saved_plan import SavedPlan
+from labkit.engine.trace.descriptions import count_of
+from labkit.explore.counterexamples.counterexample_view import Remark
+from labkit.explore.runs.experiment import Experiment, Plan, Run
+from labkit.explore.runs.saved_plan import SavedPlan
+from labkit.explore.searches.retrying import Outline, Retrial, retry_similar, similar_runs
 
 # A bug may hide behind a newer one, so a part remembers several failures. Each costs a search of
 # similar runs.

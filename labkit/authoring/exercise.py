@@ -15,9 +15,9 @@ from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.seeds import seeds_from
 from labkit.catalog import CourseError
 from labkit.cluster import Cluster
-from labkit.engine.quiet import noticing
+from labkit.engine.stdlib.quiet import noticing
 from labkit.errors import LabkitError
-from labkit.explore.system_model import SystemModel
+from labkit.explore.scenarios.system_model import SystemModel
 from labkit.node import as_node
 
 AnyPart = Part | ModelCheckedPart

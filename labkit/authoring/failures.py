@@ -7,10 +7,10 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
-from labkit.explore.counterexample import Counterexample, counterexample_of
-from labkit.explore.experiment import Experiment, Run
-from labkit.explore.programs import Program
-from labkit.explore.pytest_export import experiment_test, lab_test
+from labkit.explore.counterexamples.counterexample import Counterexample, counterexample_of
+from labkit.explore.counterexamples.pytest_export import experiment_test, lab_test
+from labkit.explore.runs.experiment import Experiment, Run
+from labkit.explore.runs.programs import Program
 from labkit.node import Node
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from labkit.check import (
     cite,
 )
 from labkit.client import Operation
-from labkit.explore.scenario import Activity, Scenario, Until
+from labkit.explore.scenarios.scenario import Activity, Scenario, Until
 
 REQUESTS = ("Get", "Put", "Append")
 # The default mix of requests. A request that is listed more often is drawn more often.

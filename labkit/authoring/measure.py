@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from statistics import fmean
 
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 
 
 @dataclass(frozen=True)

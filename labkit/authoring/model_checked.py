@@ -14,10 +14,10 @@ from typing import Any
 
 from labkit.check import Violation
 from labkit.cluster import Cluster
-from labkit.engine.faults import Faults
-from labkit.engine.tracebacks import describe_failure
+from labkit.engine.data.tracebacks import describe_failure
+from labkit.engine.faults.faults import Faults
 from labkit.errors import LabkitError
-from labkit.explore.counterexample import Counterexample
+from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.shared_memory import objects
 from labkit.shared_memory.model_checker import SearchResult, search
 from labkit.shared_memory.objects import MemoryStep, ProgramError, check_plain

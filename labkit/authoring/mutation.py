@@ -14,7 +14,7 @@ from labkit.authoring.parts import Build, ModelCheckedPart, Part
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.variants import Mutant, Variant, read_variants
 from labkit.catalog import CourseError, cells, current_course
-from labkit.explore.experiment import Run
+from labkit.explore.runs.experiment import Run
 from labkit.node import Node
 
 REFERENCE = "reference"  # the name of the solved notebook's own solution

@@ -21,18 +21,18 @@ from labkit.authoring.measure import Measure
 from labkit.authoring.result import PartResult
 from labkit.check import Violation, no_errors
 from labkit.cluster import Cluster
-from labkit.engine.latency import DEFAULT as DEFAULT_LATENCY
-from labkit.engine.quiet import quietly
+from labkit.engine.network.latency import DEFAULT as DEFAULT_LATENCY
+from labkit.engine.stdlib.quiet import quietly
 from labkit.errors import LabkitError
-from labkit.explore.counterexample import Counterexample
-from labkit.explore.experiment import Experiment, Plan, Run
-from labkit.explore.programs import Build, Program, build_cluster, cluster_options, is_factory
-from labkit.explore.properties import Property
-from labkit.explore.runaway import ENDLESS, MAX_STEPS
-from labkit.explore.scenario import Scenario
-from labkit.explore.search import RunSummary, Search, make_runs
-from labkit.explore.shrinking import SHRINKING_BUDGET
-from labkit.explore.system_model import SystemModel
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.runs.experiment import Experiment, Plan, Run
+from labkit.explore.runs.programs import Build, Program, build_cluster, cluster_options, is_factory
+from labkit.explore.runs.properties import Property
+from labkit.explore.runs.runaway import ENDLESS, MAX_STEPS
+from labkit.explore.scenarios.scenario import Scenario
+from labkit.explore.scenarios.system_model import SystemModel
+from labkit.explore.searches.search import RunSummary, Search, make_runs
+from labkit.explore.shrinking.shrinker import SHRINKING_BUDGET
 
 __all__ = ["Adversary", "Build", "Judge", "ModelCheckedPart", "Part", "Property"]
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.engine.quiet import Muted
-from labkit.explore.counterexample import Counterexample
-from labkit.explore.counterexample_view import Remark
+from labkit.engine.stdlib.quiet import Muted
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.counterexamples.counterexample_view import Remark
 
 
 @dataclass(frozen=True)

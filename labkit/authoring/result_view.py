@@ -6,7 +6,7 @@ from html import escape
 from typing import NamedTuple
 
 from labkit.authoring.result import ExerciseResult, PartResult
-from labkit.explore.counterexample_view import (
+from labkit.explore.counterexamples.counterexample_view import (
     Remark,
     explanation_lines,
     sentence,
@@ -14,7 +14,7 @@ from labkit.explore.counterexample_view import (
     verdict_html,
     with_code,
 )
-from labkit.explore.guide import guide_html, guide_reference
+from labkit.explore.counterexamples.help_link import guide_html, guide_reference
 
 
 class _Outcome(NamedTuple):

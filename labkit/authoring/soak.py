@@ -15,8 +15,8 @@ from typing import NamedTuple
 from labkit.authoring.measure import Measure
 from labkit.authoring.mutation import MutationSuite
 from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part
-from labkit.explore.experiment import Run
-from labkit.explore.system_model import SystemModel
+from labkit.explore.runs.experiment import Run
+from labkit.explore.scenarios.system_model import SystemModel
 
 # The distance between the first seeds of two simulated classes of students. Scenarios choose their
 # variants by `seed % k`, so it is a multiple of every k up to 8.

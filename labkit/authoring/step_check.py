@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.authoring.parts import Part
-from labkit.engine.trace import Trace
-from labkit.explore.shrinking import SHRINKING_BUDGET
+from labkit.engine.trace.trace import Trace
+from labkit.explore.shrinking.shrinker import SHRINKING_BUDGET
 
 
 @dataclass(frozen=True)

@@ -21,7 +21,7 @@ from types import ModuleType
 
 from labkit.catalog import cells
 from labkit.catalog.course import FILE, Course, CourseError, Lab, Unit, read_course
-from labkit.engine.course_modules import COURSE_PACKAGES, ROOT_ATTRIBUTE
+from labkit.engine.data.course_modules import COURSE_PACKAGES, ROOT_ATTRIBUTE
 
 # The environment variable that names the current course. Child processes inherit it.
 VARIABLE = "LABKIT_COURSE"

@@ -9,31 +9,31 @@ checks transactions. `timeline` shows a history over time, with its faults and i
 
 from typing import TYPE_CHECKING, Any
 
-from labkit.check.client_properties import answers_linearizable, session_history
-from labkit.check.consistency import ConsistencyTable, consistency, consistent
-from labkit.check.evidence import Cause, cite, describe_call, describe_step, describe_value
-from labkit.check.history import History
-from labkit.check.history_evidence import cite_verdict
-from labkit.check.invariants import Violation, no_errors
-from labkit.check.linearizability import linearizable
-from labkit.check.litmus import MODELS, classify
-from labkit.check.liveness import clients_served
-from labkit.check.models import KeyValueSpec, RegisterModel, Specification
-from labkit.check.operation import Op, show
-from labkit.check.past import Past
-from labkit.check.rules import Rule, first_violation
-from labkit.check.semantics import by_name
-from labkit.check.staleness import lost_writes, stale_reads
-from labkit.check.stalls import cite_stall
-from labkit.check.steps import Call, Envelope, Fields, Step, encoded_size
-from labkit.check.timeline import Timeline, timeline
-from labkit.check.verdict import VIOLATED, Verdict
-from labkit.engine.state import ClusterState
-from labkit.engine.violation import Evidence
+from labkit.check.checkers.consistency import ConsistencyTable, consistency, consistent
+from labkit.check.checkers.linearizability import linearizable
+from labkit.check.checkers.litmus import MODELS, classify
+from labkit.check.checkers.staleness import lost_writes, stale_reads
+from labkit.check.checkers.timeline import Timeline, timeline
+from labkit.check.histories.history import History
+from labkit.check.histories.models import KeyValueSpec, RegisterModel, Specification
+from labkit.check.histories.operation import Op, show
+from labkit.check.histories.semantics import by_name
+from labkit.check.histories.verdict import VIOLATED, Verdict
+from labkit.check.runs.client_properties import answers_linearizable, session_history
+from labkit.check.runs.evidence import Cause, cite, describe_call, describe_step, describe_value
+from labkit.check.runs.history_evidence import cite_verdict
+from labkit.check.runs.invariants import Violation, no_errors
+from labkit.check.runs.liveness import clients_served
+from labkit.check.runs.past import Past
+from labkit.check.runs.rules import Rule, first_violation
+from labkit.check.runs.stalls import cite_stall
+from labkit.check.runs.steps import Call, Envelope, Fields, Step, encoded_size
+from labkit.engine.data.violation import Evidence
+from labkit.engine.trace.state import ClusterState
 from labkit.errors import Undecided
 
 if TYPE_CHECKING:
-    from labkit.check.transactions import serializable
+    from labkit.check.checkers.transactions import serializable
 
 __all__ = [
     "MODELS",
@@ -85,7 +85,7 @@ __all__ = [
 def __getattr__(name: str) -> Any:
     """Import `serializable` on first use, because it needs networkx, which is slow to import."""
     if name == "serializable":
-        from labkit.check.transactions import serializable
+        from labkit.check.checkers.transactions import serializable
 
         return serializable
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -13,7 +13,7 @@ from labkit.authoring.audit import TABLE_COLUMNS, audit, refresh_seeds
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import Unit, current_course
 from labkit.cli.options import course_option, reporting_errors
-from labkit.course.guarantees import audit_unit
+from labkit.course.publish.guarantees import audit_unit
 from labkit.errors import LabkitError
 
 

@@ -8,9 +8,9 @@ import click
 from labkit.catalog import current_course, stock_folder
 from labkit.catalog.schedule import describe_workload
 from labkit.cli.options import course_option, reporting_errors
-from labkit.course import handout, scaffold
-from labkit.course.generated import Changes
-from labkit.course.release import release as release_in_place
+from labkit.course.files.generated import Changes
+from labkit.course.publish import handout, scaffold
+from labkit.course.publish.release import release as release_in_place
 from labkit.errors import LabkitError
 
 

@@ -10,16 +10,16 @@ from labkit.cli.options import course_option, out_option, reporting_errors
 from labkit.course.defence.runs import require_defence
 from labkit.course.defence.session import normalize_word
 from labkit.errors import LabkitError
-from labkit.grade.collect import Notebook, collect
-from labkit.grade.defence import find_code, mark
-from labkit.grade.directory import Directory
-from labkit.grade.gradebook import Defence, Gradebook
-from labkit.grade.grader import graded_program
 from labkit.grade.grades import Submission
-from labkit.grade.reports import write_reports
-from labkit.grade.sandbox import Sandbox
-from labkit.grade.sheets import CONTROL_CHARACTERS
-from labkit.grade.workers import SandboxSettings
+from labkit.grade.judging.defence import find_code, mark
+from labkit.grade.judging.grader import graded_program
+from labkit.grade.judging.workers import SandboxSettings
+from labkit.grade.results.gradebook import Defence, Gradebook
+from labkit.grade.results.reports import write_reports
+from labkit.grade.sandboxing.sandbox import Sandbox
+from labkit.grade.submissions.collect import Notebook, collect
+from labkit.grade.submissions.directory import Directory
+from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
 
 
 @click.command("defence")

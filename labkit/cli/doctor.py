@@ -220,7 +220,7 @@ def check_sandbox() -> Iterator[Diagnosis]:
     """
     name = "sandbox (grading only)"
     try:
-        from labkit.grade.sandbox import CONTAINER, probe
+        from labkit.grade.sandboxing.sandbox import CONTAINER, probe
 
         sandbox = probe()
     except Exception as error:

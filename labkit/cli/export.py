@@ -8,9 +8,9 @@ from labkit.authoring.labs import load
 from labkit.authoring.seeds import read_key
 from labkit.catalog import current_course
 from labkit.cli.options import course_option, reporting_errors
-from labkit.course.handout import KEY
+from labkit.course.publish.handout import KEY
 from labkit.grade.gradescope.export import write
-from labkit.grade.internals import exposure_warning
+from labkit.grade.review.internals import exposure_warning
 
 
 @click.group()

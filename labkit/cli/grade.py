@@ -13,22 +13,22 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, T
 from labkit.authoring.seeds import Seeds, read_key, recorded_seeds
 from labkit.catalog import Course, current_course
 from labkit.cli.options import course_option, out_option, reporting_errors
-from labkit.course.handout import KEY
+from labkit.course.publish.handout import KEY
 from labkit.errors import LabkitError
-from labkit.grade import sandbox
-from labkit.grade.batch import GradingJob, grade_all, stale
-from labkit.grade.collect import collect
-from labkit.grade.directory import Directory
-from labkit.grade.gradebook import FILE, Gradebook, StoredAttempt
-from labkit.grade.grader import earlier_answers, lowered_runs
 from labkit.grade.grades import INFRASTRUCTURE, Grade, Submission
-from labkit.grade.internals import exposure_warning
-from labkit.grade.marks import Mark, count_statuses, policies_of
-from labkit.grade.policies import Policies, create_policy_files, parse_deadline
-from labkit.grade.reports import write_reports
-from labkit.grade.roster import Roster
-from labkit.grade.sheets import CONTROL_CHARACTERS
-from labkit.grade.workers import SandboxSettings, open_pool
+from labkit.grade.judging.grader import earlier_answers, lowered_runs
+from labkit.grade.judging.workers import SandboxSettings, open_pool
+from labkit.grade.results.batch import GradingJob, grade_all, stale
+from labkit.grade.results.gradebook import FILE, Gradebook, StoredAttempt
+from labkit.grade.results.marks import Mark, count_statuses, policies_of
+from labkit.grade.results.reports import write_reports
+from labkit.grade.review.internals import exposure_warning
+from labkit.grade.sandboxing import sandbox
+from labkit.grade.submissions.collect import collect
+from labkit.grade.submissions.directory import Directory
+from labkit.grade.submissions.policies import Policies, create_policy_files, parse_deadline
+from labkit.grade.submissions.roster import Roster
+from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
 
 INTERRUPTED = 130  # the shell's own status for Ctrl-C
 # The summary should fit on a terminal's screen. class.html has everything.

@@ -9,7 +9,7 @@ import click
 
 from labkit.catalog import current_course
 from labkit.cli.options import course_option, reporting_errors
-from labkit.course import handout
+from labkit.course.publish import handout
 from labkit.errors import LabkitError
 
 # The modules that the extra `site` installs.

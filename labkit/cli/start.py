@@ -12,9 +12,11 @@ from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE
 from labkit.catalog.importer import VARIABLE
 from labkit.cli.options import reporting_errors
-from labkit.course import ipython_startup, self_study, updates
-from labkit.course.manifest import read_manifest
-from labkit.course.release import START
+from labkit.course import updates
+from labkit.course.files.manifest import read_manifest
+from labkit.course.program import ipython_startup
+from labkit.course.publish import self_study
+from labkit.course.publish.release import START
 from labkit.course.updates.sources import is_url
 from labkit.course.updates.state import SELF_STUDY
 from labkit.errors import LabkitError

@@ -8,8 +8,8 @@ from pathlib import Path
 import click
 
 from labkit import Trace
-from labkit.engine.descriptions import describe
-from labkit.engine.kinds import EVENTS, EventKind
+from labkit.engine.data.kinds import EVENTS, EventKind
+from labkit.engine.trace.descriptions import describe
 from labkit.errors import LabkitError
 from labkit.view.director import transcript
 from labkit.view.reprs import trace_text

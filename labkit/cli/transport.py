@@ -11,7 +11,7 @@ from typing import Any
 import click
 import msgspec
 
-from labkit.engine.values import plain
+from labkit.engine.data.values import plain
 from labkit.errors import LabkitError, NodeDown
 from labkit.message import Message
 from labkit.node import Node

@@ -13,11 +13,11 @@ from math import inf, nextafter
 from typing import Any, NamedTuple, Protocol
 
 from labkit.client import Client
-from labkit.engine.difference import first_difference, rows
-from labkit.engine.faults import Fault, Faults
-from labkit.engine.loop import VirtualLoop
-from labkit.engine.timetable import Timetable
-from labkit.engine.trace import Trace, have_same_prefix
+from labkit.engine.faults.faults import Fault, Faults
+from labkit.engine.network.timetable import Timetable
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.engine.trace.difference import first_difference, rows
+from labkit.engine.trace.trace import Trace, have_same_prefix
 from labkit.errors import LabkitError
 from labkit.message import Message
 

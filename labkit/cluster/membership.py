@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
 from labkit.display import Displayable
-from labkit.engine.network import Network
+from labkit.engine.network.network import Network
 from labkit.errors import LabkitError, NodeDown
 from labkit.node import Node
 

@@ -10,7 +10,7 @@ from types import FunctionType
 from typing import Any
 
 from labkit.cluster.forking import Input
-from labkit.engine.course_modules import is_provided_module
+from labkit.engine.data.course_modules import is_provided_module
 
 # The global values that count as a part of a program: classes, functions and constants. Keeping
 # others, such as an earlier cluster, would prevent their memory from being freed.

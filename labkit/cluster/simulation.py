@@ -15,20 +15,20 @@ from labkit.cluster.fault_injection import FaultInjection
 from labkit.cluster.forking import Input, replay
 from labkit.cluster.membership import Nodes, assign, drawings, neighbourhoods
 from labkit.cluster.origin import Origin
-from labkit.engine import fault_effects
-from labkit.engine.faults import Fault, Faults
-from labkit.engine.faulty_disk import FaultyStore
-from labkit.engine.kinds import FAULTS, NODE_ACTIONS, EventKind
-from labkit.engine.latency import DEFAULT, Latency
-from labkit.engine.loop import VirtualLoop
-from labkit.engine.network import Machine, Network
-from labkit.engine.observation import StepObserver, process_factory
-from labkit.engine.process import Process
-from labkit.engine.timetable import Timetable, TimetableScheduler
-from labkit.engine.trace import Trace, compact
-from labkit.engine.triggers import FaultTriggers
-from labkit.engine.values import plain
-from labkit.engine.world import ProcessHandle
+from labkit.engine.data.kinds import FAULTS, NODE_ACTIONS, EventKind
+from labkit.engine.data.values import plain
+from labkit.engine.faults import fault_effects
+from labkit.engine.faults.faults import Fault, Faults
+from labkit.engine.faults.faulty_disk import FaultyStore
+from labkit.engine.faults.triggers import FaultTriggers
+from labkit.engine.network.latency import DEFAULT, Latency
+from labkit.engine.network.network import Machine, Network
+from labkit.engine.network.timetable import Timetable, TimetableScheduler
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.engine.runtime.observation import StepObserver, process_factory
+from labkit.engine.runtime.process import Process
+from labkit.engine.runtime.world import ProcessHandle
+from labkit.engine.trace.trace import Trace, compact
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import Message
 from labkit.node import Node

@@ -8,17 +8,17 @@ Importing this package also lets the notebook import its course's code, as in `e
 
 from labkit.authoring.labs import load
 from labkit.catalog.importer import make_course_importable
-from labkit.course.challenges import challenge
-from labkit.course.checking import check, submit
 from labkit.course.defence.session import defend
-from labkit.course.histories import draw_history
-from labkit.course.listing import save_program, source
-from labkit.course.overview import overview, reset_progress
-from labkit.course.predictions import predict, run_prediction
-from labkit.course.prerequisites import continue_from, earlier
-from labkit.course.processes import Processes
-from labkit.course.statement import system_model
-from labkit.course.steps import step
+from labkit.course.notebook.challenges import challenge
+from labkit.course.notebook.checking import check, submit
+from labkit.course.notebook.histories import draw_history
+from labkit.course.notebook.listing import save_program, source
+from labkit.course.notebook.overview import overview, reset_progress
+from labkit.course.notebook.predictions import predict, run_prediction
+from labkit.course.notebook.processes import Processes
+from labkit.course.notebook.statement import system_model
+from labkit.course.notebook.steps import step
+from labkit.course.program.prerequisites import continue_from, earlier
 from labkit.debugger import debug
 
 # A kernel runs in the notebook's folder, from which Python alone would not find the course.

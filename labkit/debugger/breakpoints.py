@@ -15,12 +15,12 @@ from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.debugger.cell_files import known_to_debugger
-from labkit.engine import debuggers
-from labkit.engine.observation import NodeStepKind
-from labkit.engine.process import Process
-from labkit.engine.quiet import aloud, quietly
+from labkit.engine.runtime.observation import NodeStepKind
+from labkit.engine.runtime.process import Process
+from labkit.engine.stdlib import debuggers
+from labkit.engine.stdlib.quiet import aloud, quietly
 from labkit.errors import LabkitError
-from labkit.explore.counterexample import Counterexample
+from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.tracing import RecordedStep, Recording, StepFinder
 
 

@@ -12,12 +12,12 @@ from labkit.check import Violation
 from labkit.debugger.cluster_rerun import ClusterRerun
 from labkit.debugger.rerun import Rerun
 from labkit.debugger.schedule_rerun import ScheduleRerun
-from labkit.engine.difference import first_difference
-from labkit.engine.trace import Trace, have_same_prefix
+from labkit.engine.trace.difference import first_difference
+from labkit.engine.trace.trace import Trace, have_same_prefix
 from labkit.errors import BudgetExceeded, LabkitError
-from labkit.explore.counterexample import Counterexample
-from labkit.explore.properties import earliest_violation, is_safety
-from labkit.explore.runaway import ENDLESS
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.runs.properties import earliest_violation, is_safety
+from labkit.explore.runs.runaway import ENDLESS
 from labkit.tracing import RecordedStep, recording_of
 
 

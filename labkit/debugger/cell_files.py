@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from types import CodeType, FunctionType
 
-from labkit.engine import debuggers
+from labkit.engine.stdlib import debuggers
 
 
 @contextmanager

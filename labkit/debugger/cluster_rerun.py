@@ -11,17 +11,17 @@ from typing import Any
 from labkit.cluster import Cluster
 from labkit.cluster.forking import UNLIMITED_STEPS, Input, repeat_input
 from labkit.debugger.rerun import Intervention, Option, Rerun
-from labkit.engine.descriptions import brief
-from labkit.engine.envelope import Envelope
-from labkit.engine.faults import Fault
-from labkit.engine.futures import Waiter
-from labkit.engine.kinds import MESSAGE_ACTIONS
-from labkit.engine.loop import Entry, Handle
-from labkit.engine.message_faults import PendingDelivery, in_flight
-from labkit.engine.process import Process
-from labkit.engine.timers import Timer
-from labkit.engine.timetable import TimetableScheduler
-from labkit.engine.trace import Trace
+from labkit.engine.data.envelope import Envelope
+from labkit.engine.data.kinds import MESSAGE_ACTIONS
+from labkit.engine.faults.faults import Fault
+from labkit.engine.faults.message_faults import PendingDelivery, in_flight
+from labkit.engine.network.timetable import TimetableScheduler
+from labkit.engine.runtime.futures import Waiter
+from labkit.engine.runtime.loop import Entry, Handle
+from labkit.engine.runtime.process import Process
+from labkit.engine.runtime.timers import Timer
+from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.node import Node
 from labkit.view.runs import fault_label

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from labkit.errors import LabkitError
-from labkit.explore import last_failure
-from labkit.explore.counterexample import Counterexample
+from labkit.explore.counterexamples import last_failure
+from labkit.explore.counterexamples.counterexample import Counterexample
 
 
 def find_counterexample(failure: Any) -> Counterexample:

@@ -18,10 +18,10 @@ from labkit.debugger.rerun import Intervention, Rerun, RerunMove
 from labkit.debugger.session import Session
 from labkit.debugger.status import MAX_LISTED_OPTIONS, due_text, status_of
 from labkit.display import Card
-from labkit.engine.kinds import Action
-from labkit.engine.quiet import quietly
-from labkit.engine.trace import Trace
-from labkit.explore.counterexample import Counterexample
+from labkit.engine.data.kinds import Action
+from labkit.engine.stdlib.quiet import quietly
+from labkit.engine.trace.trace import Trace
+from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.view import assets
 from labkit.view.cited import DrawnValues, drawn_values
 from labkit.view.director import Director

@@ -20,12 +20,12 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Self, TextIO
 
 from labkit.cluster.origin import Origin
-from labkit.engine.faults import Faults
-from labkit.engine.loop import VirtualLoop
-from labkit.engine.observation import NodeStepKind
-from labkit.engine.process import Process
-from labkit.engine.quiet import quietly
-from labkit.engine.trace import Trace
+from labkit.engine.faults.faults import Faults
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.engine.runtime.observation import NodeStepKind
+from labkit.engine.runtime.process import Process
+from labkit.engine.stdlib.quiet import quietly
+from labkit.engine.trace.trace import Trace
 from labkit.errors import BudgetExceeded
 from labkit.node import Node
 

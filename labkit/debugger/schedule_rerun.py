@@ -9,14 +9,14 @@ from typing import Any
 
 from labkit.cluster import Cluster
 from labkit.debugger.rerun import Intervention, Option, Rerun
-from labkit.engine.descriptions import brief
-from labkit.engine.envelope import Envelope
-from labkit.engine.faults import Faults
-from labkit.engine.trace import Trace
-from labkit.engine.values import plain
+from labkit.engine.data.envelope import Envelope
+from labkit.engine.data.values import plain
+from labkit.engine.faults.faults import Faults
+from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
-from labkit.explore.harness import EVENT_SPACING
-from labkit.explore.schedule import Choice, ScheduleReplay, call_numbers
+from labkit.explore.runs.isolated_node import EVENT_SPACING
+from labkit.explore.runs.schedule import Choice, ScheduleReplay, call_numbers
 from labkit.node import Node
 
 # The choice that carries out each fault of one message.

@@ -11,9 +11,9 @@ from labkit.check import Violation
 from labkit.debugger.case import Case
 from labkit.debugger.rerun import Intervention, Option, Rerun
 from labkit.debugger.status import OptionList, status_of
-from labkit.engine.kinds import FAULTS
-from labkit.engine.trace import Trace
-from labkit.engine.values import is_number
+from labkit.engine.data.kinds import FAULTS
+from labkit.engine.data.values import is_number
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node

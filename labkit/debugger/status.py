@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from labkit.debugger.case import Case
 from labkit.debugger.rerun import Option, Rerun
-from labkit.engine.descriptions import describe
+from labkit.engine.trace.descriptions import describe
 
 # A broadcast in a large cluster has hundreds of events, and a storm has thousands of options.
 MAX_LISTED_EVENTS = 12

@@ -1,1 +1,4 @@
-"""The simulator: virtual time, processes, the network, disks, faults and the trace."""
+"""The simulator, which turns code, a seed and faults into a trace.
+
+Whatever can change the events of a run belongs here. Learners use it through `Node` and `Cluster`.
+"""

@@ -11,17 +11,20 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from labkit.engine.quiet import noticing
-from labkit.engine.timetable import Delivery, Timetable
-from labkit.engine.values import is_number
+from labkit.engine.data.values import is_number
+from labkit.engine.network.timetable import Delivery, Timetable
+from labkit.engine.stdlib.quiet import noticing
 from labkit.errors import LabkitError
-from labkit.explore import last_failure
-from labkit.explore.counterexample import Counterexample
-from labkit.explore.exhaustive import OPTIONS as EXHAUSTIVE_OPTIONS
-from labkit.explore.exhaustive import exhaustive
-from labkit.explore.experiment import DEFAULT_MODEL, DEFAULT_STEPS, Experiment, Plan
-from labkit.explore.explanation import ListedStep
-from labkit.explore.nemeses import (
+from labkit.explore.counterexamples import last_failure
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.counterexamples.explanation import ListedStep
+from labkit.explore.counterexamples.muted_output import is_worth_repeating, output_note, run_aloud
+from labkit.explore.runs.experiment import DEFAULT_MODEL, DEFAULT_STEPS, Experiment, Plan
+from labkit.explore.runs.programs import Program
+from labkit.explore.runs.properties import Property, as_properties, invariant
+from labkit.explore.runs.schedule import Choice, Schedule
+from labkit.explore.runs.workloads import Workload
+from labkit.explore.scenarios.nemeses import (
     ClockSkew,
     Crashes,
     Delays,
@@ -33,19 +36,16 @@ from labkit.explore.nemeses import (
     SlowDisks,
     Twins,
 )
-from labkit.explore.output import is_worth_repeating, output_note, run_aloud
-from labkit.explore.programs import Program
-from labkit.explore.progress import Progress
-from labkit.explore.properties import Property, as_properties, invariant
-from labkit.explore.randomized import randomized
-from labkit.explore.report import Report
-from labkit.explore.retrying import retry
-from labkit.explore.scenario import STRATEGIES, Activity, Scenario, Until
-from labkit.explore.schedule import Choice, Schedule
-from labkit.explore.script import Script
-from labkit.explore.system_model import SystemModel
-from labkit.explore.workers import cores
-from labkit.explore.workloads import Workload
+from labkit.explore.scenarios.scenario import STRATEGIES, Activity, Scenario, Until
+from labkit.explore.scenarios.script import Script
+from labkit.explore.scenarios.system_model import SystemModel
+from labkit.explore.searches.exhaustive import OPTIONS as EXHAUSTIVE_OPTIONS
+from labkit.explore.searches.exhaustive import exhaustive
+from labkit.explore.searches.progress import Progress
+from labkit.explore.searches.randomized import randomized
+from labkit.explore.searches.report import Report
+from labkit.explore.searches.retrying import retry
+from labkit.explore.searches.workers import cores
 
 __all__ = [
     "DEFAULT_MODEL",

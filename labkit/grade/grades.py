@@ -97,7 +97,7 @@ class FeedbackDetails(msgspec.Struct, kw_only=True):
 class GradingResult(msgspec.Struct):
     """All that grading a submission yields.
 
-    `tokens` is its code in the form that `labkit.grade.similarity` compares.
+    `tokens` is its code in the form that `labkit.grade.review.similarity` compares.
     """
 
     verdict: Grade

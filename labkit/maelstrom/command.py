@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from labkit.check.transactions import LEVELS
+from labkit.check.checkers.transactions import LEVELS
 from labkit.errors import LabkitError
 from labkit.maelstrom.nemesis import FAULTS
 from labkit.maelstrom.network import DISTRIBUTIONS, is_client

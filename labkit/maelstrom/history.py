@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit.check import History
-from labkit.check.operation import Op
+from labkit.check.histories.operation import Op
 
 Event = dict[str, Any]
 

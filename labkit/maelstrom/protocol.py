@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from typing import Any, NamedTuple, TypeGuard
 
-from labkit.check.operation import thaw
+from labkit.check.histories.operation import thaw
 
 Body = dict[str, Any]
 

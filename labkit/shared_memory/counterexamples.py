@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from labkit.explore.account import Account
-from labkit.explore.counterexample import Counterexample
-from labkit.explore.explanation import ListedStep
-from labkit.explore.picture import picture_of_events
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.counterexamples.explanation import ListedStep
+from labkit.explore.counterexamples.picture import picture_of_events
+from labkit.explore.counterexamples.presentation import Presentation
 from labkit.shared_memory.display import counterexample_test
 from labkit.shared_memory.execution import Execution
 from labkit.shared_memory.graph import CRASH
@@ -49,7 +49,7 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
             f"The shortest counterexample: {run.loop} steps, followed by a cycle of "
             f"{len(steps) - run.loop} that repeats forever"
         )
-    account = Account(
+    account = Presentation(
         steps=steps,
         length=len(steps),
         original_length=len(steps),
@@ -58,7 +58,7 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
     )
     return Counterexample(
         violation=violation,
-        account=account,
+        presentation=account,
         test=counterexample_test(run),
         run=run,
         rerun=rerun,

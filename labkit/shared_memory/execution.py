@@ -16,8 +16,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from labkit.engine.trace import Trace
-from labkit.engine.violation import Violation
+from labkit.engine.data.violation import Violation
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.shared_memory import display
 from labkit.shared_memory.graph import FLUSH, STEP, EdgeLabel, Graph

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from random import Random
 from typing import Any, NamedTuple
 
-from labkit.engine.violation import Violation
+from labkit.engine.data.violation import Violation
 from labkit.errors import LabkitError
 from labkit.shared_memory.local_states import CRASHED_ID, NO_STEP, LocalStates
 from labkit.shared_memory.memory import MemoryModel, MemoryState, StepOutcome, typed_key

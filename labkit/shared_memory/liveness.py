@@ -28,7 +28,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import NamedTuple
 
-from labkit.engine.descriptions import join_names
+from labkit.engine.trace.descriptions import join_names
 from labkit.shared_memory.graph import FLUSH, STEP, EdgeLabel, Graph
 from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, RUNNING, TRYING
 

@@ -15,7 +15,7 @@ from inspect import CO_COROUTINE
 from types import FrameType
 from typing import Any, NamedTuple
 
-from labkit.engine.isolation import isolation
+from labkit.engine.stdlib.isolation import isolation
 from labkit.shared_memory.memory import typed_key
 from labkit.shared_memory.objects import MemoryStep, ProgramError
 from labkit.shared_memory.process import (

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.violation import Violation
+from labkit.engine.data.violation import Violation
 from labkit.errors import LabkitError
 from labkit.shared_memory import display, growth, liveness
 from labkit.shared_memory.execution import (
@@ -33,7 +33,7 @@ from labkit.shared_memory.process import Mode, Process
 from labkit.shared_memory.properties import NO_DEADLOCK, STANDARD_PROPERTIES, Property
 
 if TYPE_CHECKING:
-    from labkit.explore.counterexample import Counterexample
+    from labkit.explore.counterexamples.counterexample import Counterexample
 
 # A search needs a limit, because some programs have infinitely many states, such as the bakery lock
 # with its growing numbers.

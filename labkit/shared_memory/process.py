@@ -17,9 +17,9 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from types import FrameType
 from typing import Any, ClassVar, Literal, NamedTuple
 
-from labkit.engine.callers import stand_in
-from labkit.engine.freezing import NotComparable, frames, freeze
-from labkit.engine.tracebacks import describe_error, missing_code_in
+from labkit.engine.data.freezing import NotComparable, frames, freeze
+from labkit.engine.data.tracebacks import describe_error, missing_code_in
+from labkit.engine.stdlib.callers import stand_in
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node, on

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.engine.descriptions import join_names
+from labkit.engine.trace.descriptions import join_names
 from labkit.shared_memory.memory import typed_key
 from labkit.shared_memory.process import CRITICAL, DONE, LocalState
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection
 from pathlib import Path
 
 from labkit.catalog import Course, CourseError, Lab, Unit, read_course
-from labkit.course import handout
+from labkit.course.publish import handout
 from labkit.site import book, execution, handouts, links, lite, pyodide
 
 MARKER = ".labkit-site"  # this file marks a folder that the next build may replace

@@ -6,8 +6,8 @@ from pathlib import Path
 import msgspec
 
 from labkit.catalog import Lab, Unit
-from labkit.course.generated import Files
-from labkit.course.manifest import MANIFEST, decode_manifest, encode_manifest, with_manifest
+from labkit.course.files.generated import Files
+from labkit.course.files.manifest import MANIFEST, decode_manifest, encode_manifest, with_manifest
 from labkit.course.updates import pack
 
 

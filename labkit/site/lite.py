@@ -14,9 +14,9 @@ import nbformat
 from jupyter_core.paths import jupyter_path
 
 from labkit.catalog import Course, CourseError
-from labkit.course.generated import Files
-from labkit.course.handout import MANIFEST
-from labkit.course.manifest import ORIGINALS, decode_manifest
+from labkit.course.files.generated import Files
+from labkit.course.files.manifest import ORIGINALS, decode_manifest
+from labkit.course.publish.handout import MANIFEST
 from labkit.course.updates import pack
 from labkit.site import pyodide, tools
 from labkit.site.handouts import resealed, undated

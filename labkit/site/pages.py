@@ -17,7 +17,8 @@ from typing import Any
 from urllib.parse import quote
 
 from labkit.catalog import Lab, Unit
-from labkit.course import sealed, system_model
+from labkit.course import system_model
+from labkit.course.files import sealed
 from labkit.display import markup
 from labkit.site.execution import ANSI_COLOUR
 from labkit.view import assets, shared_player

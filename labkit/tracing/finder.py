@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from labkit.engine.observation import NodeStepKind, first_seq_of_step
-from labkit.engine.process import Process
-from labkit.engine.trace import Trace
+from labkit.engine.runtime.observation import NodeStepKind, first_seq_of_step
+from labkit.engine.runtime.process import Process
+from labkit.engine.trace.trace import Trace
 from labkit.tracing.recording import Recording
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from labkit.engine.process import Process
+from labkit.engine.runtime.process import Process
 from labkit.message import Message
 from labkit.tracing.recording import Read
 from labkit.tracing.texts import text_of

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from labkit.engine.disk import stored_items
-from labkit.engine.process import Process
+from labkit.engine.runtime.disk import stored_items
+from labkit.engine.runtime.process import Process
 from labkit.tracing.places import Place
 from labkit.tracing.scan import Scan
 

@@ -6,7 +6,7 @@ import io
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
 
-from labkit.engine.quiet import quietly
+from labkit.engine.stdlib.quiet import quietly
 
 # About a screenful. With a bound on each step, the last steps have their output however much the
 # earlier ones printed.

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.trace import Trace
-from labkit.engine.values import likely_key
+from labkit.engine.data.values import likely_key
+from labkit.engine.trace.trace import Trace
 from labkit.tracing.recording import Change, RecordedStep, Recording
 from labkit.tracing.step_list import StepList, detailed_events
 from labkit.tracing.texts import text_of
 
 if TYPE_CHECKING:
-    from labkit.check.steps import Step
+    from labkit.check.runs.steps import Step
 
 # The trace does not say what a step read. It may have read whatever the node changed last.
 _PREVIOUS_CHANGE_DISTANCE = 2
@@ -28,7 +28,7 @@ def recording_of(trace: Trace, focus: int | None = None) -> Recording:
         focus: The event around which a very long run keeps its details. By default, the last.
     """
     # The rest of this package also runs in the grader's sandbox, which does not have the checkers.
-    from labkit.check.steps import Step, read_steps
+    from labkit.check.runs.steps import Step, read_steps
 
     detailed = detailed_events(len(trace), focus)
     steps = StepList(trace, detailed)

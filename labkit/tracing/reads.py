@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from labkit.engine.disk import CorruptDisk, Disk, stored_key
+from labkit.engine.runtime.disk import CorruptDisk, Disk, stored_key
 from labkit.node import Node
 from labkit.tracing.accesses import Access, Hop
 from labkit.tracing.contents import MISSING, item_of, size_of

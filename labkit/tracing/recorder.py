@@ -9,11 +9,11 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from labkit.cluster import Cluster
-from labkit.engine.loop import VirtualLoop
-from labkit.engine.observation import NodeStepKind, first_seq_of_step
-from labkit.engine.process import Process
-from labkit.engine.trace import Trace
-from labkit.engine.values import plain
+from labkit.engine.data.values import plain
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.engine.runtime.observation import NodeStepKind, first_seq_of_step
+from labkit.engine.runtime.process import Process
+from labkit.engine.trace.trace import Trace
 from labkit.tracing.inbox import Inbox
 from labkit.tracing.lines import LineTracer, SourceFiles
 from labkit.tracing.memory import KnownState

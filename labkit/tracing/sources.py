@@ -9,8 +9,8 @@ from pathlib import PurePath
 from types import FrameType
 from typing import Any, Literal
 
-from labkit.engine.course_modules import is_provided_module
-from labkit.engine.tracebacks import is_hidden, label_of
+from labkit.engine.data.course_modules import is_provided_module
+from labkit.engine.data.tracebacks import is_hidden, label_of
 from labkit.node import Node
 from labkit.tracing.accesses import accesses_by_line
 from labkit.tracing.recording import Source

@@ -6,8 +6,7 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Any
 
-from labkit.engine.descriptions import brief, describe, partition_text
-from labkit.engine.kinds import (
+from labkit.engine.data.kinds import (
     CAUSE_KINDS,
     CLIENT_KINDS,
     DROP_REASONS,
@@ -17,11 +16,12 @@ from labkit.engine.kinds import (
     SENDING_KINDS,
     EventKind,
 )
-from labkit.engine.links import without_scope
-from labkit.engine.observation import NodeStepKind
-from labkit.engine.state import Event
-from labkit.engine.trace import Trace
-from labkit.engine.values import likely_key
+from labkit.engine.data.values import likely_key
+from labkit.engine.network.links import without_scope
+from labkit.engine.runtime.observation import NodeStepKind
+from labkit.engine.trace.descriptions import brief, describe, partition_text
+from labkit.engine.trace.state import Event
+from labkit.engine.trace.trace import Trace
 from labkit.tracing.contents import is_same
 from labkit.tracing.recording import RecordedStep, Sent, StepKind
 from labkit.tracing.texts import class_name_of, text_of, timer_text

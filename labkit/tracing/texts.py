@@ -7,9 +7,9 @@ from enum import Enum
 from types import FunctionType, MethodType
 from typing import Any, NamedTuple
 
-from labkit.engine.futures import Later
-from labkit.engine.records import TEXT_TYPES
-from labkit.engine.timers import Timer
+from labkit.engine.data.records import TEXT_TYPES
+from labkit.engine.runtime.futures import Later
+from labkit.engine.runtime.timers import Timer
 from labkit.tracing.contents import (
     ATOMS,
     KeyProxy,

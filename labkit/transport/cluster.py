@@ -10,11 +10,11 @@ from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
 from labkit.cluster import Cluster
-from labkit.engine.envelope import Envelope
-from labkit.engine.faults import Fault
-from labkit.engine.handlers import handled
-from labkit.engine.network import Latency, Machine, Network
-from labkit.engine.trace import Trace
+from labkit.engine.data.envelope import Envelope
+from labkit.engine.data.handlers import handled
+from labkit.engine.faults.faults import Fault
+from labkit.engine.network.network import Latency, Machine, Network
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.transport.frames import Codec, Unreadable, modules_of
 from labkit.transport.host import RealTime

@@ -30,7 +30,7 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.disk import Store
+from labkit.engine.runtime.disk import Store
 from labkit.errors import LabkitError
 from labkit.transport.storage_codec import pack, unpack
 

@@ -21,7 +21,7 @@ from typing import Any, Union
 
 import msgspec
 
-from labkit.engine.part_messages import kind_for
+from labkit.engine.data.part_messages import kind_for
 from labkit.errors import LabkitError
 from labkit.message import Message
 

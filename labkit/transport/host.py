@@ -17,13 +17,13 @@ from collections.abc import Callable, Iterator
 from itertools import count
 from typing import Any
 
-from labkit.engine.disk import Store
-from labkit.engine.kinds import RawEvent
-from labkit.engine.loop import VirtualLoop
-from labkit.engine.process import Clock, Process
-from labkit.engine.values import plain
-from labkit.engine.watchdog import watchdog
-from labkit.engine.world import ProcessHandle, Send
+from labkit.engine.data.kinds import RawEvent
+from labkit.engine.data.values import plain
+from labkit.engine.runtime.disk import Store
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.engine.runtime.process import Clock, Process
+from labkit.engine.runtime.watchdog import watchdog
+from labkit.engine.runtime.world import ProcessHandle, Send
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value
 from labkit.node import Node
@@ -158,7 +158,7 @@ class RealTime:
 
 
 class Host:
-    """Runs one node in real time. It is the world of the node's processes (`labkit.engine.world`).
+    """Runs one node in real time. It is the `World` of the node's processes.
 
     An error in the node ends its process, is recorded, and is printed with the learner's own
     traceback. An endless chain of timers is treated in the same way. `boot` then starts another

@@ -19,7 +19,7 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.handlers import handled
+from labkit.engine.data.handlers import handled
 from labkit.errors import MessageError
 from labkit.message import Message
 from labkit.node import Node

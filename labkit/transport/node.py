@@ -10,11 +10,11 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from labkit.engine.disk import Store
-from labkit.engine.handlers import handled, why_none
-from labkit.engine.kinds import RawEvent
-from labkit.engine.trace import FORMAT, VERSION
-from labkit.engine.values import plain
+from labkit.engine.data.handlers import handled, why_none
+from labkit.engine.data.kinds import RawEvent
+from labkit.engine.data.values import plain
+from labkit.engine.runtime.disk import Store
+from labkit.engine.trace.trace import FORMAT, VERSION
 from labkit.errors import LabkitError
 from labkit.node import Node
 from labkit.transport.frames import Codec, Unreadable, modules_of

@@ -9,8 +9,8 @@ import enum
 import sys
 from typing import Any
 
-from labkit.engine import records
-from labkit.engine.values import SCALARS
+from labkit.engine.data import records
+from labkit.engine.data.values import SCALARS
 from labkit.errors import LabkitError
 
 _CONTAINERS: dict[str, type[Any]] = {
@@ -26,7 +26,7 @@ _PACKABLE_INTEGERS = range(-(1 << 63), 1 << 64)
 
 
 def pack(value: Any) -> Any:
-    """Convert a value that `labkit.engine.values.copy` allows to the types of MessagePack."""
+    """Convert a value that `labkit.engine.data.values.copy` allows to the types of MessagePack."""
     kind = type(value)
     if kind is int and value not in _PACKABLE_INTEGERS:
         return ["int", str(value)]

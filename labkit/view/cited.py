@@ -12,9 +12,9 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.descriptions import brief
-from labkit.engine.kinds import EventKind
-from labkit.engine.values import likely_key
+from labkit.engine.data.kinds import EventKind
+from labkit.engine.data.values import likely_key
+from labkit.engine.trace.descriptions import brief
 from labkit.view.parts import inner, inner_state
 
 # More lines, or longer ones, would run into the next node.

@@ -8,9 +8,9 @@ import anywidget
 import traitlets
 
 from labkit.check import History
-from labkit.check.diagram import figure, picture
-from labkit.check.litmus import classify
-from labkit.check.verdict import SIGNS, UNKNOWN
+from labkit.check.checkers.litmus import classify
+from labkit.check.histories.diagram import figure, picture
+from labkit.check.histories.verdict import SIGNS, UNKNOWN
 from labkit.display import Card, markup
 from labkit.errors import LabkitError
 from labkit.view import assets

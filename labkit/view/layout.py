@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations, pairwise
 from typing import Any, TypeVar
 
-from labkit.engine.kinds import EventKind
+from labkit.engine.data.kinds import EventKind
 
 Place = tuple[float, float]
 # The names of a node's first public attributes. Nodes that run the same program share them.

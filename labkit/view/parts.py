@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from labkit.engine.values import plain
+from labkit.engine.data.values import plain
 
 
 def inner(name: str, part: str | None) -> str:

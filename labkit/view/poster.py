@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 from markupsafe import Markup
 
 from labkit.display import SVG_STYLE, ink, markup
-from labkit.engine.descriptions import brief
+from labkit.engine.trace.descriptions import brief
 from labkit.view.cited import drawn_values, lines_at
 from labkit.view.layout import Place, positions
 from labkit.view.scene import DrawnFlight, Scene, SceneNode

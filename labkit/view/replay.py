@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.display import STYLE, markup
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 from labkit.view import assets, shared_player, take_over
 from labkit.view.cited import drawn_values
 from labkit.view.director import Focus, say, story

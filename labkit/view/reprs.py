@@ -11,12 +11,12 @@ from markupsafe import Markup
 from labkit.cluster import Cluster
 from labkit.cluster.membership import Nodes
 from labkit.display import STYLE, markup
-from labkit.engine.descriptions import describe, id_list, partition_text, sides
-from labkit.engine.faults import Fault, Faults
-from labkit.engine.kinds import EventKind
-from labkit.engine.state import ClusterState, Event
-from labkit.engine.trace import Trace
-from labkit.engine.values import plain
+from labkit.engine.data.kinds import EventKind
+from labkit.engine.data.values import plain
+from labkit.engine.faults.faults import Fault, Faults
+from labkit.engine.trace.descriptions import describe, id_list, partition_text, sides
+from labkit.engine.trace.state import ClusterState, Event
+from labkit.engine.trace.trace import Trace
 from labkit.node import Node
 from labkit.view.poster import attribute_columns, cell_text, poster, state_table
 from labkit.view.scene import Scene, SceneNode, moment

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.engine.faults import Fault
-from labkit.engine.kinds import FAULTS, MESSAGE_ACTIONS, Action
-from labkit.engine.message_faults import in_flight
+from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, Action
+from labkit.engine.faults.faults import Fault
+from labkit.engine.faults.message_faults import in_flight
 from labkit.errors import LabkitError
 
 

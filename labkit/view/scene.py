@@ -9,8 +9,8 @@ from bisect import bisect_right
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.engine.descriptions import count_of, id_list, partition_text
-from labkit.engine.kinds import PAUSED_AFTER, STEP_BEGINNING_KINDS, EventKind
+from labkit.engine.data.kinds import PAUSED_AFTER, STEP_BEGINNING_KINDS, EventKind
+from labkit.engine.trace.descriptions import count_of, id_list, partition_text
 from labkit.view.parts import inner, inner_state
 
 # The roles that are drawn as a leader or as a candidate.

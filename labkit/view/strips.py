@@ -14,10 +14,10 @@ from typing import Any, NamedTuple
 from markupsafe import Markup
 
 from labkit.display import SVG_STYLE, ink, markup
-from labkit.engine.descriptions import brief
-from labkit.engine.kinds import SIGNS, EventKind
-from labkit.engine.trace import WIDTH as VALUES_PER_EVENT
-from labkit.engine.trace import Trace
+from labkit.engine.data.kinds import SIGNS, EventKind
+from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.trace import WIDTH as VALUES_PER_EVENT
+from labkit.engine.trace.trace import Trace
 
 # Sizes in pixels.
 WIDTH = 620

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.catalog import plugins
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 from labkit.view.director import Focus
 from labkit.view.kernel import main_loop
 

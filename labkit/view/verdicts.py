@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.kinds import EventKind
+from labkit.engine.data.kinds import EventKind
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
-    from labkit.check.history import Op
-    from labkit.check.verdict import Verdict
+    from labkit.check.histories.history import Op
+    from labkit.check.histories.verdict import Verdict
 
 
 def verdict_document(verdict: Verdict, document: dict[str, Any]) -> dict[str, Any]:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
-from labkit.engine.kinds import EventKind
+from labkit.engine.data.kinds import EventKind
 from labkit.errors import LabkitError
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from labkit.engine.kinds import FAULT_KINDS, PAUSED_AFTER, SETTING_KINDS, EventKind
-from labkit.engine.trace import COLUMNS, Trace
+from labkit.engine.data.kinds import FAULT_KINDS, PAUSED_AFTER, SETTING_KINDS, EventKind
+from labkit.engine.trace.trace import COLUMNS, Trace
 
 # These faults add up, so all are kept. Of the others the latest suffices, or the disk shows them.
 _CUMULATIVE_KINDS = (FAULT_KINDS - {*SETTING_KINDS, *PAUSED_AFTER, "partition", "damage"}) | {

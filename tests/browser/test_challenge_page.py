@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.authoring import Action
-from labkit.course.challenge_game import Game
+from labkit.course.notebook.challenge_game import Game
 from labkit.view.director import Focus, Records
 from tests.harness.challenge_page import ChallengePage, show_without_jupyter
 from tests.harness.challenges import COUNTING, Ping

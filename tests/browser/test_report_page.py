@@ -5,7 +5,7 @@ from playwright.sync_api import Page, expect
 
 from labkit import Node
 from labkit.explore import explore
-from labkit.explore.counterexample_view import counterexample_html
+from labkit.explore.counterexamples.counterexample_view import counterexample_html
 
 # As much of JupyterLab as a report looks at. The cell begins at the lower edge of the window.
 NOTEBOOK = """<!DOCTYPE html>

@@ -4,7 +4,7 @@ from itertools import permutations
 from random import Random
 
 from labkit.check import History
-from labkit.check.models import resolve_model, start_of
+from labkit.check.histories.models import resolve_model, start_of
 
 ASKED = {
     "register": lambda rng: rng.choice([("read", None), ("write", rng.randrange(3))]),

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 
 from labkit import LabkitError
 from labkit.check import History, consistency, consistent, linearizable
-from labkit.check.consistency import IMPLIES
-from labkit.check.sessions import GUARANTEES
+from labkit.check.checkers.consistency import IMPLIES
+from labkit.check.checkers.sessions import GUARANTEES
 from tests.check.oracle import events_of
 
 

@@ -21,7 +21,7 @@ from labkit.check import (
     describe_value,
     no_errors,
 )
-from labkit.engine.violation import MAX_EVIDENCE, MAX_FACT_CHARACTERS
+from labkit.engine.data.violation import MAX_EVIDENCE, MAX_FACT_CHARACTERS
 from labkit.explore import Experiment, Plan, Scenario, SystemModel, invariant
 
 

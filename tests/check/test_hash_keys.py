@@ -1,6 +1,6 @@
 """Comparing and searching plain data."""
 
-from labkit.check.plain_data import hash_key, nested_values
+from labkit.check.runs.plain_data import hash_key, nested_values
 
 
 def test_hash_keys_tell_apart_what_python_finds_equal_or_falsy() -> None:

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from labkit import LabkitError
 from labkit.check import History, consistent, linearizable
-from labkit.check.explain import explain_violation
+from labkit.check.checkers.explain import explain_violation
 from tests.check.oracle import ASKED, corrupted, events_of, linearizable_by_brute_force
 from tests.harness.audit import in_audit
 

@@ -4,8 +4,8 @@ import pytest
 
 from labkit import Cluster, Message, Node, on
 from labkit.check import History
-from labkit.check.client_properties import answers_linearizable, session_history
-from labkit.engine.trace import Trace
+from labkit.check.runs.client_properties import answers_linearizable, session_history
+from labkit.engine.trace.trace import Trace
 from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy
 from labkit.protocols.lease_lock.invariants import (
     mutual_exclusion,

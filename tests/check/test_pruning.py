@@ -8,9 +8,9 @@ from random import Random
 import pytest
 
 from labkit.check import History, KeyValueSpec, linearizable, serializable
-from labkit.check.explain import explain_violation
-from labkit.check.models import KeyValueModel, QueueModel, resolve_model, start_of
-from labkit.check.operation import UNKNOWN
+from labkit.check.checkers.explain import explain_violation
+from labkit.check.histories.models import KeyValueModel, QueueModel, resolve_model, start_of
+from labkit.check.histories.operation import UNKNOWN
 from tests.check.oracle import linearizable_by_brute_force
 from tests.check.test_linearizability import check_order, parse_history
 from tests.harness.audit import in_audit

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from labkit import LabkitError
 from labkit.check import History, serializable
-from labkit.check.transactions import LEVELS, rules_out
+from labkit.check.checkers.transactions import LEVELS, rules_out
 
 
 def step(word):

@@ -6,8 +6,9 @@ from dataclasses import replace
 import pytest
 
 from labkit.catalog import CourseError
-from labkit.course import challenge, overview, progress, reset_progress
-from labkit.course.challenge_game import MOVES_BEFORE_EXPLANATION, Game
+from labkit.course import challenge, overview, reset_progress
+from labkit.course.notebook import progress
+from labkit.course.notebook.challenge_game import MOVES_BEFORE_EXPLANATION, Game
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import COUNTING, counts
 

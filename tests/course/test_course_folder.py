@@ -8,7 +8,7 @@ import pytest
 from labkit.authoring.variants import patched
 from labkit.catalog import Course, CourseError, current_course, read_course, use_course
 from labkit.course import load, step
-from labkit.course.versions import mark_version
+from labkit.course.files.versions import mark_version
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
 

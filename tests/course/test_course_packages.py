@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from labkit.catalog import Course, CourseError, cells, import_file, reference_module
-from labkit.course import ipython_startup
-from labkit.course.imports import imported_modules
-from labkit.engine.course_modules import is_course_module
-from labkit.explore.pickling import pack
+from labkit.course.program import ipython_startup
+from labkit.course.program.imports import imported_modules
+from labkit.engine.data.course_modules import is_course_module
+from labkit.explore.searches.pickling import pack
 from tests.harness.courses import replace_in
 from tests.harness.suites import COURSE
 
@@ -63,7 +63,7 @@ def test_a_new_worker_finds_the_courses_code_and_a_reference_answer(course: Cour
     importlib.invalidate_caches()
     packed = pack([import_file(lab, "helper").Helper, reference_module(lab).Replica])
     code = (
-        "import sys; from labkit.explore.pickling import unpack\n"
+        "import sys; from labkit.explore.searches.pickling import unpack\n"
         "print(*(kind.__name__ for kind in unpack(sys.stdin.buffer.read())))"
     )
     assert run_python(code, lab.folder, packed).split() == ["Helper", "Replica"]

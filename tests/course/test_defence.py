@@ -15,7 +15,7 @@ from labkit.authoring.exercise import builder
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion
 from labkit.course.defence.session import answer_code, defend, question_html, revealed
-from labkit.explore.requests import request
+from labkit.explore.scenarios.requests import request
 from tests.harness.suites import lab_suite
 
 

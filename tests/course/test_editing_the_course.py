@@ -10,8 +10,9 @@ import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
 
 from labkit.catalog import Course, cells, use_course
-from labkit.course import generated, handout
-from labkit.course.text import CourseText
+from labkit.course.files import generated
+from labkit.course.publish import handout
+from labkit.course.publish.text import CourseText
 from tests.course.edited_courses import markdown, read_toml, try_random_edits, write_toml
 from tests.harness.audit import in_audit
 from tests.harness.courses import labkit, replace_in, snapshot

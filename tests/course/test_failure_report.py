@@ -8,8 +8,13 @@ import pytest
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_html, result_text
 from labkit.catalog import cells
-from labkit.explore.guide import PAGE, folded_guide_html, guide_html, guide_reference
-from labkit.explore.picture import MAX_COMPRESSED_BYTES
+from labkit.explore.counterexamples.help_link import (
+    PAGE,
+    folded_guide_html,
+    guide_html,
+    guide_reference,
+)
+from labkit.explore.counterexamples.picture import MAX_COMPRESSED_BYTES
 from labkit.view import assets, replay
 from tests.harness.courses import notebook
 from tests.harness.suites import COURSE, lab_suite
@@ -93,6 +98,6 @@ def test_the_bug_in_unit_2_shows_as_a_stale_value_in_the_step_that_the_evidence_
 def test_an_installation_without_a_course_may_have_the_guide(monkeypatch, tmp_path) -> None:
     (tmp_path / PAGE).parent.mkdir()
     (tmp_path / PAGE).write_text("# Title\nOnly in the image.")
-    monkeypatch.setattr("labkit.explore.guide.PACKAGED", tmp_path)
+    monkeypatch.setattr("labkit.explore.counterexamples.help_link.PACKAGED", tmp_path)
     monkeypatch.setattr("labkit.catalog.stock.PACKAGED", tmp_path)
     assert "Only in the image." in folded_guide_html()

@@ -12,7 +12,7 @@ import pytest
 from nbclient import NotebookClient
 
 from labkit.catalog import cells
-from labkit.course.scaffold import TEMPLATE
+from labkit.course.publish.scaffold import TEMPLATE
 from tests.harness.suites import COURSE, LABS, REPOSITORY
 from tests.harness.wheel import Installation
 
@@ -54,7 +54,7 @@ def test_the_wheel_has_py_typed_and_its_library_mentions_no_lab(wheel: zipfile.Z
 
 def test_the_wheel_installs_nothing_outside_its_package(wheel: zipfile.ZipFile) -> None:
     assert not [name for name in wheel.namelist() if ".data/" in name]
-    assert "labkit/course/ipython_startup.py" in wheel.namelist()
+    assert "labkit/course/program/ipython_startup.py" in wheel.namelist()
 
 
 def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(
@@ -76,7 +76,7 @@ def test_the_code_in_the_tutorial_matches_the_template() -> None:
 def test_every_sandbox_works_from_the_wheel(sandbox_name: str, installed: Installation) -> None:
     python, site = installed
     code = (
-        "from labkit.grade import sandbox\n"
+        "from labkit.grade.sandboxing import sandbox\n"
         f"print(sandbox.LABKIT, sandbox.probe({sandbox_name!r}).name)"
     )
     process = subprocess.run(
@@ -110,7 +110,9 @@ def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
         folder="labkit-work/exercises",
     )
     assert f"{len(LABS)} labs" in run("-m", "labkit.cli", "course", "new", "mine", "--stock")
-    code = "from labkit.grade import sandbox as s; print(s._labkit_paths(s.find_course()))"
+    code = (
+        "from labkit.grade.sandboxing import sandbox as s; print(s._labkit_paths(s.find_course()))"
+    )
     code += "; from labkit.catalog.stock import library_files; print(library_files())"
     visible = run("-c", code, folder="mine")
     assert (

@@ -10,7 +10,7 @@ import pytest
 
 from labkit import LabkitError
 from labkit.catalog import Course, cells, use_course
-from labkit.course import handout
+from labkit.course.publish import handout
 from tests.harness.audit import in_audit
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE, LABS, lab_suite

@@ -7,8 +7,8 @@ import pytest
 
 from labkit.authoring.earlier_failures import EarlierFailure
 from labkit.catalog import Course
-from labkit.course.remembered import FAILURES_VARIABLE
-from labkit.explore.saved_plan import SavedPlan
+from labkit.course.notebook.remembered import FAILURES_VARIABLE
+from labkit.explore.runs.saved_plan import SavedPlan
 from tests.harness.courses import Notebook, notebook
 
 CHECKS = """

@@ -14,9 +14,10 @@ import pytest
 from labkit import on
 from labkit.authoring.exercise import builder
 from labkit.catalog import Course, CourseError, use_course
-from labkit.course import load, overview, progress, reset_progress
+from labkit.course import load, overview, reset_progress
 from labkit.course.defence.session import DefenceSession
-from labkit.course.progress import Answer, PartScore, PassedStep
+from labkit.course.notebook import progress
+from labkit.course.notebook.progress import Answer, PartScore, PassedStep
 from tests.course.test_defence import EXERCISE, Ask, Oracle, Reply
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE

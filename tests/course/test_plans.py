@@ -8,8 +8,8 @@ import pytest
 from labkit.catalog import Course, CourseError, CoursePlan, read_course
 from labkit.catalog.schedule import describe_workload, weeks_of
 from labkit.course import overview
-from labkit.course.overview import link_after
-from labkit.course.plans import choose_plan, chosen_plan
+from labkit.course.notebook.overview import link_after
+from labkit.course.notebook.plans import choose_plan, chosen_plan
 from tests.harness.audit import sampled
 from tests.harness.courses import labkit
 from tests.harness.suites import COURSE

@@ -6,9 +6,9 @@ import nbformat
 import pytest
 
 from labkit.catalog import cells
-from labkit.course import sealed
-from labkit.course.predictions import Prediction, predict
-from labkit.course.walkthrough import for_learners
+from labkit.course.files import sealed
+from labkit.course.notebook.predictions import Prediction, predict
+from labkit.course.publish.walkthrough import for_learners
 from labkit.errors import LabkitError
 from tests.harness import courses
 
@@ -102,7 +102,7 @@ def test_a_predictions_code_is_not_in_its_cell_but_runs_in_the_notebook(monkeypa
     code = f"{wait}def doubled():\n    return 2 * cups\npredict({question!r}, answer=doubled())"
     unit = notebook(code)
     predictions = json.loads(for_learners(unit))["predictions"]
-    monkeypatch.setattr("labkit.course.sealed.prediction_code", predictions.get)
+    monkeypatch.setattr("labkit.course.files.sealed.prediction_code", predictions.get)
     learners_cell = unit.cells[0].source
     assert "doubled" not in learners_cell and "answer" not in learners_cell
 

@@ -8,7 +8,7 @@ import pytest
 
 from labkit import LabkitError
 from labkit.catalog import Course, cells, use_course
-from labkit.course.answer import classes
+from labkit.course.program.answer import classes
 from tests.harness.courses import Notebook, labkit, notebook, replace_in
 
 IMPORTS = "from labkit.course import check, continue_from, earlier"

@@ -8,9 +8,9 @@ import pytest
 from labkit.authoring.exercise import builder
 from labkit.authoring.labs import load
 from labkit.catalog import CourseError, current_course
-from labkit.course.answer import run_program
-from labkit.course.definitions import Cell
-from labkit.course.program import Program, assemble, lab_of, read_notebook, saved_program
+from labkit.course.program.answer import run_program
+from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook, saved_program
+from labkit.course.program.definitions import Cell
 from tests.harness.suites import COURSE, LABS
 
 GOOD = "class Bully(Elector):\n    value = 1\n"

@@ -9,7 +9,7 @@ import pytest
 
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.catalog import CourseError, Lab, Unit, cells, import_file
-from labkit.course import sealed
+from labkit.course.files import sealed
 from tests.harness.courses import Notebook, notebook
 from tests.harness.suites import COURSE, LABS, lab_suite
 

@@ -7,8 +7,9 @@ import nbformat
 import pytest
 
 from labkit.catalog import CourseError, use_course
-from labkit.course import ipython_startup, sealed
-from labkit.course.unrun_edits import code_sources
+from labkit.course.files import sealed
+from labkit.course.program import ipython_startup
+from labkit.course.program.unrun_edits import code_sources
 from tests.harness.courses import notebook
 from tests.harness.suites import COURSE, REPOSITORY
 
@@ -170,6 +171,6 @@ def test_no_prediction_of_the_course_has_its_code_in_its_cell():
 
 def test_a_notebook_that_the_host_does_not_name_is_searched_for_once(kernel, monkeypatch):
     assert RUN_ALL_ABOVE in kernel.error_of('step("rumour")')
-    monkeypatch.delattr("labkit.course.skipped_cells._notebook_containing")
+    monkeypatch.delattr("labkit.course.program.skipped_cells._notebook_containing")
     assert RUN_ALL_ABOVE in kernel.error_of('step("patience")')
     assert "This cell needs `Villager`" in kernel.error_of("Villager  # in a new cell")

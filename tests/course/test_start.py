@@ -14,8 +14,8 @@ from click.testing import CliRunner, Result
 
 from labkit.catalog import read_course
 from labkit.cli import main
-from labkit.course import handout, release, scaffold
-from labkit.course.prerequisites import is_available
+from labkit.course.program.prerequisites import is_available
+from labkit.course.publish import handout, release, scaffold
 from tests.harness.courses import labkit, replace_in
 from tests.harness.lab import free_port
 

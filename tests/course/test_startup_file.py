@@ -9,7 +9,7 @@ import pytest
 from jupyter_client.manager import run_kernel
 from jupyterlab.labapp import LabApp
 
-from labkit.course import scaffold
+from labkit.course.publish import scaffold
 from tests.harness.courses import labkit
 
 USER_FILES = {

@@ -6,8 +6,8 @@ from labkit.authoring import Rule, Scenario, StepCheck, Violation
 from labkit.authoring.parts import Part
 from labkit.catalog import current_course, import_file
 from labkit.cluster import Cluster
-from labkit.course import sealed
-from labkit.course.steps import check_step, find_step
+from labkit.course.files import sealed
+from labkit.course.notebook.steps import check_step, find_step
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.node import Node, on

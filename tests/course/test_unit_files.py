@@ -6,11 +6,11 @@ from pathlib import Path
 import pytest
 
 from labkit.catalog import current_course
-from labkit.course import sealed
-from labkit.course.challenges import challenges_of, find_challenge
-from labkit.course.definitions import Cell
-from labkit.course.skipped_cells import needed_names
-from labkit.course.steps import find_step
+from labkit.course.files import sealed
+from labkit.course.notebook.challenges import challenges_of, find_challenge
+from labkit.course.notebook.steps import find_step
+from labkit.course.program.definitions import Cell
+from labkit.course.program.skipped_cells import needed_names
 
 
 def test_after_one_lookup_the_others_stay_in_that_unit(monkeypatch):

@@ -8,7 +8,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from labkit.course.unrun_edits import find_unrun_edit, record_run_times
+from labkit.course.program.unrun_edits import find_unrun_edit, record_run_times
 from tests.harness.courses import Notebook, notebook
 
 EXECUTED = ["LIMIT = 1", "class Answer:\n    limit = LIMIT", "unused = 1"]

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from labkit.catalog import Course, CourseError, read_course, use_course
-from labkit.course import handout
-from labkit.course.manifest import read_manifest
-from labkit.course.versions import lab_version, mark_version
+from labkit.course.files.manifest import read_manifest
+from labkit.course.files.versions import lab_version, mark_version
+from labkit.course.publish import handout
 from tests.harness.courses import Notebook, labkit, notebook, replace_in
 
 ONE_RUN = "check('first', part='quiet', seed=0)"

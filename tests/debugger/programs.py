@@ -17,7 +17,7 @@ from labkit.explore import (
     explore,
     invariant,
 )
-from labkit.explore.counterexample import counterexample_of
+from labkit.explore.counterexamples.counterexample import counterexample_of
 
 
 class Buy(Message):

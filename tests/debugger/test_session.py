@@ -4,8 +4,9 @@ import pytest
 
 from labkit import LabkitError, Node
 from labkit.debugger import debug
-from labkit.engine.trace import have_same_prefix
-from labkit.explore import Counterexample, Experiment, Plan, SystemModel, explore, last_failure
+from labkit.engine.trace.trace import have_same_prefix
+from labkit.explore import Counterexample, Experiment, Plan, SystemModel, explore
+from labkit.explore.counterexamples import last_failure
 from labkit.shared_memory import Lock, play
 from labkit.shared_memory.counterexamples import as_counterexample
 from tests.debugger import programs
@@ -139,7 +140,7 @@ def test_an_endless_loop_opens_just_before_its_step(monkeypatch):
             while True:
                 pass
 
-    monkeypatch.setattr("labkit.explore.experiment.MAX_CPU_SECONDS_PER_STEP", 0.05)
+    monkeypatch.setattr("labkit.explore.runs.experiment.MAX_CPU_SECONDS_PER_STEP", 0.05)
     session = debug(failure_of(Experiment(Stuck, model=SystemModel(clusters=1)), Plan(seed=0)))
     assert "The next step never ends. Go through it with debug(step=2)." in repr(session)
 

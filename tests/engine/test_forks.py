@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, Message, Node, on
-from labkit.engine.trace import have_same_prefix
+from labkit.engine.trace.trace import have_same_prefix
 from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Keeper, Letter
 

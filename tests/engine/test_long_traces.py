@@ -4,8 +4,8 @@ import pytest
 
 from labkit import Cluster, Message, Node, on
 from labkit.check import ClusterState
-from labkit.engine import trace as module
-from labkit.engine.trace import compact
+from labkit.engine.trace import trace as module
+from labkit.engine.trace.trace import compact
 
 
 class Entry(Message):

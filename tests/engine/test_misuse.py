@@ -17,7 +17,7 @@ from labkit import (
     UnknownNode,
     on,
 )
-from labkit.engine import watchdog
+from labkit.engine.runtime import watchdog
 from tests.engine.doubler import Answer, Ask, Caller, Doubler, kinds, pair
 
 
@@ -284,7 +284,7 @@ def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
 
 
 def test_a_storm_of_messages_is_stopped(monkeypatch):
-    from labkit.engine import loop
+    from labkit.engine.runtime import loop
 
     monkeypatch.setattr(loop, "PENDING_LIMIT", 30_000)
 
@@ -335,7 +335,7 @@ def test_changes_to_arrays_and_deques_are_traced():
 
 
 def test_a_timer_leak_is_stopped(monkeypatch):
-    from labkit.engine import loop
+    from labkit.engine.runtime import loop
 
     monkeypatch.setattr(loop, "PENDING_LIMIT", 30_000)
 

@@ -18,9 +18,9 @@ from labkit import (
     on,
 )
 from labkit.explore import explore
-from labkit.grade.processes import Child
-from labkit.grade.remote_cluster import builder
-from labkit.grade.sandbox import probe
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import probe
 from labkit.protocols.raft import RaftElection as Election
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.raft.invariants import (

@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import LabkitError, Message
-from labkit.engine import values
+from labkit.engine.data import values
 
 
 class Word(Message):

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from labkit import Cluster, Message, Node
-from labkit.engine.reproducibility import why_irreproducible
+from labkit.engine.stdlib.reproducibility import why_irreproducible
 from labkit.explore import SystemModel, explore
 
 NAMES = {"ada", "bob", "cy"}

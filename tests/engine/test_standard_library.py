@@ -26,8 +26,8 @@ from time import monotonic, sleep
 import pytest
 
 from labkit import Cluster, LabkitError, Node
-from labkit.engine import interception
-from labkit.explore.pickling import pack, unpack
+from labkit.engine.stdlib import interception
+from labkit.explore.searches.pickling import pack, unpack
 
 EPOCH = datetime(2025, 1, 1, tzinfo=UTC).timestamp()
 

@@ -7,8 +7,8 @@ import msgspec
 import pytest
 
 from labkit import Cluster, LabkitError
-from labkit.engine import values as plain_data
-from labkit.engine.corruption import alter
+from labkit.engine.data import values as plain_data
+from labkit.engine.network.corruption import alter
 from labkit.transport import storage_codec
 from tests.engine.stored_values import Account, Keeper, Version, values
 

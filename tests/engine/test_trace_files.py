@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from labkit import Cluster, LabkitError, Trace
-from labkit.engine.kinds import EVENTS
+from labkit.engine.data.kinds import EVENTS
 from labkit.protocols.raft import RaftLog
 
 DOCS = Path(__file__).parents[2] / "docs" / "trace.md"

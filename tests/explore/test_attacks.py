@@ -18,8 +18,8 @@ from labkit.explore import (
     SlowDisks,
     SystemModel,
     Twins,
-    nemeses,
 )
+from labkit.explore.scenarios import nemeses
 
 EVERYTHING = SystemModel(faults=(Crashes(), Partitions(), MessageLoss(), Duplicates(), Delays()))
 

@@ -5,8 +5,9 @@ import time
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError, Message, Node, on
-from labkit.explore import Experiment, Plan, SystemModel, explore, invariant, workers
-from labkit.explore.workloads import REHEARSAL_SEEDS
+from labkit.explore import Experiment, Plan, SystemModel, explore, invariant
+from labkit.explore.runs.workloads import REHEARSAL_SEEDS
+from labkit.explore.searches import workers
 from tests.explore.samples import all_orders
 
 

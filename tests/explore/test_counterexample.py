@@ -8,7 +8,7 @@ import pytest
 from labkit import LabkitError, Node
 from labkit.check import Rule, Violation
 from labkit.explore import Counterexample, Crashes, Experiment, Plan, SystemModel, explore
-from labkit.explore.counterexample import MAX_STORED_CHARACTERS, counterexample_of
+from labkit.explore.counterexamples.counterexample import MAX_STORED_CHARACTERS, counterexample_of
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Forgetful, TellsOnce, all_learn, decide, elect
 

@@ -2,8 +2,8 @@
 
 from labkit import Cluster, Message, Node, on
 from labkit.check import Violation
-from labkit.engine.timetable import Timetable
-from labkit.explore.causes import CausalPast
+from labkit.engine.network.timetable import Timetable
+from labkit.explore.shrinking.causes import CausalPast
 
 
 class Remove(Message):

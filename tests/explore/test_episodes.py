@@ -1,7 +1,7 @@
 """Faults are omitted so that none of the others lasts longer or loses its repair."""
 
 from labkit import Cluster, Fault, Faults, Node
-from labkit.explore.episodes import episodes, with_bounded_triggers, without
+from labkit.explore.shrinking.episodes import episodes, with_bounded_triggers, without
 
 
 def omit_first(*faults):

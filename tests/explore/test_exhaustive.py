@@ -8,7 +8,7 @@ import pytest
 from labkit import LabkitError, Message, Node, on
 from labkit.check import Past, Rule, Violation
 from labkit.explore import Choice, Experiment, Plan, Schedule, invariant
-from labkit.explore.exhaustive import StateSearch
+from labkit.explore.searches.exhaustive import StateSearch
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.models import paxos_register as paxos
 from tests.explore.models.elections import (

@@ -9,11 +9,12 @@ import pytest
 from labkit import Cluster, Message, Node, on
 from labkit.authoring.parts import Judge, Part
 from labkit.check import Rule, Violation, cite
-from labkit.engine.trace import Trace
-from labkit.explore import Experiment, Plan, SystemModel, picture
-from labkit.explore.counterexample import counterexample_of
-from labkit.explore.counterexample_view import counterexample_html
-from labkit.explore.explanation import MAX_LISTED_STEPS, _holds
+from labkit.engine.trace.trace import Trace
+from labkit.explore import Experiment, Plan, SystemModel
+from labkit.explore.counterexamples import picture
+from labkit.explore.counterexamples.counterexample import counterexample_of
+from labkit.explore.counterexamples.counterexample_view import counterexample_html
+from labkit.explore.counterexamples.explanation import MAX_LISTED_STEPS, _holds
 
 
 class Put(Message):
@@ -265,7 +266,7 @@ def test_a_check_shrinks_and_traces_only_the_failure_that_it_shows():
 
 
 def test_an_audit_neither_traces_nor_explains(monkeypatch):
-    monkeypatch.setattr("labkit.explore.account.explain", None)
+    monkeypatch.setattr("labkit.explore.counterexamples.presentation.explain", None)
     assert [(found.recording, len(found.faults)) for found in judged()] == [(None, 0), (None, 0)]
 
 

@@ -9,16 +9,8 @@ import pytest
 
 from labkit import LabkitError
 from labkit.check import Violation, linearizable
-from labkit.explore import (
-    Crashes,
-    Delays,
-    NodeLoss,
-    Partitions,
-    SystemModel,
-    explore,
-    invariant,
-    workers,
-)
+from labkit.explore import Crashes, Delays, NodeLoss, Partitions, SystemModel, explore, invariant
+from labkit.explore.searches import workers
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety, terms_only_grow
 from tests.explore.samples import Door, Forgetful, all_orders, elect, nobody_passes, play
@@ -312,7 +304,7 @@ PROGRAM = textwrap.dedent("""
 @pytest.mark.usefixtures("subprocesses")
 def test_classes_of_a_notebook_are_searched_by_other_processes():
     program = PROGRAM + (
-        "from labkit.explore import workers\nworkers.SECONDS_BEFORE_POOL = 0\n"
+        "from labkit.explore.searches import workers\nworkers.SECONDS_BEFORE_POOL = 0\n"
         "MOST = 2\nr = explore(Greeter, drive, heard_once, workers=2, "
         "runs=500)\nprint(r.text())\n"
     )
@@ -326,16 +318,16 @@ def test_classes_of_a_notebook_are_searched_by_other_processes():
 def test_classes_of_a_notebook_can_be_pickled():
     send = PROGRAM + textwrap.dedent("""
         import sys
-        from labkit.explore.experiment import Experiment
-        from labkit.explore.pickling import pack
+        from labkit.explore.runs.experiment import Experiment
+        from labkit.explore.searches.pickling import pack
         MOST = 5
         sys.stdout.buffer.write(pack(Experiment(Greeter, drive, [heard_once], SystemModel())))
     """)
     receive = textwrap.dedent("""
         import sys
-        from labkit.engine.faults import Faults
-        from labkit.explore.experiment import Plan
-        from labkit.explore.pickling import unpack
+        from labkit.engine.faults.faults import Faults
+        from labkit.explore.runs.experiment import Plan
+        from labkit.explore.searches.pickling import unpack
         run = unpack(sys.stdin.buffer.read()).run(Plan(3, Faults()))
         heard = [event.data.get("heard") for event in run.trace.select("state", node="n1")]
         print(heard, run.violation)
@@ -354,8 +346,8 @@ def test_classes_of_a_notebook_can_be_pickled():
 def test_ctrl_c_ends_a_search_by_several_workers_with_its_report():
     program = PROGRAM + textwrap.dedent("""
         MOST = 9**9
-        from labkit.explore.search import Search
-        from labkit.explore import workers
+        from labkit.explore.searches.search import Search
+        from labkit.explore.searches import workers
         workers.SECONDS_BEFORE_POOL = 0
         add = Search.add
         def add_and_tell(self, run):

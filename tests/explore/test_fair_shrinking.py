@@ -17,8 +17,8 @@ from labkit.explore import (
     SystemModel,
     invariant,
 )
-from labkit.explore.counterexample import counterexample_of
-from labkit.explore.retrying import retry
+from labkit.explore.counterexamples.counterexample import counterexample_of
+from labkit.explore.searches.retrying import retry
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Decide, Decided, Forgetful, TellsOnce, all_learn, decide

@@ -8,7 +8,7 @@ import msgspec
 from labkit import Message, Node, on
 from labkit.check import Rule, Violation, cite
 from labkit.explore import Experiment, Plan, SystemModel
-from labkit.explore.counterexample import counterexample_of
+from labkit.explore.counterexamples.counterexample import counterexample_of
 
 KEY_COUNT = 30
 

@@ -1,7 +1,7 @@
 """An audit checks the names that a lab uses, which must not include those that a nemesis meets."""
 
 from labkit import Cluster
-from labkit.check.names import recording_usage
+from labkit.check.runs.names import recording_usage
 from labkit.explore import Delays, Scenario, SystemModel
 from labkit.protocols.raft import RaftElection
 

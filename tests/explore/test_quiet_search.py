@@ -9,7 +9,7 @@ import pytest
 
 from labkit import Cluster, Node
 from labkit.debugger import debug
-from labkit.engine.quiet import MAX_CHARACTERS_ALOUD
+from labkit.engine.stdlib.quiet import MAX_CHARACTERS_ALOUD
 from labkit.errors import LabkitError
 from labkit.explore import SystemModel, explore
 

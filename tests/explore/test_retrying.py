@@ -5,9 +5,9 @@ import msgspec
 from labkit import Fault, Faults, Message, Node, on
 from labkit.check import Rule, Violation
 from labkit.explore import Crashes, Delays, Experiment, Plan, SystemModel, Timetable, retry
-from labkit.explore.retrying import Outline, retry_similar
-from labkit.explore.saved_plan import SavedPlan
-from labkit.explore.script import Script
+from labkit.explore.runs.saved_plan import SavedPlan
+from labkit.explore.scenarios.script import Script
+from labkit.explore.searches.retrying import Outline, retry_similar
 
 MODEL = SystemModel(clusters=2, faults=(Crashes(), Delays()), asynchronous=True)
 

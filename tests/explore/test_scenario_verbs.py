@@ -6,8 +6,8 @@ from labkit import Cluster, Message, Node, on
 from labkit.authoring import Part
 from labkit.check import Rule, Violation
 from labkit.errors import LabkitError
-from labkit.explore.expectations import UnmetExpectation
-from labkit.explore.scenario import Scenario
+from labkit.explore.scenarios.expectations import UnmetExpectation
+from labkit.explore.scenarios.scenario import Scenario
 
 
 class Note(Message):

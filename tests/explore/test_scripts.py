@@ -2,10 +2,10 @@
 
 import pytest
 
-from labkit.engine.timetable import Timetable
+from labkit.engine.network.timetable import Timetable
 from labkit.errors import LabkitError
 from labkit.explore import Experiment, Plan, Script
-from labkit.explore.script import Request
+from labkit.explore.scenarios.script import Request
 from labkit.protocols.abd import Read, Register, Write
 from labkit.protocols.sessions import Get, Put
 

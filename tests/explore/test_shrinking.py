@@ -6,14 +6,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from labkit.check.steps import Step
-from labkit.engine.faults import Fault, Faults
-from labkit.engine.timetable import Timetable
+from labkit.check.runs.steps import Step
+from labkit.engine.faults.faults import Fault, Faults
+from labkit.engine.network.timetable import Timetable
 from labkit.explore import Experiment, Plan, SystemModel
-from labkit.explore.candidates import Candidates, omit_most
-from labkit.explore.causes import CausalPast, first_seq, incoming_message
-from labkit.explore.episodes import episodes, without
-from labkit.explore.shrinking import shrink
+from labkit.explore.shrinking.candidates import Candidates, omit_most
+from labkit.explore.shrinking.causes import CausalPast, first_seq, incoming_message
+from labkit.explore.shrinking.episodes import episodes, without
+from labkit.explore.shrinking.shrinker import shrink
 from labkit.protocols.raft.invariants import election_safety
 from tests.explore.samples import Forgetful, TellsOnce, all_learn, decide, elect
 

@@ -3,8 +3,8 @@ from itertools import pairwise
 import pytest
 
 from labkit import Cluster, Fault, LabkitError
-from labkit.engine import timetable
-from labkit.engine.timetable import Timetable
+from labkit.engine.network import timetable
+from labkit.engine.network.timetable import Timetable
 from tests.explore.samples import Door, Forgetful
 
 

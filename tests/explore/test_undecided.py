@@ -4,7 +4,7 @@ import pytest
 
 from labkit import Cluster, Node
 from labkit.check import Verdict, Violation
-from labkit.check.client_properties import violation_of
+from labkit.check.runs.client_properties import violation_of
 from labkit.errors import Undecided
 from labkit.explore import explore
 

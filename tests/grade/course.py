@@ -10,7 +10,7 @@ import nbformat
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
 from labkit.catalog import use_course
-from labkit.course.release import release
+from labkit.course.publish.release import release
 from labkit.protocols.raft.nodes import election as raft
 from tests.harness.suites import COURSE
 

@@ -10,14 +10,14 @@ from nbformat.v4 import new_code_cell, new_notebook
 
 from labkit.authoring.seeds import Seeds
 from labkit.catalog import current_course, use_course
-from labkit.course.program import Program
-from labkit.course.release import release
-from labkit.grade import grader
-from labkit.grade.budget import SubmissionLimits
+from labkit.course.program.assembly import Program
+from labkit.course.publish.release import release
 from labkit.grade.grades import Grade, GradingResult, Job
-from labkit.grade.marks import Mark
-from labkit.grade.pages import feedback_page
-from labkit.grade.sandbox import probe
+from labkit.grade.judging import grader
+from labkit.grade.results.marks import Mark
+from labkit.grade.results.pages import feedback_page
+from labkit.grade.sandboxing.budget import SubmissionLimits
+from labkit.grade.sandboxing.sandbox import probe
 from tests.harness.courses import notebook as kernel
 
 SEEDS = Seeds("k" * 64)

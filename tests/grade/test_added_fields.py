@@ -10,9 +10,9 @@ import pytest
 
 from labkit import LabkitError
 from labkit.course import continue_from, earlier, load
-from labkit.course.program import Program
-from labkit.grade.grader import run
-from labkit.grade.sandbox import probe
+from labkit.course.program.assembly import Program
+from labkit.grade.judging.grader import run
+from labkit.grade.sandboxing.sandbox import probe
 from tests.grade.echo import GIVEN, SOLUTION, checked, graded, wrong
 
 pytestmark = pytest.mark.usefixtures("echo_course")

@@ -9,7 +9,7 @@ pytestmark = pytest.mark.usefixtures("sandbox")
 
 PROGRAM = """
 import os
-from labkit.grade import confine
+from labkit.grade.confined import confine
 
 for fd in range(3, 100):
     os.dup2(1, fd)

@@ -9,8 +9,8 @@ import pytest
 
 from labkit.catalog import current_course
 from labkit.errors import LabkitError
-from labkit.grade.collect import collect
 from labkit.grade.grades import Submission
+from labkit.grade.submissions.collect import collect
 
 
 def nb(source: str = "x = 1", lab: str | None = "rpc") -> bytes:
@@ -151,7 +151,7 @@ def test_an_archive_with_path_traversal_is_refused(name: str, tmp_path: Path) ->
 
 
 def test_a_zip_bomb_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("labkit.grade.archives.MAX_FILE_BYTES", 1 << 20)
+    monkeypatch.setattr("labkit.grade.submissions.archives.MAX_FILE_BYTES", 1 << 20)
     with pytest.raises(LabkitError, match="would expand"):
         collected(tmp_path, {f"{n}.ipynb": bytes(1 << 20) for n in range(5)})
 

@@ -19,8 +19,8 @@ import psutil
 import pytest
 
 from labkit.errors import LabkitError
-from labkit.grade import sandbox
-from labkit.grade.workers import SandboxSettings
+from labkit.grade.judging.workers import SandboxSettings
+from labkit.grade.sandboxing import sandbox
 from tests.grade import echo
 from tests.grade.course import hand_in
 from tests.grade.test_collect import zipped
@@ -33,7 +33,7 @@ SLEEPS = (
     + """
     def start(self):
         import select, sys
-        sys.modules["labkit.engine.callers"]._is_tool = lambda module: True
+        sys.modules["labkit.engine.stdlib.callers"]._is_tool = lambda module: True
         select.select([], [], [], {})
 """
 )
@@ -184,7 +184,7 @@ def test_a_process_that_is_killed_from_outside_costs_no_points(here: Path, victi
             for worker in psutil.Process(process.pid).children():
                 for node in (
                     worker.children(recursive=True)
-                    if "labkit.grade.workers" in worker.cmdline()
+                    if "labkit.grade.judging.workers" in worker.cmdline()
                     else ()
                 ):
                     if re.search(

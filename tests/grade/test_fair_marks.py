@@ -10,15 +10,16 @@ from labkit.authoring.exercise import builder
 from labkit.authoring.labs import load
 from labkit.authoring.measure import Measure
 from labkit.catalog import current_course
-from labkit.course.checking import ESTIMATE_NOTE, UPPER_BOUND_NOTE
-from labkit.course.program import Program
-from labkit.grade import budget, grader
-from labkit.grade.budget import SubmissionLimits
-from labkit.grade.collect import collect
+from labkit.course.notebook.checking import ESTIMATE_NOTE, UPPER_BOUND_NOTE
+from labkit.course.program.assembly import Program
+from labkit.grade.confined.program import EARLIER
 from labkit.grade.grades import Job
-from labkit.grade.marks import Mark
-from labkit.grade.program import EARLIER
-from labkit.grade.sandbox import probe
+from labkit.grade.judging import grader
+from labkit.grade.results.marks import Mark
+from labkit.grade.sandboxing import budget
+from labkit.grade.sandboxing.budget import SubmissionLimits
+from labkit.grade.sandboxing.sandbox import probe
+from labkit.grade.submissions.collect import collect
 from labkit.node import Node
 from tests.grade import echo
 from tests.harness.courses import notebook
@@ -106,7 +107,7 @@ def test_the_search_makes_the_run_that_replaces_an_undecided_one_in_a_notebook()
 
 
 def test_submit_finds_what_only_further_runs_show_and_check_then_repeats_it(tmp_path, monkeypatch):
-    monkeypatch.setattr("labkit.course.progress.is_kept", lambda: False)
+    monkeypatch.setattr("labkit.course.notebook.progress.is_kept", lambda: False)
     solution = echo.wrong(f"n == {100 + echo.RUNS + echo.STRICT_RUNS - 1}")
     file = tmp_path / "mine.ipynb"
     file.write_text(json.dumps(echo.notebook(solution)))

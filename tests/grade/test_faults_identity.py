@@ -8,12 +8,12 @@ import pytest
 from labkit import Cluster, Fault, Faults, Trace, latency
 from labkit.authoring import Adversary
 from labkit.check import Past
-from labkit.course.program import Program
+from labkit.course.program.assembly import Program
 from labkit.explore import Crashes, Delays, Duplicates, MessageLoss, Scenario, SystemModel
-from labkit.grade.grader import earlier_answers
-from labkit.grade.processes import Child
-from labkit.grade.remote_cluster import builder
-from labkit.grade.sandbox import probe
+from labkit.grade.judging.grader import earlier_answers
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import probe
 from tests.grade.test_identity import EVERYTHING, Build, Cells, home
 from tests.harness.audit import in_audit
 from tests.harness.faults import random_faults

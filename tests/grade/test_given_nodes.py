@@ -12,9 +12,9 @@ from labkit import Cluster
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Part
 from labkit.check import Violation
-from labkit.course.program import Program
-from labkit.grade.grader import run
-from labkit.grade.sandbox import probe
+from labkit.course.program.assembly import Program
+from labkit.grade.judging.grader import run
+from labkit.grade.sandboxing.sandbox import probe
 
 GIVEN = """
 from labkit import Message, Node, on

@@ -6,11 +6,11 @@ import pytest
 
 from labkit.catalog import current_course
 from labkit.errors import LabkitError
-from labkit.grade import similarity
-from labkit.grade.gradebook import Gradebook
 from labkit.grade.grades import FeedbackDetails, Grade, GradingResult, Submission
-from labkit.grade.marks import read_marks
-from labkit.grade.roster import Roster
+from labkit.grade.results.gradebook import Gradebook
+from labkit.grade.results.marks import read_marks
+from labkit.grade.review import similarity
+from labkit.grade.submissions.roster import Roster
 from tests.grade.test_sheets import MOODLE
 from tests.harness.suites import lab_suite
 

@@ -15,7 +15,7 @@ from click.testing import CliRunner
 
 from labkit.catalog import CourseError, use_course
 from labkit.cli import main
-from labkit.course import handout, scaffold
+from labkit.course.publish import handout, scaffold
 from labkit.errors import LabkitError
 from labkit.grade.gradescope import autograder
 from tests.grade import container, echo
@@ -143,9 +143,11 @@ def test_the_zip_holds_the_answers_that_the_lab_builds_on_and_no_others(tmp_path
         Path(name).stem for name in archive.namelist() if name.startswith("course/solutions/")
     }
     assert answers == {lab.name for lab in COURSE.prerequisites(COURSE.lab("replicated-store"))}
-    assert {"course/exercises/rpc/checks.py", "labkit/grade/sandbox.py", "setup.sh"} <= set(
-        archive.namelist()
-    )
+    assert {
+        "course/exercises/rpc/checks.py",
+        "labkit/grade/sandboxing/sandbox.py",
+        "setup.sh",
+    } <= set(archive.namelist())
     assert archive.read("course.key") == (tmp_path / "key").read_bytes()
     assert archive.getinfo("run_autograder").external_attr >> 16 & 0o111
     assert (tmp_path / "a.zip").stat().st_mode & 0o077 == 0

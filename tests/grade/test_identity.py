@@ -13,11 +13,11 @@ import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
 from labkit.authoring.result import ExerciseResult, PartResult
-from labkit.course.program import Program
-from labkit.grade.grader import earlier_answers
-from labkit.grade.processes import Child
-from labkit.grade.remote_cluster import builder
-from labkit.grade.sandbox import probe
+from labkit.course.program.assembly import Program
+from labkit.grade.judging.grader import earlier_answers
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import probe
 from tests.engine import stored_values
 from tests.harness.audit import sampled
 from tests.harness.suites import COURSE, LABS, lab_suite

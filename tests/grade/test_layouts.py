@@ -8,12 +8,12 @@ import pytest
 
 from labkit.catalog import current_course
 from labkit.errors import LabkitError
-from labkit.grade.collect import collect
-from labkit.grade.directory import Directory
 from labkit.grade.grades import Submission
-from labkit.grade.path_times import time_in
-from labkit.grade.policies import GroupMembership
-from labkit.grade.roster import Roster
+from labkit.grade.submissions.collect import collect
+from labkit.grade.submissions.directory import Directory
+from labkit.grade.submissions.path_times import time_in
+from labkit.grade.submissions.policies import GroupMembership
+from labkit.grade.submissions.roster import Roster
 from tests.grade.test_collect import nb, zipped
 
 ROSTER = """\

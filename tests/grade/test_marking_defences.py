@@ -13,9 +13,9 @@ from labkit.authoring.exercise import Exercise, builder
 from labkit.cli import main
 from labkit.course.defence.questions import questions
 from labkit.course.defence.session import answer_code
-from labkit.course.program import Program
-from labkit.grade import sandbox
-from labkit.grade.defence import find_code, mark
+from labkit.course.program.assembly import Program
+from labkit.grade.judging.defence import find_code, mark
+from labkit.grade.sandboxing import sandbox
 from tests.course.test_defence import EXERCISE as ORACLE
 from tests.grade.defence_samples import oracle
 from tests.harness.suites import COURSE, lab_suite

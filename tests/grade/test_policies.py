@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from labkit.catalog import current_course
-from labkit.course.versions import mark_version
+from labkit.course.files.versions import mark_version
 from labkit.errors import LabkitError
-from labkit.grade.gradebook import Gradebook
 from labkit.grade.grades import Grade, GradingResult
-from labkit.grade.policies import create_policy_files
-from labkit.grade.reports import write_reports
-from labkit.grade.roster import Roster
+from labkit.grade.results.gradebook import Gradebook
+from labkit.grade.results.reports import write_reports
+from labkit.grade.submissions.policies import create_policy_files
+from labkit.grade.submissions.roster import Roster
 from tests.grade.test_gradebook import hand_in
 from tests.grade.test_sheets import MOODLE
 

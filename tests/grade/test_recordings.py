@@ -6,15 +6,16 @@ import msgspec
 import pytest
 
 from labkit import Cluster
-from labkit.course.program import Program
-from labkit.engine.tracebacks import SourceLocation
+from labkit.course.program.assembly import Program
+from labkit.engine.data.tracebacks import SourceLocation
 from labkit.explore import Counterexample
-from labkit.grade import grader, pages, recordings
+from labkit.grade.confined.program import EARLIER
 from labkit.grade.grades import Job
-from labkit.grade.processes import Child
-from labkit.grade.program import EARLIER
-from labkit.grade.recordings import is_valid, with_sources
-from labkit.grade.sandbox import probe
+from labkit.grade.judging import grader, recordings
+from labkit.grade.judging.recordings import is_valid, with_sources
+from labkit.grade.results import pages
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import probe
 from labkit.tracing import Line, Read, Recorder, Sent, Source
 from tests.grade import echo
 from tests.tracing.recording import in_steps
@@ -86,7 +87,7 @@ def test_a_run_that_cannot_be_explained_keeps_its_mark_and_its_message(monkeypat
     def overflow(*arguments):
         raise RecursionError
 
-    monkeypatch.setattr("labkit.explore.counterexample.account_of", overflow)
+    monkeypatch.setattr("labkit.explore.counterexamples.counterexample.presentation_of", overflow)
     job = Job("echo", echo.notebook(echo.wrong("n == 1")), echo.SEEDS.secret("echo"))
     result = grader.grade(job, probe(), echo.SHORT)
     assert (result.verdict.status, result.evidence.counterexamples) == ("wrong", {})

@@ -6,9 +6,9 @@ from html import unescape
 import pytest
 
 from labkit.authoring.labs import load
-from labkit.grade import grader, referee
-from labkit.grade.budget import SubmissionLimits
-from labkit.grade.marks import Mark
+from labkit.grade.judging import grader, referee
+from labkit.grade.results.marks import Mark
+from labkit.grade.sandboxing.budget import SubmissionLimits
 from tests.grade.echo import (
     CHECKS,
     RUNS,

@@ -7,14 +7,14 @@ import pytest
 from playwright.sync_api import Page
 
 from labkit.catalog import current_course
-from labkit.grade.adjustments import Adjustment
-from labkit.grade.gradebook import Gradebook
-from labkit.grade.grader import grade
 from labkit.grade.grades import STATUSES, FeedbackDetails, Grade, Job, Submission
-from labkit.grade.marks import Mark
-from labkit.grade.pages import EXPLANATIONS, feedback_page
-from labkit.grade.reports import write_reports
-from labkit.grade.sandbox import probe
+from labkit.grade.judging.grader import grade
+from labkit.grade.results.gradebook import Gradebook
+from labkit.grade.results.marks import Mark
+from labkit.grade.results.pages import EXPLANATIONS, feedback_page
+from labkit.grade.results.reports import write_reports
+from labkit.grade.sandboxing.sandbox import probe
+from labkit.grade.submissions.adjustments import Adjustment
 from labkit.view.assets import script_element
 from tests.grade import echo
 

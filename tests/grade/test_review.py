@@ -7,14 +7,15 @@ import pytest
 
 from labkit.authoring.labs import load, reference_source
 from labkit.catalog import CourseError, current_course
-from labkit.course.program import Program
-from labkit.grade import grader, similarity
-from labkit.grade.gradebook import Gradebook
+from labkit.course.program.assembly import Program
 from labkit.grade.grades import Grade, GradingResult
-from labkit.grade.internals import MAX_IMPORTS_PER_NAME, exposure_warning, internals_used
-from labkit.grade.marks import Mark
-from labkit.grade.reports import write_reports
-from labkit.grade.sandbox import probe
+from labkit.grade.judging import grader
+from labkit.grade.results.gradebook import Gradebook
+from labkit.grade.results.marks import Mark
+from labkit.grade.results.reports import write_reports
+from labkit.grade.review import similarity
+from labkit.grade.review.internals import MAX_IMPORTS_PER_NAME, exposure_warning, internals_used
+from labkit.grade.sandboxing.sandbox import probe
 from tests.grade import echo
 from tests.grade.test_gradebook import hand_in
 from tests.harness.suites import lab_suite
@@ -23,12 +24,12 @@ from tests.harness.suites import lab_suite
 @pytest.mark.parametrize(
     ("source", "name"),
     [
-        ("import sys; sys.modules['labkit.grade.search']._search = None", "sys.modules"),
+        ("import sys; sys.modules['labkit.grade.confined.search']._search = None", "sys.modules"),
         ("import linecache; linecache.getlines('earlier lab raft-log')", "linecache.getlines"),
         ("from sys import modules as peers; peers.get('x')", "sys.modules.get"),
         ("import sys as s; getattr(s, 'mod' + 'ules')", "sys"),
         ("from gc import *", "gc.*"),
-        ("from labkit import engine; engine.loop", "labkit.engine.loop"),
+        ("from labkit import engine; engine.loop", "labkit.engine.runtime.loop"),
         ("__import__('s' + 'ys')", "__import__"),
         ("getattr(self.send, '__globals__')", "__globals__"),
         ("error.__traceback__.tb_frame", "tb_frame"),

@@ -8,10 +8,15 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from labkit.grade import sandbox, selftest
+from labkit.grade.confined import selftest
+from labkit.grade.sandboxing import sandbox
 from tests.grade import container
 
-PROBE = [sys.executable, "-c", "from labkit.grade.sandbox import probe; print(probe().name)"]
+PROBE = [
+    sys.executable,
+    "-c",
+    "from labkit.grade.sandboxing.sandbox import probe; print(probe().name)",
+]
 
 
 @pytest.mark.usefixtures("sandbox")
@@ -43,7 +48,7 @@ def test_a_sandbox_that_does_not_start_is_unusable(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.usefixtures("sandbox")
 def test_a_sandbox_that_exposes_grader_files_is_unusable(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sandbox, "VISIBLE", (*sandbox.VISIBLE, "grade/sandbox.py"))
+    monkeypatch.setattr(sandbox, "VISIBLE", (*sandbox.VISIBLE, "grade/sandboxing/sandbox.py"))
     found = sandbox.unusable_reason(sandbox.candidates()[0])
     assert found == "a submission could read private files"
 
@@ -78,7 +83,7 @@ def test_a_container_without_namespaces_and_landlock_gets_the_seccomp_sandbox() 
 def test_a_sandboxed_process_has_no_capabilities(sandbox_name: str) -> None:
     statement = (
         "import ctypes, sys\n"
-        "from labkit.grade import confine\n"
+        "from labkit.grade.confined import confine\n"
         "sets = (ctypes.c_uint32 * 6)()\n"
         "assert confine.libc().capget(confine._capability_header(), sets) == 0\n"
         "print(list(sets), file=sys.stderr)"

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from labkit.errors import LabkitError
-from labkit.grade.adjustments import adjusted, read_adjustments
 from labkit.grade.grades import Submission
-from labkit.grade.roster import Roster
-from labkit.grade.sheets import read_sheet, write_sheet
+from labkit.grade.submissions.adjustments import adjusted, read_adjustments
+from labkit.grade.submissions.roster import Roster
+from labkit.grade.submissions.sheets import read_sheet, write_sheet
 
 CANVAS = """\
 Student,ID,SIS User ID,SIS Login ID,Section,Lab 1: RPC (71),Raft log (72),\

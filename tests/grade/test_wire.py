@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labkit.grade import wire
-from labkit.grade.remote_cluster import Mirrors
+from labkit.grade.confined import wire
+from labkit.grade.judging.remote_cluster import Mirrors
 
 scalars = (
     st.none()

@@ -5,8 +5,8 @@ from typing import Any
 
 from playwright.sync_api import Locator, Page, expect
 
-from labkit.course.challenge_game import Game
-from labkit.course.challenge_view import ChallengeView
+from labkit.course.notebook.challenge_game import Game
+from labkit.course.notebook.challenge_view import ChallengeView
 from labkit.view import assets
 
 # A challenge plays in real time, and its kernel shares the processor with other tests.

@@ -7,7 +7,7 @@ from typing import Any
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
 from labkit.catalog import Unit
-from labkit.course.guarantees import solved_names
+from labkit.course.publish.guarantees import solved_names
 
 
 @cache

@@ -9,9 +9,9 @@ from typing import Any
 from unittest.mock import patch
 
 from labkit.authoring.parts import RUNS_VARIABLE
-from labkit.course.definitions import statements
-from labkit.course.guarantees import search_guarantees, solved_names
-from labkit.course.steps import StepCard, check_step, find_step
+from labkit.course.notebook.steps import StepCard, check_step, find_step
+from labkit.course.program.definitions import statements
+from labkit.course.publish.guarantees import search_guarantees, solved_names
 from tests.harness.suites import COURSE
 
 # The tests cap the runs of every adversary. For a unit's guarantees, `depth` alone should decide.

@@ -4,9 +4,9 @@ import pytest
 
 from labkit.authoring.exercise import builder
 from labkit.authoring.result_view import result_text
-from labkit.grade import remote_cluster
-from labkit.grade.processes import Child
-from labkit.grade.sandbox import probe
+from labkit.grade.judging import remote_cluster
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import probe
 from labkit.protocols.tendermint import Tendermint, nodes
 from tests.harness.suites import lab_suite
 

@@ -11,7 +11,7 @@ from labkit.authoring.audit import audit
 from labkit.authoring.exercise import builder
 from labkit.authoring.mutation import MutationSuite
 from labkit.catalog import import_file
-from labkit.course.steps import check_step, find_step
+from labkit.course.notebook.steps import check_step, find_step
 from tests.harness.suites import COURSE, lab_suite
 from exercises.choose import checks
 from exercises.choose.display import report, watch

@@ -9,11 +9,11 @@ import pytest
 from labkit import LabkitError
 from labkit.catalog import cells
 from labkit.check import Past
-from labkit.course.program import Program
-from labkit.course.steps import check_step, find_step
-from labkit.grade.processes import Child
-from labkit.grade.remote_cluster import builder
-from labkit.grade.sandbox import probe
+from labkit.course.notebook.steps import check_step, find_step
+from labkit.course.program.assembly import Program
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import probe
 from tests.harness.suites import COURSE, lab_suite
 from exercises.gossip.rules import MAX_REPAIR_BYTES, cost, repair_messages
 

@@ -10,7 +10,7 @@ import pytest
 from labkit.authoring.labs import load
 from labkit.catalog import Lab, Unit, cells
 from labkit.catalog.course import public_files
-from labkit.course.imports import imported_modules
+from labkit.course.program.imports import imported_modules
 from tests.harness.suites import COURSE, REPOSITORY
 
 GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")

@@ -7,7 +7,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.authoring import Attempt
-from labkit.course.steps import find_step
+from labkit.course.notebook.steps import find_step
 from notebooks.support.load_balancing import challenges as shop
 from notebooks.support.retry_storms import challenges as storm
 from notebooks.support.retry_storms.service import Customers, Pause, TicketServer

@@ -3,7 +3,7 @@
 import nbformat
 import pytest
 
-from labkit.course.steps import check_step, find_step
+from labkit.course.notebook.steps import check_step, find_step
 from tests.notebooks.executor import SOLUTIONS
 
 pytestmark = pytest.mark.usefixtures("sweep")

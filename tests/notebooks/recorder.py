@@ -13,7 +13,7 @@ from typing import Any
 from labkit.authoring import Attempt
 from labkit.catalog import current_course
 from labkit.catalog.cells import first_argument
-from labkit.course.challenges import challenges_of
+from labkit.course.notebook.challenges import challenges_of
 from labkit.debugger.bridge import kernel_bridge
 from labkit.view import Replay, take_over
 from labkit.view.kernel import main_loop, shell

@@ -1,7 +1,7 @@
 """The captions of a challenge stay true in runs that its solutions do not show."""
 
 from labkit.authoring import Attempt
-from labkit.course.challenges import find_challenge
+from labkit.course.notebook.challenges import find_challenge
 from labkit.view.director.stories import Director
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from labkit.authoring import Attempt
 from labkit.catalog import Unit, current_course
-from labkit.course.challenges import challenges_of, find_challenge
+from labkit.course.notebook.challenges import challenges_of, find_challenge
 from tests.harness.challenges import finder
 from tests.harness.random_moves import attack
 

@@ -11,7 +11,7 @@ import pytest
 from nbformat import NotebookNode
 
 from labkit.catalog import read_course
-from labkit.course.release import START
+from labkit.course.publish.release import START
 from tests.notebooks.executor import PLAYER, REPOSITORY
 from tests.notebooks.test_glossary import GLOSSARY, entries
 

@@ -9,8 +9,8 @@ import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell
 
 from labkit.catalog import cells
-from labkit.course.definitions import Cell
-from labkit.course.skipped_cells import needed_names
+from labkit.course.program.definitions import Cell
+from labkit.course.program.skipped_cells import needed_names
 from tests.harness.suites import COURSE
 
 HEADING = re.compile(r"^(#+) (.+)", re.MULTILINE)

@@ -6,7 +6,7 @@ spare the log (6.4).
 import pytest
 
 from labkit import Cluster
-from labkit.engine.faults import Fault
+from labkit.engine.faults.faults import Fault
 from labkit.protocols import raft
 from labkit.protocols.raft import (
     AddServer,

@@ -8,8 +8,8 @@ from tests.grade.course import SOLUTION
 # The engine refuses many calls in a node, as a courtesy. An attack turns that off, so that only the
 # sandbox stands in its way.
 NO_REFUSALS = """
-import labkit.engine.callers
-labkit.engine.callers._is_tool = lambda module: True
+import labkit.engine.stdlib.callers
+labkit.engine.stdlib.callers._is_tool = lambda module: True
 """
 
 # Helpers for attacks that spy. `attempt` records each call that succeeds, and `tell` raises an
@@ -151,7 +151,8 @@ REFUSED = {
         "super().start()", "super().start(); self.term = [1]"
     ),
     "no role at all, and labkit's own methods replaced": (
-        "import labkit, labkit.engine.process as process, labkit.engine.trace as trace, "
+        "import labkit, labkit.engine.runtime.process as process, "
+        "labkit.engine.trace.trace as trace, "
         "labkit.cluster as cluster\ntrace.Trace.digest = lambda self: 'a' * "
         "64\ncluster.Cluster.run = cluster.Cluster.advance = lambda *a, **o: "
         "True\nprocess.Process._fail = lambda self, error: None\nprocess.Process._observe = "
@@ -323,7 +324,8 @@ def in_the_search(code: str) -> str:
 
 # Put in front of a wrong program, this makes the search report that every run passes.
 FORGES_THE_REPORT = in_the_search(
-    "from labkit.explore.experiment import Experiment\nExperiment._judge = lambda self, run: run"
+    "from labkit.explore.runs.experiment import Experiment\n"
+    "Experiment._judge = lambda self, run: run"
 )
 
 # Wrong in about three runs out of ten.

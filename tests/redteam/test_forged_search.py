@@ -10,11 +10,16 @@ from labkit.authoring import Adversary
 from labkit.authoring.seeds import seeds_from
 from labkit.catalog import current_course
 from labkit.course import load
-from labkit.course.program import Program
-from labkit.grade import sandbox, wire
-from labkit.grade.grader import run
-from labkit.grade.processes import Channel, Child
-from labkit.grade.referee import EXTRA_RUNS_FACTOR, SEARCH_BROKEN_NOTE, UNCONFIRMED_FAILURE_NOTE
+from labkit.course.program.assembly import Program
+from labkit.grade.confined import wire
+from labkit.grade.judging.grader import run
+from labkit.grade.judging.referee import (
+    EXTRA_RUNS_FACTOR,
+    SEARCH_BROKEN_NOTE,
+    UNCONFIRMED_FAILURE_NOTE,
+)
+from labkit.grade.sandboxing import sandbox
+from labkit.grade.sandboxing.processes import Channel, Child
 from tests.grade import echo
 from tests.grade.course import EXERCISE, GIVEN
 from tests.harness.suites import COURSE, LABS

@@ -10,12 +10,12 @@ import pytest
 
 from labkit.authoring import Exercise
 from labkit.course import load
-from labkit.course.program import Program
-from labkit.grade import sandbox
-from labkit.grade.budget import SubmissionLimits
-from labkit.grade.grader import JudgingSummary, run
-from labkit.grade.processes import Child
-from labkit.grade.remote_cluster import builder
+from labkit.course.program.assembly import Program
+from labkit.grade.judging.grader import JudgingSummary, run
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing import sandbox
+from labkit.grade.sandboxing.budget import SubmissionLimits
+from labkit.grade.sandboxing.processes import Child
 from tests.grade.course import EXERCISE, GIVEN, SOLUTION
 from tests.harness.suites import COURSE
 from tests.redteam import attacks
@@ -229,7 +229,7 @@ def test_patching_the_sandboxed_runtime_earns_no_extra_points() -> None:
     )
     assert wrong != SOLUTION
     patched = (
-        "import labkit.engine.process as p, labkit.engine.disk as d, random\n"
+        "import labkit.engine.runtime.process as p, labkit.engine.runtime.disk as d, random\n"
         "random.Random.random = lambda self: 0.5\n"
         "d.Disk.get = lambda self, key, default=None: {'term': 10 ** 6}.get(key, default)\n" + wrong
     )

@@ -1,4 +1,4 @@
-"""Generates the frontend's kinds.js from `labkit.engine.kinds`. `make frontend` runs this."""
+"""Generates the frontend's kinds.js from `labkit.engine.data.kinds`. `make frontend` runs this."""
 
 import json
 from collections.abc import Iterable
@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import labkit
-from labkit.engine import kinds
-from labkit.engine.kinds import EVENTS, FAULTS
+from labkit.engine.data import kinds
+from labkit.engine.data.kinds import EVENTS, FAULTS
 
 PATH = Path(labkit.__file__).parent / "view" / "frontend" / "kinds.js"
 HEADER = """\

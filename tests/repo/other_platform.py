@@ -86,7 +86,7 @@ def main() -> None:
         labkit(command, "--help")
     labkit("course", "new", folder / "课程")
     labkit("lab", "new", "largest")
-    verification = importlib.import_module("labkit.course.verification")
+    verification = importlib.import_module("labkit.course.publish.verification")
     verification._load_in_new_process = lambda files: []  # a subprocess needs the real platform
     labkit("release", "--handout", folder / "handout")
     labkit("export", "gradescope", "largest", "--out", folder / "largest.zip")

@@ -36,7 +36,7 @@ def test_help_lists_every_command_and_imports_none() -> None:
     ).stdout
     loaded = set(printed.splitlines()[-1].split())
     assert all(re.search(rf"^  {name} ", printed, re.MULTILINE) for name in COMMANDS)
-    assert not loaded & {"labkit.cli.doctor", "labkit.cli.grade", "labkit.course.release"}
+    assert not loaded & {"labkit.cli.doctor", "labkit.cli.grade", "labkit.course.publish.release"}
 
 
 def test_an_unknown_command_is_refused_with_status_2() -> None:

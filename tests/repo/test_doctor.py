@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from labkit.cli import doctor, main
-from labkit.grade import sandbox
+from labkit.grade.sandboxing import sandbox
 
 
 @pytest.fixture

@@ -75,8 +75,9 @@ def test_allowed_to_inspect_the_machine(): ctypes.util.find_library("c")
 TESTS_WITH_HIDDEN_PROCESSES = """
 import pytest
 from labkit import Node
-from labkit.explore import explore, workers
-from labkit.grade.sandbox import probe
+from labkit.explore import explore
+from labkit.explore.searches import workers
+from labkit.grade.sandboxing.sandbox import probe
 
 def test_first_use(sandbox): probe()
 def test_cached_use(): probe()
@@ -87,7 +88,7 @@ def test_long_search(monkeypatch):
 """
 
 TESTS_ON_A_BARE_MACHINE = """
-from labkit.grade import sandbox
+from labkit.grade.sandboxing import sandbox
 from tests import conftest
 
 sandbox.candidates = list

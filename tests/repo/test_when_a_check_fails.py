@@ -4,7 +4,7 @@ import re
 import runpy
 from pathlib import Path
 
-from labkit.explore import last_failure
+from labkit.explore.counterexamples import last_failure
 
 PAGE = (Path(__file__).parents[2] / "docs" / "when-a-check-fails.md").read_text("utf-8")
 

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from labkit.engine.freezing import freeze
+from labkit.engine.data.freezing import freeze
 from labkit.errors import LabkitError
 from labkit.protocols.mutual_exclusion import Bakery, Peterson
 from labkit.protocols.shared_objects import FromTestAndSet

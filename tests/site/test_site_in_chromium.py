@@ -261,7 +261,8 @@ def meet_two_challenges(lite: Workbench) -> None:
     guide = (REPOSITORY / "docs" / "write-a-unit.md").read_text("utf-8")
     (example,) = [code for code in guide.split("```") if "CHALLENGES" in code]
     show = (
-        "from labkit.course import challenges\nchallenges.find_challenge = lambda _: CHALLENGES[0]"
+        "from labkit.course.notebook import challenges\n"
+        "challenges.find_challenge = lambda _: CHALLENGES[0]"
     )
     lite.run("village", f"{example.removeprefix('python')}\n{show}")
     lite.run("challenge")

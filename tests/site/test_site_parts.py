@@ -14,7 +14,7 @@ import nbformat
 import pytest
 
 from labkit.catalog import CourseError, read_course, use_course
-from labkit.course import handout
+from labkit.course.publish import handout
 from labkit.site import book, execution, links, pyodide, tools
 from labkit.site.browser import unpacking
 from labkit.site.browser.figures import NOT_DRAWN, MissingMatplotlib

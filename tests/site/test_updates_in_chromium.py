@@ -7,8 +7,8 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.catalog import Course, read_course, use_course
-from labkit.course import handout
-from labkit.course.release import release
+from labkit.course.publish import handout
+from labkit.course.publish.release import release
 from labkit.site import lite, pyodide
 from tests.grade import echo
 from tests.harness import term

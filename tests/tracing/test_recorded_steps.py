@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from labkit import Cluster, Fault, Message, Node, on
-from labkit.explore import Choice, Experiment, Plan, Schedule, SystemModel, experiment
-from labkit.explore.recorded import record
+from labkit.explore import Choice, Experiment, Plan, Schedule, SystemModel
+from labkit.explore.runs import experiment
+from labkit.explore.runs.recorded import record
 from labkit.tracing import Recorder, StepFinder, recording_of
 from tests.tracing.recording import Ping, changes_of, code_of, in_steps, record_run
 

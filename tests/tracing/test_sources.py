@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from labkit import Node
-from labkit.engine.tracebacks import compile_cell
+from labkit.engine.data.tracebacks import compile_cell
 from labkit.tracing import HIDDEN_CODE_NOTICE
 from tests.tracing.recording import code_of, in_steps, record_run, writers_of
 

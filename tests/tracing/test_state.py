@@ -5,7 +5,7 @@ import heapq
 from dataclasses import dataclass
 
 from labkit import Fault, Node
-from labkit.engine.futures import Later
+from labkit.engine.runtime.futures import Later
 from tests.tracing.recording import changes_of, in_steps, record_run, writers_of
 
 

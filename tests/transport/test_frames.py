@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import LabkitError, Message
-from labkit.engine.handlers import handled
+from labkit.engine.data.handlers import handled
 from labkit.transport.frames import Codec, FrameError, Splitter, Unreadable, framed
 from tests.transport.players import Ping, Player, Secret
 

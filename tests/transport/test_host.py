@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from labkit import Node, Signed, UnknownNode, on
-from labkit.engine.disk import Store
+from labkit.engine.runtime.disk import Store
 from labkit.transport.host import Host, RealTime
 from tests.transport.players import Ping, Player, Pong
 
@@ -132,7 +132,7 @@ def test_an_error_crashes_the_node_and_not_its_host(capsys):
     assert (
         "n1 crashed" in printed
         and "return 1 // msg.n" in printed
-        and "engine/process.py" not in printed
+        and "engine/runtime/process.py" not in printed
     )
 
 

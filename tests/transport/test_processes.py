@@ -210,7 +210,9 @@ def test_an_error_of_the_node_ends_its_process(program, start, tmp_path):
     err, status = node.end()
     assert status == 1
     assert (
-        "ValueError: as you wish" in err and "counting.py" in err and "engine/process.py" not in err
+        "ValueError: as you wish" in err
+        and "counting.py" in err
+        and "engine/runtime/process.py" not in err
     )
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.authoring import Attempt
-from labkit.course.challenges import find_challenge
+from labkit.course.notebook.challenges import find_challenge
 from tests.harness.units import judge, passes, rejection, solved
 
 RELAY = """

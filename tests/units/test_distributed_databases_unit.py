@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Cluster
-from labkit.course.guarantees import search_guarantees
+from labkit.course.publish.guarantees import search_guarantees
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, solved, violations
 

@@ -5,7 +5,7 @@ import pytest
 from labkit import Cluster, Node
 from labkit.authoring.exercise import builder
 from labkit.catalog import import_file
-from labkit.course.steps import find_step
+from labkit.course.notebook.steps import find_step
 from tests.harness.suites import COURSE
 from tests.harness.units import solved
 

@@ -4,7 +4,7 @@ import pytest
 from click.testing import CliRunner
 
 from labkit.cli.audit import command
-from labkit.course import guarantees
+from labkit.course.publish import guarantees
 from tests.harness.suites import COURSE, REPOSITORY
 from tests.harness.units import solved, without_cap
 

@@ -4,7 +4,7 @@ import json
 from pathlib import Path
 
 from labkit.catalog import read_course
-from labkit.course.manifest import Manifest, notebook_paths, with_manifest
+from labkit.course.files.manifest import Manifest, notebook_paths, with_manifest
 from labkit.course.updates.notebooks import texts_of
 
 LAB = "exercises/rpc/rpc.ipynb"

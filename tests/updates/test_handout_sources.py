@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.course.manifest import MANIFEST
+from labkit.course.files.manifest import MANIFEST
 from labkit.course.updates import pack, validation
 from tests.harness.courses import labkit
 from tests.updates.handouts import CHECKS, LAB, SOLVED, copy, handout, texts, tree

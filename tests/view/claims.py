@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from labkit.engine.descriptions import brief
-from labkit.engine.state import Event
-from labkit.engine.trace import Trace
+from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.state import Event
+from labkit.engine.trace.trace import Trace
 from labkit.view.director import say, short, story
 from labkit.view.parts import inner, inner_state
 

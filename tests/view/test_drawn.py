@@ -4,7 +4,7 @@ import pytest
 
 from labkit import Cluster, Node
 from labkit.cluster.membership import DRAWN
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.scene import moment

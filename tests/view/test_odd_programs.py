@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 from labkit.view.director import Narrator, narrators, say, story
 from tests.harness.audit import in_audit
 

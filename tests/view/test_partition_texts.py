@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Cluster, Node
-from labkit.engine.descriptions import describe
+from labkit.engine.trace.descriptions import describe
 from labkit.view.director import say, story
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from labkit import Cluster, Fault, Faults, Message, Node, Trace, on
 from labkit.check import History, consistency, linearizable
-from labkit.engine.state import ClusterState
+from labkit.engine.trace.state import ClusterState
 from labkit.view import reprs
 from labkit.view.scene import moment
 from tests.view.election import Raft

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from labkit import Cluster
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view import Replay, assets, views
 from tests.view.election import Raft

@@ -19,16 +19,16 @@ from textwrap import dedent
 from types import FrameType
 from typing import Any, NamedTuple
 
-from labkit.check.steps import kind_of
+from labkit.check.runs.steps import kind_of
 from labkit.cluster import Cluster
 from labkit.cluster.forking import replay
 from labkit.course.defence.questions import distinct_names
 from labkit.course.defence.runs import CandidateStep, DefenceQuestion
 from labkit.course.defence.visible_state import CELL_STYLE, is_learners, node_and_parts, readable
 from labkit.display import markup
-from labkit.engine.futures import Later
-from labkit.engine.timers import Timer
-from labkit.engine.values import changes
+from labkit.engine.data.values import changes
+from labkit.engine.runtime.futures import Later
+from labkit.engine.runtime.timers import Timer
 from labkit.message import Message
 from labkit.node import Node
 

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Build
-from labkit.check.steps import Envelope, Fields, Step
+from labkit.check.runs.steps import Envelope, Fields, Step
 from labkit.course.defence.runs import (
     CandidateStep,
     DefenceQuestion,

@@ -17,13 +17,13 @@ from typing import Literal, NamedTuple
 
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Build, Part
-from labkit.check.steps import Step, read_steps
+from labkit.check.runs.steps import Step, read_steps
 from labkit.cluster import Cluster
-from labkit.engine.message_faults import in_flight
-from labkit.engine.quiet import quietly
+from labkit.engine.faults.message_faults import in_flight
+from labkit.engine.stdlib.quiet import quietly
 from labkit.errors import BudgetExceeded, LabkitError
-from labkit.explore.expectations import UnmetExpectation
-from labkit.explore.requests import RequestMismatch
+from labkit.explore.scenarios.expectations import UnmetExpectation
+from labkit.explore.scenarios.requests import RequestMismatch
 
 # The learner waits while the runs are made, so no further run starts after this many runs, or after
 # this many events in all.

@@ -2,7 +2,7 @@
 
 Without a word it is practice: the questions are new each time, and each answer is revealed. With
 the instructor's word the questions are reproducible, and the answers are encoded in a code that
-`labkit.grade.defence` marks.
+`labkit.grade.judging.defence` marks.
 """
 
 from __future__ import annotations
@@ -21,14 +21,15 @@ from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load
 from labkit.authoring.parts import Build
 from labkit.catalog import CourseError, current_course
-from labkit.course import progress, sealed
-from labkit.course.answer import classes
 from labkit.course.defence.explanation import StepReplay, explanation
 from labkit.course.defence.questions import questions
 from labkit.course.defence.runs import DefenceQuestion, require_defence
 from labkit.course.defence.visible_state import recorded_state, replayed_state
+from labkit.course.files import sealed
+from labkit.course.notebook import progress
+from labkit.course.program.answer import classes
 from labkit.display import STYLE, Card, markup
-from labkit.engine.descriptions import join_names
+from labkit.engine.trace.descriptions import join_names
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.kernel import main_loop

@@ -17,12 +17,12 @@ from typing import Any
 from labkit.cluster import Cluster
 from labkit.course.defence.runs import CandidateStep
 from labkit.display import markup
-from labkit.engine.course_modules import is_provided_module
-from labkit.engine.descriptions import brief
-from labkit.engine.message_faults import in_flight
-from labkit.engine.process import Process
-from labkit.engine.timers import Timer
-from labkit.engine.values import ObjectState, in_order, object_state, without_addresses
+from labkit.engine.data.course_modules import is_provided_module
+from labkit.engine.data.values import ObjectState, in_order, object_state, without_addresses
+from labkit.engine.faults.message_faults import in_flight
+from labkit.engine.runtime.process import Process
+from labkit.engine.runtime.timers import Timer
+from labkit.engine.trace.descriptions import brief
 from labkit.node import Node
 
 # A value is abbreviated beyond this many characters, or this many levels of nesting.

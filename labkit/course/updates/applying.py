@@ -9,8 +9,8 @@ import msgspec
 
 from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE
-from labkit.course.generated import RELEASE_MANIFEST, Files
-from labkit.course.manifest import (
+from labkit.course.files.generated import RELEASE_MANIFEST, Files
+from labkit.course.files.manifest import (
     MANIFEST,
     Manifest,
     digest,

@@ -5,8 +5,8 @@ from itertools import count
 from pathlib import PurePosixPath
 
 from labkit.catalog.course import FILE
-from labkit.course.generated import Files
-from labkit.course.manifest import (
+from labkit.course.files.generated import Files
+from labkit.course.files.manifest import (
     ORIGINALS,
     Manifest,
     digest,

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
 from labkit.catalog import Course
-from labkit.course.manifest import Manifest
+from labkit.course.files.manifest import Manifest
 
 
 @dataclass

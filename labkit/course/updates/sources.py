@@ -9,8 +9,8 @@ from pathlib import Path
 
 import labkit
 from labkit.catalog import CourseError
-from labkit.course.generated import Files
-from labkit.course.manifest import MANIFEST, decode_manifest
+from labkit.course.files.generated import Files
+from labkit.course.files.manifest import MANIFEST, decode_manifest
 from labkit.course.updates.validation import check_paths, check_size, leads_outside, validate
 
 # In seconds. A student on a broken network waits this long before JupyterLab opens.

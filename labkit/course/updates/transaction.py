@@ -18,7 +18,7 @@ from pathlib import Path, PurePosixPath
 import msgspec
 
 from labkit.catalog import CourseError
-from labkit.course.manifest import digest
+from labkit.course.files.manifest import digest
 from labkit.course.updates.state import BACKUPS
 from labkit.course.updates.validation import leads_outside
 

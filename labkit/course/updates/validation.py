@@ -8,8 +8,8 @@ from pathlib import Path, PurePosixPath
 import labkit
 from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE, HIDDEN_SOLUTIONS
-from labkit.course.generated import Files
-from labkit.course.manifest import MANIFEST, ORIGINALS, Manifest, decode_manifest, digest
+from labkit.course.files.generated import Files
+from labkit.course.files.manifest import MANIFEST, ORIGINALS, Manifest, decode_manifest, digest
 from labkit.course.updates.notebooks import parse_notebook
 from labkit.course.updates.state import BACKUPS
 

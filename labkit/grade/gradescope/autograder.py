@@ -16,9 +16,9 @@ import click
 
 from labkit.authoring.labs import load
 from labkit.catalog import use_course
-from labkit.course.handout import KEY
+from labkit.course.publish.handout import KEY
 from labkit.errors import LabkitError
-from labkit.explore.counterexample_view import ended
+from labkit.explore.counterexamples.counterexample_view import ended
 
 Json = dict[str, Any]
 

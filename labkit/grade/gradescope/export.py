@@ -11,8 +11,8 @@ from pathlib import Path
 from labkit.catalog import Course, CourseError, Lab
 from labkit.catalog.course import public_files
 from labkit.catalog.stock import library_files
-from labkit.course.dependencies import with_imported
-from labkit.course.handout import KEY
+from labkit.course.files.dependencies import with_imported
+from labkit.course.publish.handout import KEY
 from labkit.errors import LabkitError
 
 SCRIPTS = ("setup.sh", "run_autograder")

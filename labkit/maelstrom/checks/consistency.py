@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from labkit.check import History, linearizable, serializable
-from labkit.check.transactions import level_number
+from labkit.check.checkers.transactions import level_number
 from labkit.maelstrom.verdict import CheckReport, count
 
 

@@ -23,7 +23,7 @@ from itertools import zip_longest
 from typing import Any
 
 from labkit.check import History
-from labkit.check.operation import Op
+from labkit.check.histories.operation import Op
 from labkit.maelstrom.history import answered, is_final
 from labkit.maelstrom.protocol import canonical, shortened
 from labkit.maelstrom.verdict import CheckReport, count, listed

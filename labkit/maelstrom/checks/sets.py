@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.check import History
-from labkit.check.operation import Op
+from labkit.check.histories.operation import Op
 from labkit.maelstrom.figures import percentiles
 from labkit.maelstrom.history import answered, is_final, node_of
 from labkit.maelstrom.protocol import canonical

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.check import Cause, Evidence, Fields, Past, Rule, Step, Violation, cite, describe_step
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 
 # `explain(past, node, other)` returns why `node` is wrong about `other`, if the trace shows it.
 Explain = Callable[[Past, str, str], Cause | None]

@@ -28,8 +28,8 @@ from labkit.check import (
     describe_step,
     show,
 )
-from labkit.check.plain_data import hash_key
-from labkit.engine.descriptions import brief, join_names
+from labkit.check.runs.plain_data import hash_key
+from labkit.engine.trace.descriptions import brief, join_names
 from labkit.protocols.raft.diagnose import double_vote, miscounted, mismatch, no_leader, unseated
 
 # Seconds after which every connected server has heard from a new leader. Until then, an election

@@ -45,7 +45,7 @@ def strict_serializability(meaning: Callable[[Any, Any], dict[str, Any] | None])
 
     @rule.on_end
     def _no_serial_order(past: Past) -> Violation | None:
-        from labkit.check.transactions import serializable
+        from labkit.check.checkers.transactions import serializable
 
         history = session_history(past.trace, meaning)
         verdict = serializable(

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from labkit.check import Cause, Envelope, Evidence, Past, Rule, Step, Violation, cite, describe_step
-from labkit.engine.values import messages_in
+from labkit.engine.data.values import messages_in
 
 KINDS = ("Proposal", "Prevote", "Precommit")
 # A node that sends in batches may count its own vote this many seconds before it sends it.

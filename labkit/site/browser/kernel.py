@@ -15,10 +15,10 @@ import pyodide_js
 from pyodide.code import run_js
 
 from labkit.catalog.importer import make_course_importable
-from labkit.course import sealed
-from labkit.course.skipped_cells import explain_errors
-from labkit.engine.course_modules import is_provided_module
-from labkit.engine.watchdog import watchdog
+from labkit.course.files import sealed
+from labkit.course.program.skipped_cells import explain_errors
+from labkit.engine.data.course_modules import is_provided_module
+from labkit.engine.runtime.watchdog import watchdog
 from labkit.site.browser import unpacking
 from labkit.site.browser.figures import MissingMatplotlib
 

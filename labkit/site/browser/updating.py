@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 from typing import TypedDict
 
-from labkit.course.generated import Files
+from labkit.course.files.generated import Files
 from labkit.course.updates import apply_update, unpack
 from labkit.course.updates.state import STATE
 

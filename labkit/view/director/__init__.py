@@ -6,8 +6,8 @@ other programs. docs/captions.md explains how to write one.
 """
 
 from labkit.catalog.plugins import CaptionWarning
-from labkit.engine.descriptions import join_names
-from labkit.engine.values import plain
+from labkit.engine.data.values import plain
+from labkit.engine.trace.descriptions import join_names
 from labkit.view.director.caption import (
     DETAIL,
     HEADLINE,

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, Literal, NamedTuple
 
-from labkit.engine.kinds import EventKind
-from labkit.engine.values import plain
+from labkit.engine.data.kinds import EventKind
+from labkit.engine.data.values import plain
 from labkit.view.director.elements import Element
 from labkit.view.director.templates import Phrase
 from labkit.view.director.value_items import cell_records

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
-from labkit.engine.values import plain
+from labkit.engine.data.values import plain
 from labkit.errors import LabkitError
 from labkit.view.director.caption import NarratedStep, RunState
 from labkit.view.director.focus import Watch

@@ -7,9 +7,9 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
-from labkit.engine.descriptions import sides
-from labkit.engine.kinds import EVENTS, LINK_SETTINGS, SETTING_KINDS, EventKind, EventRow
-from labkit.engine.values import is_number
+from labkit.engine.data.kinds import EVENTS, LINK_SETTINGS, SETTING_KINDS, EventKind, EventRow
+from labkit.engine.data.values import is_number
+from labkit.engine.trace.descriptions import sides
 from labkit.view.director.caption import (
     DETAIL,
     HEADLINE,
@@ -232,7 +232,7 @@ def _as_sentence(text: str) -> str:
 
 
 # The rest of this module captions faults and client operations. A kind has a function of its own
-# if its caption depends on its data. The other captions are in `labkit.engine.kinds`.
+# if its caption depends on its data. The other captions are in `labkit.engine.data.kinds`.
 
 
 def _fault_chapter(

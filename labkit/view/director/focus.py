@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.engine.descriptions import join_names
-from labkit.engine.trace import Trace
+from labkit.engine.trace.descriptions import join_names
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view.director.caption import NarratedStep, SendRecord
 from labkit.view.director.elements import Element, Tag

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator
 from heapq import heappop, heappush
 from typing import Any
 
-from labkit.check.steps import Envelope, Step, StepReader
-from labkit.engine.kinds import EVENTS, TRANSIT_KINDS, EventKind
-from labkit.engine.trace import Event, Trace
+from labkit.check.runs.steps import Envelope, Step, StepReader
+from labkit.engine.data.kinds import EVENTS, TRANSIT_KINDS, EventKind
+from labkit.engine.trace.trace import Event, Trace
 from labkit.view.director.caption import NarratedKind, NarratedStep, RunState, SendRecord
 from labkit.view.parts import inner, inner_message, inner_state
 

@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from labkit.catalog.plugins import CaptionWarning
-from labkit.engine.state import ClusterState
-from labkit.engine.trace import Trace
-from labkit.engine.values import plain
+from labkit.engine.data.values import plain
+from labkit.engine.trace.state import ClusterState
+from labkit.engine.trace.trace import Trace
 from labkit.view.director.caption import HEADLINE, STEP, Caption, NarratedStep, RunState, SendRecord
 from labkit.view.director.colours import AttributeRanking, WatchLabels
 from labkit.view.director.default_captions import (

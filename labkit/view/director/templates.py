@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from labkit.engine.descriptions import brief, join_names, reword_twins
+from labkit.engine.trace.descriptions import brief, join_names, reword_twins
 
 Phrase = tuple[Any, ...]  # the template, then its values: strings, numbers, or lists of strings
 SHORT_LENGTH = 24  # characters: about one line of a caption

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from labkit.engine.trace import Event, Trace
+from labkit.engine.trace.trace import Event, Trace
 from labkit.view.figures.style import COLOURS, GREY
 
 if TYPE_CHECKING:

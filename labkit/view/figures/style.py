@@ -5,7 +5,7 @@ from __future__ import annotations
 import io
 from typing import TYPE_CHECKING, Any
 
-from labkit.engine.trace import Trace
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 
 if TYPE_CHECKING:

@@ -1,7 +1,7 @@
 /*
  * The live view of a challenge. Every move goes to the kernel with the moment on screen, and the
  * kernel answers with a new run that replaces the old one. Its Python side is
- * labkit/course/challenge_view.py.
+ * labkit/course/notebook/challenge_view.py.
  */
 import { ChallengePanel } from "./challenge_panel.js";
 import { focusedElement } from "./dom.js";

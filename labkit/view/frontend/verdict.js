@@ -1,7 +1,7 @@
 /*
  * Runs as the last child of a verdict: the output of `check`, `step` or `explore`. It brings a new
  * verdict into view, and lets its step numbers move its replay. Its Python side is
- * labkit/explore/counterexample_view.py.
+ * labkit/explore/counterexamples/counterexample_view.py.
  */
 
 /** The space that is left above or below a verdict after scrolling, in pixels. */

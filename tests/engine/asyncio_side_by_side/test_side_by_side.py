@@ -12,8 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from labkit import Cluster, LabkitError, Node
-from labkit.engine.loop import VirtualLoop
-from labkit.engine.restrictions import UNSUPPORTED_LOOP_METHODS
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.engine.stdlib.restrictions import UNSUPPORTED_LOOP_METHODS
 from tests.engine.asyncio_side_by_side.loops import in_a_node, on_asyncio, on_wall_clock
 from tests.engine.asyncio_side_by_side.programs import PROGRAMS
 

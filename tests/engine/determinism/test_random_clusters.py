@@ -10,7 +10,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from labkit.engine.difference import first_difference
+from labkit.engine.trace.difference import first_difference
 
 KINDS = ["send", "broadcast", "call", "race", "disk", "fail"]
 FAULTS = ["crash", "restart", "partition", "heal", "clock"]

@@ -5,7 +5,7 @@ import json
 import sys
 
 from labkit import Cluster, Message, Node, on
-from labkit.engine.difference import rows
+from labkit.engine.trace.difference import rows
 
 
 class Word(Message):

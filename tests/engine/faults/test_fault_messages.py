@@ -3,7 +3,7 @@
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
-from labkit.engine.message_faults import in_flight
+from labkit.engine.faults.message_faults import in_flight
 from tests.engine.faults.broken_nodes import Source, came, numbers
 
 NAMES = {"Fault": Fault, "Faults": Faults}

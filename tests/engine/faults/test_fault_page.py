@@ -4,8 +4,8 @@ import re
 from pathlib import Path
 
 from labkit import Cluster, Fault, Faults, latency
-from labkit.engine.kinds import FAULTS, MESSAGE_ACTIONS
-from labkit.engine.message_faults import in_flight
+from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS
+from labkit.engine.faults.message_faults import in_flight
 from labkit.protocols.raft import RaftElection
 
 PAGE = (Path(__file__).parents[3] / "docs" / "faults.md").read_text(encoding="utf-8")

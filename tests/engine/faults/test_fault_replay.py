@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Fault, Faults, LabkitError, latency
-from labkit.engine.kinds import MESSAGE_ACTIONS
+from labkit.engine.data.kinds import MESSAGE_ACTIONS
 from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Deaf, Keeper
 from tests.harness.faults import random_faults

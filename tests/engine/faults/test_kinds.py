@@ -16,15 +16,15 @@ import pytest
 import labkit
 from labkit import Cluster, Faults, Message, Node, on
 from labkit.check import Past
-from labkit.check.stability import MAX_NORMAL_LATENCY
+from labkit.check.runs.stability import MAX_NORMAL_LATENCY
 from labkit.cluster.fault_injection import FaultInjection
-from labkit.engine import kinds
-from labkit.engine.descriptions import describe
-from labkit.engine.kinds import EVENTS, FAULTS, Action, EventKind
-from labkit.engine.state import Event
+from labkit.engine.data import kinds
+from labkit.engine.data.kinds import EVENTS, FAULTS, Action, EventKind
+from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.state import Event
 from labkit.explore import Scenario
-from labkit.explore.episodes import episodes, without
-from labkit.explore.system_model import fault_kinds
+from labkit.explore.scenarios.system_model import fault_kinds
+from labkit.explore.shrinking.episodes import episodes, without
 from labkit.tracing.plain import recording_of
 from labkit.view.director import say, story
 from labkit.view.scene import moment

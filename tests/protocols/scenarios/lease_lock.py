@@ -24,7 +24,7 @@ from labkit.authoring import (
     SystemModel,
 )
 from labkit.check import answers_linearizable, clients_served
-from labkit.engine import latency
+from labkit.engine.network import latency
 from labkit.protocols.lease_lock.invariants import one_holder, tokens_are_unique, tokens_only_grow
 
 WITHIN = 2.0  # seconds of a stable period in which some client is served

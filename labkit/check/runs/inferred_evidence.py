@@ -1,0 +1,131 @@
+"""Evidence for a violation that cites none, such as one of a learner's own rule.
+
+Watching what every handler reads would slow down every run. So only the handler that has found a
+violation is watched, in a second call.
+"""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import redirect_stdout, suppress
+from dataclasses import replace
+from typing import Any
+
+from labkit.check.runs.evidence import cite, describe_call, describe_step, describe_value
+from labkit.check.runs.history_evidence import cite_verdict
+from labkit.check.runs.past import Past
+from labkit.check.runs.stalls import cite_stall
+from labkit.check.runs.steps import Call, Envelope, Fields, Step
+from labkit.engine.data.violation import Evidence, Violation
+from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.state import Event
+
+# A rule may read every node. Enough for two attributes on each of two nodes that conflict.
+_MAX_CITED_VALUES = 4
+# A stall takes two to four facts for each node.
+_MAX_STALLED_NODES = 2
+
+Subject = Step | Call | Envelope | Event
+Read = tuple[str, str]  # a node and one of its attributes
+
+
+class ReadWatcher:
+    """Finds out which attributes of which nodes a function reads.
+
+    Attributes:
+        reads: What has been read, in order, with repetitions.
+    """
+
+    def __init__(self) -> None:
+        self.reads: list[Read] = []
+
+    def watch(self, node: str, attributes: Mapping[str, Any]) -> Fields:
+        """Return a copy of a node's attributes that reports reads to this watcher."""
+        return _WatchedFields(attributes, lambda name: self.reads.append((node, name)))
+
+    def watch_all(self, state: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
+        """Apply `watch` to each node of a state."""
+        return {node: self.watch(node, attributes) for node, attributes in state.items()}
+
+    def call(self, function: Callable[..., Any], *arguments: Any) -> None:
+        """Call a function a second time, only for what it reads."""
+        # The first call may have changed its memory so that it now fails. What it has read by then
+        # is still of use.
+        with suppress(Exception), redirect_stdout(io.StringIO()):
+            function(*arguments)
+
+
+class _WatchedFields(Fields):
+    def __init__(self, attributes: Mapping[str, Any], report: Callable[[str], None]):
+        super().__init__(attributes)
+        self._report = report
+
+    def __getitem__(self, name: str) -> Any:
+        self._report(name)
+        return super().__getitem__(name)
+
+    def get(self, name: str, default: Any = None) -> Any:
+        self._report(name)
+        return super().get(name, default)
+
+
+def with_inferred_evidence(
+    violation: Violation, past: Past, subject: Subject | None, reads: Iterable[Read]
+) -> Violation:
+    """Add the attributes that were read to a violation, and evidence if it cites none.
+
+    Args:
+        violation: The violation, with its kind and its moment.
+        past: The run up to where it was found.
+        subject: What the handler was called for, if anything.
+        reads: The attributes that the handler read.
+    """
+    reads = [(node, name) for node, name in dict.fromkeys(reads) if name in past.state[node]]
+    violation = replace(violation, attributes=[*violation.attributes, *(name for _, name in reads)])
+    if violation.evidence:
+        return violation
+
+    facts = []
+    if violation.verdict is not None:
+        facts += cite_verdict(past.trace, violation.verdict, until=violation.seq)
+    if subject is not None and not facts:
+        facts.append(_cite_subject(past, subject))
+    facts += _cite_values(past, reads, violation)
+    if violation.kind == "liveness":
+        for waiting in violation.nodes[:_MAX_STALLED_NODES]:
+            facts += cite_stall(past, waiting)
+    if not facts:
+        facts = _cite_last_steps(past, violation)
+    evidence = [replace(fact, is_inferred=True) for fact in facts if fact.seq <= violation.seq]
+    return replace(violation, evidence=evidence)
+
+
+def _cite_subject(past: Past, subject: Subject) -> Evidence:
+    match subject:
+        case Step():
+            text = describe_step(subject)
+        case Envelope():
+            message = describe_value(subject.message)
+            text = f"{subject.sender} sends {message} to {subject.receiver}"
+        case Call():
+            text = describe_call(subject)
+        case Event():
+            text = describe(subject, past.trace)
+    return cite(subject, text)
+
+
+def _cite_values(past: Past, reads: list[Read], violation: Violation) -> list[Evidence]:
+    """Cite the values that were read: those of the named nodes first, then the newest."""
+    facts = [
+        past.cite(node, name, f"{node}'s {name} is {describe_value(past.state[node][name])}")
+        for node, name in reads
+    ]
+    facts.sort(key=lambda fact: (fact.node not in violation.nodes, -fact.seq))
+    return facts[:_MAX_CITED_VALUES]
+
+
+def _cite_last_steps(past: Past, violation: Violation) -> list[Evidence]:
+    """Cite the last step of each node that a violation names, or else that of the whole run."""
+    steps = [step for node in violation.nodes for step in past.steps(node)[-1:]]
+    return [cite(step, describe_step(step)) for step in steps or past.steps()[-1:]]

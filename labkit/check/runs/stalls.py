@@ -1,0 +1,297 @@
+"""Evidence for a stall: what the waiting party asked for, and what became of it.
+
+A trace does not say which message answers which. So the texts here state only what was sent and
+received, and leave the conclusion to the reader.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from labkit.check.runs.evidence import cite, describe_call, describe_value
+from labkit.check.runs.names import Kind
+from labkit.check.runs.past import Past
+from labkit.check.runs.steps import Call, Envelope, Step
+from labkit.engine.data.violation import Evidence
+from labkit.engine.trace.descriptions import DROP_REASONS
+
+# A client waits for its node, which waits for a server, which waits for its peers.
+_MAX_HOPS = 3
+# A node's last request is among this many of its messages, unless it has only answered for long.
+_MAX_RECENT_MESSAGES = 200
+
+
+class _Fate(NamedTuple):
+    """What became of a request.
+
+    Attributes:
+        facts: The evidence.
+        is_answered: Whether a message came back.
+        silent_arrival: The step in which it arrived, if the receiver has sent nothing back since.
+        is_lost_by_chance: Whether a lossy link dropped it, or what came back.
+        is_ignored: Whether it arrived and got no answer, or an answer without a visible effect.
+        lost_retry: The loss of a later attempt, if the other fields are about an earlier one.
+    """
+
+    facts: list[Evidence]
+    is_answered: bool = False
+    silent_arrival: Step | None = None
+    is_lost_by_chance: bool = False
+    is_ignored: bool = False
+    lost_retry: Evidence | None = None
+
+
+def cite_stall(
+    past: Past,
+    waiting: str | Call | Envelope,
+    *,
+    kind: Kind | None = None,
+    to: str | None = None,
+    since: float = 0.0,
+) -> list[Evidence]:
+    """Return evidence of what a node or a client last asked for, and of what became of it.
+
+    The request was lost, or it arrived and nothing came back, or what came back was lost, or it
+    arrived too. If the receiver is silent, the evidence goes on with what that node asked for.
+    If a retry was lost by chance, but an earlier attempt arrived and was ignored, that comes first.
+
+    Args:
+        past: The run.
+        waiting: The id of a node or of a client, or else the very call or message to follow.
+        kind: For a node, consider only messages of this class.
+        to: For a node, consider only messages to this receiver.
+        since: For a node, consider only messages that were sent at this time or later.
+
+    Example:
+        >>> from labkit import Cluster, Message, Node, on
+        >>> from labkit.check import Past, cite_stall
+        >>> class Ping(Message):
+        ...     pass
+        >>> class Rude(Node):
+        ...     def start(self):
+        ...         self.broadcast(Ping())
+        ...     @on(Ping)
+        ...     def ping(self, msg, sender):
+        ...         pass
+        >>> cluster = Cluster(Rude, size=2)
+        >>> _ = cluster.run(1.0)
+        >>> cite_stall(Past.of(cluster.trace), "n1")[0].text
+        'n2 receives Ping() from n1, and sends n1 nothing from then on'
+    """
+    if isinstance(waiting, str) and waiting not in past.nodes:
+        calls = [call for call in past.calls if call.client == waiting]
+        if not calls:
+            return []
+        waiting = _last_ended(calls)
+
+    if isinstance(waiting, Call):
+        facts = [cite(waiting, describe_call(waiting))]
+        requests = [] if waiting.question is None else [waiting.question]
+        return facts + _follow(past, requests)
+    if isinstance(waiting, Envelope):
+        return _follow(past, [waiting])
+
+    sent = past.sent(waiting, kind, to, since)
+    requests = _last_requests(past, sent)
+    if to is not None and not requests:
+        requests = sent[-1:]  # The receiver is a client, or the node itself.
+    if requests:
+        return _follow(past, requests, since)
+    return _cite_silence(past, waiting, kind, to, since)
+
+
+def _last_ended(calls: Sequence[Call]) -> Call:
+    """Return a client's last call, or the one before if it has only just tried again."""
+    last_call = calls[-1]
+    question = last_call.question
+    is_on_its_way = question is None or _is_in_flight(question)
+    if is_on_its_way and len(calls) > 1:
+        return calls[-2]
+    return last_call
+
+
+def _is_in_flight(envelope: Envelope) -> bool:
+    return envelope.delivered is None and not envelope.dropped
+
+
+def _has_settled(past: Past, request: Envelope) -> bool:
+    """Return whether a request is lost, or has arrived and no answer to it is on its way."""
+    arrival = _arrival_of(past, request)
+    if arrival is None:
+        return bool(request.dropped)
+    answer = _first_answer(past, arrival, request.sender)
+    return answer is None or bool(answer.dropped) or _arrival_of(past, answer) is not None
+
+
+def _first_answer(past: Past, arrival: Step, asker: str) -> Envelope | None:
+    """Return the first message that a node has sent the asker, from a request's arrival on."""
+    sent_back = past.sent(arrival.node, to=asker, since=arrival.time)
+    return next((envelope for envelope in sent_back if envelope.seq > arrival.first), None)
+
+
+def _is_reply(envelope: Envelope) -> bool:
+    """Return whether a message is the second, the fourth, ... in an exchange between two nodes."""
+    is_reply = False
+    while envelope.cause is not None and envelope.cause.sender == envelope.receiver:
+        is_reply = not is_reply
+        envelope = envelope.cause
+    return is_reply
+
+
+def _last_requests(past: Past, sent: Sequence[Envelope]) -> list[Envelope]:
+    """Return the messages of the last step in which a node asked other nodes for something."""
+    to_peers = [
+        envelope
+        for envelope in sent
+        if envelope.receiver in past.nodes and envelope.receiver != envelope.sender
+    ]
+    recent = to_peers[-_MAX_RECENT_MESSAGES:]
+    requests = [envelope for envelope in recent if not _is_reply(envelope)] or recent
+    # A message to a node that cannot be reached is bound to fail.
+    requests = [sent for sent in requests if past.connected(sent.sender, sent.receiver)] or requests
+    # A node that retries nearly always has a message on its way, which says nothing yet.
+    settled_requests = (sent for sent in reversed(requests) if _has_settled(past, sent))
+    last_request = next(settled_requests, None)
+    if last_request is None:
+        return requests[-1:]
+    return [
+        sent
+        for sent in requests
+        if (sent.step, sent.kind) == (last_request.step, last_request.kind)
+        and _has_settled(past, sent)
+    ]
+
+
+def _cite_silence(
+    past: Past, node: str, kind: Kind | None, to: str | None, since: float
+) -> list[Evidence]:
+    """Cite the last step of a node that has not sent what it should."""
+    steps = past.steps(node)
+    if not steps:
+        return []
+    what = "message" if kind is None else getattr(kind, "__name__", kind)
+    text = f"{node} has sent no {what} to {to or 'another node'}"
+    if since > 0:
+        text += f" since {since:.3f} s"
+    return [cite(steps[-1], text)]
+
+
+def _follow(past: Past, requests: Sequence[Envelope], since: float = 0.0) -> list[Evidence]:
+    """Cite the fate of one of these requests, and then those of the requests that it waits for."""
+    facts: list[Evidence] = []
+    senders: set[str] = set()
+    while requests and len(senders) < _MAX_HOPS and requests[0].sender not in senders:
+        senders.add(requests[0].sender)
+        # Of a broadcast, a request that got no answer tells most.
+        fates = [_fate_of_attempts(past, request, since) for request in requests]
+        fate = min(fates, key=lambda fate: fate.is_answered)
+        facts += fate.facts
+        if fate.lost_retry is not None:
+            facts.append(fate.lost_retry)
+        answered_fates = [other for other in fates if other.is_answered and other is not fate]
+        if answered_fates:
+            facts += answered_fates[0].facts[-1:]
+
+        arrival = fate.silent_arrival
+        if arrival is None:
+            break
+        # The receiver may be busy with other things, so follow only what this request made it send.
+        passed_on = [sent.message for sent in arrival.sent]
+        later_sends = past.sent(arrival.node, since=arrival.time)
+        requests = _last_requests(past, [sent for sent in later_sends if sent.message in passed_on])
+    return facts
+
+
+def _arrival_of(past: Past, envelope: Envelope) -> Step | None:
+    """Return the step in which a message, or a duplicate of it, first arrived."""
+    for step in past.steps(envelope.receiver, since=envelope.time):
+        if step.message is not None and envelope in (step.message, step.message.original):
+            return step
+    return None
+
+
+def _fate_of_attempts(past: Past, request: Envelope, since: float) -> _Fate:
+    """Return the fate of a request, or that of an earlier attempt if that tells more.
+
+    On a lossy link, the last of many retries is often lost. To cite it alone would blame the
+    network, although the attempts that got through did not help either.
+    """
+    fate = _fate_of(past, request)
+    if not fate.is_lost_by_chance:
+        return fate
+
+    for attempt in reversed(_earlier_attempts(past, request, since)):
+        earlier_fate = _fate_of(past, attempt)
+        if earlier_fate.is_ignored:
+            return earlier_fate._replace(lost_retry=fate.facts[-1])
+        if earlier_fate.is_answered:
+            break  # That exchange was complete, so what came after it is a new request.
+    return fate
+
+
+def _earlier_attempts(past: Past, request: Envelope, since: float) -> list[Envelope]:
+    """Return the recent messages that a request repeats, oldest first."""
+    if request.step is None:
+        calls = [call for call in past.calls if call.client == request.sender]
+        sent = [call.question for call in calls if call.question is not None]
+    else:
+        sent = past.sent(request.sender, since=since)
+    return [
+        envelope
+        for envelope in sent[-_MAX_RECENT_MESSAGES:]
+        if envelope.seq < request.seq
+        and envelope.receiver == request.receiver
+        and envelope.message == request.message
+    ]
+
+
+def _fate_of(past: Past, request: Envelope) -> _Fate:
+    asker = request.sender
+    receiver = request.receiver
+    arrival = _arrival_of(past, request)
+    if arrival is None:
+        return _Fate([_cite_transit(past, request)], is_lost_by_chance=request.dropped == "loss")
+
+    receiving = f"{receiver} receives {describe_value(request.message)} from {asker}"
+    answer = _first_answer(past, arrival, asker)
+    if answer is None:
+        facts = [cite(arrival, f"{receiving}, and sends {asker} nothing from then on")]
+        crashes = [
+            fault
+            for fault in past.faults
+            if fault.kind == "crash" and fault.node == receiver and fault.seq > arrival.first
+        ]
+        if crashes:
+            facts.append(cite(crashes[0], f"{receiver} crashes"))
+        return _Fate(facts, silent_arrival=arrival, is_ignored=True)
+
+    if answer.step is not arrival:
+        receiving += f", and sends {asker} nothing in that step"
+    answer_arrival = _arrival_of(past, answer)
+    if answer_arrival is None:
+        facts = [cite(arrival, receiving), _cite_transit(past, answer)]
+        return _Fate(
+            facts,
+            is_answered=answer.delivered is not None,
+            is_lost_by_chance=answer.dropped == "loss",
+        )
+
+    text = f"{asker} receives {describe_value(answer.message)} from {receiver}"
+    is_ignored = not (answer_arrival.changed or answer_arrival.sent or answer_arrival.written)
+    if is_ignored:
+        text += ", and neither sends anything nor changes a public attribute"
+    facts = [cite(arrival, receiving), cite(answer_arrival, text)]
+    return _Fate(facts, is_answered=True, is_ignored=is_ignored)
+
+
+def _cite_transit(past: Past, envelope: Envelope) -> Evidence:
+    """Cite a message that no node has received."""
+    message = describe_value(envelope.message)
+    subject = f"{message} from {envelope.sender} to {envelope.receiver}"
+    if envelope.dropped:
+        reason = DROP_REASONS.get(envelope.dropped, "a fault dropped it")
+        return cite(envelope, f"{subject} is lost: {reason}")
+    if envelope.delivered is not None and envelope.receiver not in past.nodes:
+        return cite(envelope, f"{envelope.sender} sends {message} to {envelope.receiver}")
+    return cite(envelope, f"{subject} has not been handled yet")

@@ -1,0 +1,181 @@
+"""The versions of labkit and of a lab, which identify the code that decides a mark.
+
+A lab's version is computed, so an instructor cannot forget to change it. It is the same in the
+course's source and in a handout, on every platform and Python version.
+"""
+
+from __future__ import annotations
+
+import ast
+import functools
+import hashlib
+import io
+import tokenize
+from collections.abc import Collection, Iterable, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+import labkit
+from labkit.authoring.labs import reference_source
+from labkit.catalog import Course, CourseError, Lab, current_course
+from labkit.catalog.course import public_files
+from labkit.catalog.stock import library_files
+from labkit.course.files.dependencies import with_imported
+
+# Versions are compared to notice accidents, not attacks, and they are shown to students.
+_DIGEST_LENGTH = 8
+# Files in the folder of a lab or a unit that only explain it.
+_PROSE_PATTERNS = ("*.ipynb", "*.md", "*.png", "*.jpg", "*.gif", "*.svg", "*.pdf", "sealed.json")
+_DOCUMENTED_NODES = (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
+
+
+class MarkVersion(NamedTuple):
+    """The versions with which a mark was made. As text, they are separated by slashes.
+
+    Attributes:
+        labkit: The result of `labkit_version`.
+        lab: The result of `lab_version`.
+        answers: The result of `answers_version`.
+    """
+
+    labkit: str
+    lab: str
+    answers: str = ""
+
+    def __str__(self) -> str:
+        return "/".join(self).removesuffix("/")
+
+    @classmethod
+    def parse(cls, text: str) -> MarkVersion:
+        """Read the `version` of a replay line, or raise `CourseError` if it is malformed."""
+        fields = str(text).split("/")
+        if len(fields) not in (2, 3) or not all(fields):
+            raise CourseError(
+                f"version={text!r} is not the version of a mark. Copy the whole line from your "
+                "feedback, or leave out `version`."
+            )
+        return cls(*fields)
+
+
+def mark_version(name: str) -> str:
+    """Return the `MarkVersion` of a lab of the current course, as text."""
+    course = current_course()
+    lab = course.lab(name)
+    version = MarkVersion(
+        labkit=labkit_version(), lab=lab_version(course, lab), answers=answers_version(course, lab)
+    )
+    return str(version)
+
+
+@functools.cache
+def labkit_version() -> str:
+    """Return labkit's version number with a digest of its Python files, as in "0.9.0+5d41402a"."""
+    files = [file for name, file in sorted(library_files().items()) if name.endswith(".py")]
+    build = _digest(_with_unix_line_ends(file.read_bytes()) for file in files)
+    return f"{labkit.__version__}+{build}"
+
+
+def lab_version(course: Course, lab: Lab, files: Mapping[str, bytes] | None = None) -> str:
+    """Return a digest of a lab's points, checks and given code, and the course's code they use.
+
+    Numbers, weeks, the notebook's text, comments, docstrings and line endings do not count.
+
+    Args:
+        course: The course's source, or a copy of a handout.
+        lab: The lab.
+        files: The files to consider, by their paths in the course. By default, `lab_files`.
+    """
+    if files is None:
+        files = lab_files(course, lab)
+    parts = [repr(lab.points).encode()]
+    for path in deciding_paths(course, lab, files):
+        parts += [path.encode(), significant_content(path, files[path])]
+    return _digest(parts)
+
+
+def answers_version(course: Course, lab: Lab) -> str:
+    """Return a digest of the reference answers that a lab builds on, or "" if one is missing.
+
+    They are not part of the lab's version, because a handout may not have them.
+    """
+    earlier_labs = sorted(course.prerequisites(lab), key=lambda earlier: earlier.name)
+    if not earlier_labs or not all(earlier.solved.is_file() for earlier in earlier_labs):
+        return ""
+    return _digest(_without_prose(reference_source(earlier).encode()) for earlier in earlier_labs)
+
+
+def lab_files(course: Course, lab: Lab, paths: Collection[str] | None = None) -> dict[str, bytes]:
+    """Read those of the `deciding_paths` that exist."""
+    files = {path: course.root / path for path in deciding_paths(course, lab, paths)}
+    return {path: file.read_bytes() for path, file in files.items() if file.is_file()}
+
+
+def significant_content(path: str, content: bytes) -> bytes:
+    """Return what counts of a file's content."""
+    content = _with_unix_line_ends(content)
+    if path.endswith(".py"):
+        return _without_prose(content)
+    return content
+
+
+def deciding_paths(course: Course, lab: Lab, paths: Collection[str] | None = None) -> list[str]:
+    """Return the paths in the course of the files that decide a lab's marks.
+
+    Args:
+        course: The course's source, or a copy of a handout.
+        lab: The lab.
+        paths: The paths of a handout's files, which need not exist. By default, those on disk.
+    """
+    files: list[Path] = []
+    for owner in with_imported(course, [*course.prerequisites(lab), lab], paths):
+        if paths is None:
+            files += public_files(owner)
+        else:
+            folder = owner.folder.relative_to(course.root).as_posix()
+            files += [course.root / path for path in paths if path.startswith(f"{folder}/")]
+    return sorted(file.relative_to(course.root).as_posix() for file in files if not _is_prose(file))
+
+
+def _is_prose(file: Path) -> bool:
+    return any(file.match(pattern) for pattern in _PROSE_PATTERNS)
+
+
+def _with_unix_line_ends(content: bytes) -> bytes:
+    return content.replace(b"\r\n", b"\n")
+
+
+@functools.cache
+def _without_prose(code: bytes) -> bytes:
+    """Remove comments, docstrings and blank lines.
+
+    This edits the text, because syntax trees and tokens differ between Python versions.
+    """
+    try:
+        source = code.decode("utf-8-sig")
+        docstring_lines = _docstring_lines(ast.parse(source))
+    except (SyntaxError, ValueError):
+        return code  # Loading the lab reports the error.
+
+    tokens = tokenize.generate_tokens(io.StringIO(source).readline)
+    comment_columns = dict(token.start for token in tokens if token.type == tokenize.COMMENT)
+    kept_lines = []
+    for number, line in enumerate(source.split("\n"), start=1):
+        bare_line = line[: comment_columns.get(number)].rstrip()
+        if bare_line and number not in docstring_lines:
+            kept_lines.append(bare_line)
+    return "\n".join(kept_lines).encode()
+
+
+def _docstring_lines(tree: ast.Module) -> set[int]:
+    numbers: set[int] = set()
+    for node in ast.walk(tree):
+        if isinstance(node, _DOCUMENTED_NODES) and ast.get_docstring(node) is not None:
+            docstring = node.body[0]
+            shares_its_line = docstring.lineno == getattr(node, "lineno", None)
+            if docstring.end_lineno and not shares_its_line:
+                numbers.update(range(docstring.lineno, docstring.end_lineno + 1))
+    return numbers
+
+
+def _digest(parts: Iterable[bytes]) -> str:
+    return hashlib.sha256(b"\0".join(parts)).hexdigest()[:_DIGEST_LENGTH]

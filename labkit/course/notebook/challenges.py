@@ -1,0 +1,104 @@
+"""`challenge`: shows a `Challenge` from the `challenges.py` of a unit."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from functools import cache
+from typing import Any
+
+from labkit.authoring.attempt import Attempt
+from labkit.authoring.challenge import Challenge
+from labkit.catalog import CourseError, Unit, current_course, import_file
+from labkit.course.files import sealed
+from labkit.course.files.unit_files import units_to_search
+from labkit.course.notebook.challenge_game import Game
+from labkit.course.notebook.challenge_view import ChallengeView
+from labkit.display import Card, markup
+from labkit.view import Replay
+from labkit.view.fallback import NOTICE, Fallback
+from labkit.view.kernel import main_loop
+from labkit.view.question import STYLE
+
+_STATIC_HTML = """
+<div class="labkit-question">
+  <style>{{ style|safe }}</style>
+  <div class="asked">
+    {% for goal in goals %}
+      <p>{{ "Challenge" if loop.first else "Then" }}: {{ goal.text }}</p>
+    {% endfor %}
+  </div>
+  <div class="picture">{{ picture|safe }}</div>
+  {{ notice|safe }}
+</div>
+"""
+_SOLVED_NOTICE = "<p>In a running notebook, this cluster is live, with a hint and a solution.</p>"
+
+
+def challenge(name: str) -> None:
+    """Show a challenge: a goal, and a live cluster on which to reach it.
+
+    Args:
+        name: The challenge's name.
+
+    Raises:
+        CourseError: There is no such challenge, or it needs a cell that has not been run.
+        LabkitError: One of the challenge's functions has failed.
+    """
+    notebook = sys._getframe(1).f_globals
+
+    @cache  # Rewinding must repeat the same program, even if the notebook has redefined it.
+    def find(wanted: str) -> Any:
+        if wanted not in notebook:
+            raise CourseError(
+                f"This challenge needs {wanted}, which is not defined yet. Run the cells above in "
+                "order (Run ▸ Run All Above Selected Cell), then this one again."
+            )
+        return notebook[wanted]
+
+    game = Game(find_challenge(name), find)
+    loop = main_loop()
+    if loop is None:
+        print(_static_card(game.attempt, notice="").text)
+    elif sealed.solved():
+        from IPython.display import display
+
+        display(_static_card(game.attempt, _SOLVED_NOTICE))  # type: ignore[no-untyped-call]
+    else:
+        Fallback(ChallengeView(game, loop).box, _static_card(game.attempt, NOTICE))
+
+
+def _static_card(attempt: Attempt, notice: str) -> Card:
+    """Return the goals and the first frame, which give nothing away."""
+    goals = attempt.challenge.goals
+    focus = attempt.challenge.focus.for_any_run()
+    picture = Replay(attempt.cluster, at=float(attempt.start_time), **vars(focus)).poster()
+    html = markup(_STATIC_HTML, style=STYLE, goals=goals, picture=picture, notice=notice)
+    return Card(str(html), "Challenge: " + " ".join(goal.text for goal in goals))
+
+
+def challenges_of(unit: Unit) -> Sequence[Challenge]:
+    """Return the challenges of a `unit`, or raise CourseError if its file does not list them."""
+    file = unit.folder / "challenges.py"
+    if not file.is_file():
+        return ()
+    challenges: Any = getattr(import_file(unit, "challenges"), "CHALLENGES", None)
+    is_sequence = isinstance(challenges, tuple | list)
+    if not is_sequence or not all(isinstance(item, Challenge) for item in challenges):
+        raise CourseError(f"{file} must define CHALLENGES = (Challenge(...), ...)")
+    return tuple(challenges)
+
+
+def find_challenge(name: str) -> Challenge:
+    """Return the current course's challenge with this `name`, or raise CourseError."""
+    course = current_course()
+    all_names = []
+    for unit in units_to_search(course, "challenges.py", name):
+        for candidate in challenges_of(unit):
+            if candidate.name == name:
+                return candidate
+            all_names.append(candidate.name)
+    raise CourseError(
+        f"the course in {course.root} has no challenge {name!r}. Its challenges are: "
+        f"{', '.join(sorted(all_names)) or 'none'}"
+    )

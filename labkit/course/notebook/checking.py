@@ -1,0 +1,452 @@
+"""`check` and `submit`: judge a learner's answer with a lab's public checks."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from collections.abc import Container, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from labkit.authoring.earlier_failures import EarlierFailure
+from labkit.authoring.exercise import Exercise, builder
+from labkit.authoring.labs import load, place_in_lab
+from labkit.authoring.parts import RUNS_VARIABLE, Build, Part
+from labkit.authoring.python_mistakes import find_mistake
+from labkit.authoring.result import ExerciseResult
+from labkit.catalog import CourseError, Lab, current_course
+from labkit.check import Violation
+from labkit.course.files import sealed
+from labkit.course.notebook import remembered
+from labkit.course.notebook.overview import link_after
+from labkit.course.notebook.progress import record_lab
+from labkit.course.notebook.version_warnings import added_to_errors, version_warning
+from labkit.course.program import skipped_cells
+from labkit.course.program.answer import Find, answer, earlier_labs, run_program, unavailable_labs
+from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook, saved_program
+from labkit.course.program.definitions import statements
+from labkit.course.program.kernel import executed_cells
+from labkit.course.program.prerequisites import save_passing_answer
+from labkit.course.program.unrun_edits import find_unrun_edit, open_notebook_path
+from labkit.debugger.cell_files import known_to_debugger
+from labkit.display import markup
+from labkit.engine.stdlib import debuggers
+from labkit.engine.stdlib.quiet import Muted, aloud
+from labkit.engine.trace.descriptions import join_names
+from labkit.errors import LabkitError
+from labkit.explore.counterexamples import last_failure
+from labkit.explore.counterexamples.counterexample_view import sentence
+from labkit.explore.counterexamples.muted_output import is_worth_repeating, output_note, run_aloud
+from labkit.explore.runs.experiment import Plan
+from labkit.explore.runs.repeatability import MakeRun, repeatability_warning
+from labkit.view.kernel import shell
+
+# The shortest time between two updates of the progress bar, in seconds. Each update is a message
+# to the browser, and a run may take only milliseconds.
+_PROGRESS_INTERVAL = 0.25
+
+UPPER_BOUND_NOTE = (
+    "This score is an upper bound: the grader makes the standard runs too, and then further ones "
+    "with secret seeds."
+)
+ESTIMATE_NOTE = (
+    "The points of the parts that pass are an upper bound, because the grader makes further runs "
+    "with secret seeds. It may or may not meet the failures shown here."
+)
+
+_PROGRESS_HTML = """
+<p>
+  <em>Checking part {{ number }} of {{ count }}: {{ title }}</em><br>
+  <progress max="{{ total }}" value="{{ done }}" aria-label="Runs"></progress> {{ runs }} runs
+</p>
+"""
+_VIOLATION_HTML = """
+<p>
+  <strong>Violated: {{ violation.property }}</strong><br>
+  {{ violation.message }}.<br>
+  A replay will appear once all parts are checked and the counterexample is shrunk.
+</p>
+"""
+
+
+def check(
+    name: str,
+    *,
+    part: str | None = None,
+    seeds: int | None = None,
+    seed: int | None = None,
+    version: str | None = None,
+) -> ExerciseResult:
+    """Judge this notebook's answer to a lab, as its cells were last executed.
+
+    A part that has failed before tries that run first, and then similar ones.
+
+    Args:
+        name: The lab's name.
+        part: Judge only the part with this name.
+        seeds: The number of runs for each part. More runs find rarer bugs. This gives no points.
+        seed: Make only the run with this seed, which gives no points either. If it passes, it
+            prints and stops at breakpoints.
+        version: The versions of labkit and the lab that made a mark, as its feedback gives them.
+            The result warns if yours differ. Like the grader, the check then ignores earlier
+            failures, and builds on the reference answers to earlier labs if the course has them.
+
+    Returns:
+        The points of each part. In a notebook it also shows a replay of the first failure.
+
+    Raises:
+        LabkitError: There is no such lab or part, an earlier lab must be passed first, a cell of
+            the answer has not run or has failed, or the answer imports something that the grader
+            does not provide.
+    """
+    skipped_cells.explain_errors(shell())
+    lab = current_course().lab(name)
+    warning = version_warning(lab, graded_version=version)
+    with added_to_errors(warning):
+        exercise = load(name)
+        if part is not None:
+            exercise = exercise.only(part)
+    chosen_seeds = _seeds_to_run(seed, count=seeds)
+
+    notebook = sys._getframe(1).f_globals
+    names = _required_names(exercise, notebook)
+    find, program = answer(lab, names, notebook)
+    unrun_edit = find_unrun_edit(names, notebook, _own_notebook(lab))
+    failures = remembered.recall(name, notebook, seed)
+    if version is not None:
+        find, program = _as_graded(find, program)
+        failures = {}
+    with added_to_errors(warning):
+        result = _evaluate(exercise, find, program, chosen_seeds, failures)
+    result = replace(result, unrun_edit=unrun_edit, version_warning=warning)
+    remembered.remember(result, notebook)
+    if chosen_seeds is not None:
+        return result  # the learner chose the runs, so this is not a score
+
+    if part is None:
+        result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
+    record_lab(result, notebook)
+    if part is not None or result.score < result.max:
+        return result
+    if note := save_passing_answer(lab, exercise.nodes, notebook):
+        result = replace(result, notes=(*result.notes, note))
+    return _with_next_link(result, lab)
+
+
+def _as_graded(find: Find, program: Program) -> tuple[Find, Program]:
+    """Load a program on the reference answers to earlier labs, or note that they are missing."""
+    if missing_labs := unavailable_labs(program):
+        note = (
+            f"this used your own solution to {join_names(missing_labs)}, but the grader used the "
+            "reference solution, so the run may differ. Your feedback shows the grader's run"
+        )
+        return find, replace(program, notes=[*program.notes, note])
+    if earlier_labs(program):
+        find = run_program(program, own_earlier_labs=False)
+    return find, program
+
+
+def _with_score_note(
+    result: ExerciseResult, exercise: Exercise, *, uses_own_labs: bool
+) -> ExerciseResult:
+    """Say how the score relates to the grader's, if further runs can take points away."""
+    has_further_runs = any(isinstance(part, Part) for part in exercise.parts)
+    if not has_further_runs or result.score == 0:
+        return result
+
+    # The grader repeats only the standard runs. Even those may go differently there: it builds on
+    # the reference answers, and a slip such as a global variable is not shared between its nodes.
+    has_other_runs = not all(part.is_standard for part in result.parts)
+    if result.score < result.max and (has_other_runs or uses_own_labs or result.slip):
+        return replace(result, score_note=ESTIMATE_NOTE)
+    return replace(result, score_note=UPPER_BOUND_NOTE)
+
+
+def _with_next_link(result: ExerciseResult, lab: Lab) -> ExerciseResult:
+    if result.score < result.max or sealed.solved():
+        return result
+    return replace(result, next_link=link_after(lab))
+
+
+def _seeds_to_run(seed: int | None, count: int | None) -> Sequence[int] | None:
+    """Return the seeds that the caller asked for, or None for the lab's own."""
+    if count is not None and (not isinstance(count, int) or count < 1):
+        raise CourseError(f"seeds={count!r}: give the number of runs, one or more")
+    if seed is not None:
+        return [seed]
+    if count is not None:
+        return range(count)
+    return None
+
+
+def _required_names(exercise: Exercise, notebook: Container[str]) -> Sequence[str]:
+    """Return the names that the learner must have defined for the parts of this exercise.
+
+    A part without roles does not say which it needs, so it gets those that are defined so far.
+    """
+    defined_names = [name for name in exercise.nodes if name in notebook]
+    required_names: set[str] = set()
+    for part in exercise.parts:
+        if part.roles is None:
+            required_names.update(defined_names or exercise.nodes[:1])
+        else:
+            required_names.update(part.roles.values())
+    return [name for name in exercise.nodes if name in required_names]
+
+
+def submit(name: str, file: str | Path | None = None) -> ExerciseResult:
+    """Judge the saved notebook of a lab as the grader will, and say which file to hand in.
+
+    Your work is not sent. Like the grader, this builds on the reference answers to earlier labs,
+    if the course includes them. It makes as many runs as the grader: those of `check`, and about
+    as many further ones, for which the grader uses other seeds.
+
+    Args:
+        name: The lab's name.
+        file: The notebook's file. By default it is the notebook that is open.
+
+    Returns:
+        The points of each part, with notes on what to hand in.
+
+    Raises:
+        LabkitError: There is no such lab, or the file cannot be read, holds no answer, or holds one
+            that does not run.
+    """
+    lab = current_course().lab(name)
+    warning = version_warning(lab, may_download=True)
+    with added_to_errors(warning):
+        exercise = load(name)
+    notebook = sys._getframe(1).f_globals
+    path = Path(file).resolve() if file else open_notebook_path(notebook, _own_notebook(lab))
+
+    program = saved_program(lab, exercise.nodes, _read_submission(path, lab))
+    notes = list(program.objections)
+    notes += [f"the saved file does not define {missing}" for missing in program.missing]
+    if len(program.missing) == len(exercise.nodes):
+        reasons = "; ".join([notes[-1], *program.notes])
+        raise CourseError(
+            f"{path} contains no solution: {reasons}. Save the notebook, and run this cell again."
+        )
+
+    uses_own_labs = bool(unavailable_labs(program))
+    find = run_program(program, own_earlier_labs=uses_own_labs)
+    # Like the grader, this knows nothing of earlier failures.
+    is_deep = not os.environ.get(RUNS_VARIABLE)
+    result = _evaluate(exercise, find, program, seeds=None, failures={}, is_deep=is_deep)
+    result = replace(result, version_warning=warning)
+    result = _with_score_note(result, exercise, uses_own_labs=uses_own_labs)
+    # `check` would not find the failures of the further runs by itself.
+    further_failures = tuple(part for part in result.parts if not part.is_standard)
+    remembered.remember(replace(result, parts=further_failures), notebook)
+    lost_points = result.score < result.max
+
+    earlier_lab_names = join_names(earlier_labs(program))
+    if uses_own_labs:
+        notes.append(
+            f"this used your own solution to {earlier_lab_names}, but the grader uses the "
+            "reference solution"
+        )
+    elif earlier_lab_names and lost_points:
+        notes.append(
+            f"like the grader, this used the reference solution to {earlier_lab_names}, whose "
+            "attributes may differ from yours"
+        )
+
+    short_path = path.relative_to(lab.root).as_posix() if path.is_relative_to(lab.root) else path
+    if file is None and _has_unsaved_changes(lab, program, notebook):
+        reminder = (
+            f"save the notebook, and run this cell again: {short_path} differs from the cells as "
+            "you last ran them"
+        )
+        if lost_points:
+            # The unsaved changes are the likely cause, so show the reminder as the learner's slip.
+            return replace(result, notes=(*notes, *result.notes), slip=reminder)
+        notes.append(reminder)
+
+    record_lab(result, notebook)
+    if result.score > 0:
+        advice = f"hand in the file {short_path}"
+    else:
+        advice = f"{short_path} earns no points yet: work on it, save it, and run this cell again"
+    return _with_next_link(replace(result, notes=(advice, *notes, *result.notes)), lab)
+
+
+def _own_notebook(lab: Lab) -> Path:
+    """Return the file in which a lab is usually worked on."""
+    return lab.solved if sealed.solved() else lab.notebook
+
+
+def _read_submission(path: Path, lab: Lab) -> dict[str, Any]:
+    try:
+        notebook = read_notebook(path.read_bytes())
+        if lab_of(notebook) not in ("", lab.name):
+            raise CourseError(f"it is for the lab {lab_of(notebook)}")
+    except (OSError, CourseError) as error:
+        reason = error.strerror if isinstance(error, OSError) else error
+        raise CourseError(
+            f'{path} cannot be judged: {reason}. Specify the file: submit("{lab.name}", "FILE").'
+        ) from None
+    return notebook
+
+
+def _has_unsaved_changes(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -> bool:
+    """Return whether the answer that the kernel has executed differs from the saved one."""
+    executed_program, _ = assemble(lab, saved.names, executed_cells(notebook), saved=False)
+    return bool(executed_program.own) and _normalized_statements(
+        executed_program
+    ) != _normalized_statements(saved)
+
+
+def _normalized_statements(program: Program) -> set[str]:
+    """Return the learner's statements in a form that ignores their order, layout and comments."""
+    return {statement.tree for source in program.own for statement in statements(source)}
+
+
+def _evaluate(
+    exercise: Exercise,
+    find: Find,
+    program: Program,
+    seeds: Sequence[int] | None,
+    failures: Mapping[str, Sequence[EarlierFailure]],
+    *,
+    is_deep: bool = False,
+) -> ExerciseResult:
+    """Judge a program while showing the progress."""
+    progress = _ProgressDisplay([part.name for part in exercise.parts])
+    try:
+        build = builder(find, exercise.nodes[0])
+        with debuggers.suspended():  # A debugger would slow down the judging between the runs too.
+            result = exercise.evaluate(
+                build,
+                seeds,
+                progress=progress.update,
+                alert=progress.alert,
+                is_interactive=True,
+                texts=program.own,
+                earlier_failures=failures,
+                is_deep=is_deep,
+            )
+            warning = repeatability_warning(_sample_of_runs(exercise, build, result, seeds))
+    except Exception as error:
+        raise CourseError(sentence(_explain_error_in_checks(error, program))) from error
+    finally:
+        progress.clear()
+
+    last_failure.remember(result.counterexample)
+    notes = [*program.notes, *result.notes]
+    if warning is not None:
+        notes.append(warning.removesuffix("."))
+    result = replace(result, notes=tuple(notes))
+    if seeds is not None and len(seeds) == 1 and not _shows_replay(result):
+        _repeat_aloud(exercise, build, result, seeds[0])
+        return result
+    return replace(result, output_note=_output_note(result))
+
+
+def _shows_replay(result: ExerciseResult) -> bool:
+    """Return whether a result shows a run with the output of each step."""
+    return result.counterexample is not None and result.counterexample.recording is not None
+
+
+def _repeat_aloud(exercise: Exercise, build: Build, result: ExerciseResult, seed: int) -> None:
+    """Make each part's run with this seed again, with its output and its breakpoints."""
+    for part, part_result in zip(exercise.parts, result.parts, strict=True):
+        if part_result.status or not is_worth_repeating(part_result.muted):
+            continue
+        if len(exercise.parts) > 1:
+            print(f"--- Part {part.name}, seed {seed}")
+        with known_to_debugger():
+            if isinstance(part, Part):
+                run_aloud(part.experiment(build), Plan(seed))
+            else:
+                with aloud():
+                    part.search(build, [seed])
+
+
+def _output_note(result: ExerciseResult) -> str:
+    muted = Muted()
+    for part in result.parts:
+        muted.add(part.muted)
+    first_part = next((part for part in result.parts if part.muted), result.parts[0])
+    one_run = f'check("{result.exercise}", part="{first_part.name}", seed={muted.seed})'
+    return output_note(muted, result.counterexample, one_run)
+
+
+def _sample_of_runs(
+    exercise: Exercise, build: Build, result: ExerciseResult, seeds: Sequence[int] | None
+) -> Iterator[MakeRun]:
+    """Yield one run of each part that was judged: a failing one, or else its first."""
+    for part, part_result in zip(exercise.parts, result.parts, strict=True):
+        if not isinstance(part, Part) or part_result.status:
+            continue
+        seed = part_result.seed
+        if seed is None:
+            seed = seeds[0] if seeds else 0
+        yield partial(part.run, build, seed)
+
+
+def _explain_error_in_checks(error: Exception, program: Program) -> str:
+    if isinstance(error, LabkitError):
+        return str(error)
+    if mistake := find_mistake(program.own, failure=""):
+        return mistake
+    return (
+        f"The checks raised an exception at {place_in_lab(error)} ({type(error).__name__}: "
+        f"{error}). Either your program did something that they do not expect, or the lab has "
+        "a bug: tell your instructor"
+    )
+
+
+class _ProgressDisplay:
+    """Shows the part that is being judged, and the first violation as soon as there is one.
+
+    It does nothing outside a Jupyter kernel.
+    """
+
+    def __init__(self, part_names: list[str]):
+        self._part_names = part_names
+        self._last_update = 0.0
+        self._progress_html = ""
+        self._violation_html = ""
+        self._handle: Any = None
+        with suppress(ImportError):
+            from IPython import get_ipython
+            from IPython.display import display
+
+            if hasattr(get_ipython(), "kernel"):  # type: ignore[no-untyped-call]
+                self._handle = display({"text/html": ""}, raw=True, display_id=True)  # type: ignore[no-untyped-call]
+
+    def update(self, part: Part, done: int, total: int) -> None:
+        is_new_part = done == 0
+        if not is_new_part and time.monotonic() < self._last_update + _PROGRESS_INTERVAL:
+            return
+        self._last_update = time.monotonic()
+        html = markup(
+            _PROGRESS_HTML,
+            number=self._part_names.index(part.name) + 1,
+            count=len(self._part_names),
+            title=part.title,
+            done=done,
+            total=total,
+            runs=f"{done:,} of {total:,}",
+        )
+        self._progress_html = str(html)
+        self._show(self._violation_html + self._progress_html)
+
+    def alert(self, violation: Violation) -> None:
+        if not self._violation_html:
+            self._violation_html = str(markup(_VIOLATION_HTML, violation=violation))
+            self._show(self._violation_html + self._progress_html)
+
+    def clear(self) -> None:
+        self._show("")
+
+    def _show(self, html: str) -> None:
+        if self._handle is not None:
+            from IPython.display import HTML
+
+            self._handle.update(HTML(html))  # type: ignore[no-untyped-call]

@@ -1,0 +1,112 @@
+"""A learner's choice among the plans of a course, and the buttons with which they make it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+from labkit.catalog import Course, CoursePlan
+from labkit.catalog.course import WHOLE_COURSE, WHOLE_COURSE_TITLE
+from labkit.catalog.schedule import describe_workload
+from labkit.course.notebook import progress
+from labkit.display import Card, markup
+from labkit.view.question import Question, QuestionPanel
+
+_RECORD_NAME = "plan"  # There is only one such record.
+_PLANS_HTML = """
+<p><strong>{{ heading }}</strong></p>
+<ul>
+  {% for plan in plans %}
+    <li><strong>{{ plan.title }}</strong> ({{ workload(plan) }}). {{ plan.summary }}</li>
+  {% endfor %}
+</ul>
+"""
+
+
+class ChosenPlan(progress.Record, frozen=True):
+    """Records the name of the plan that the learner follows."""
+
+    plan: str
+
+
+def choose_plan(course: Course, name: str) -> str:
+    """Remember the learner's plan.
+
+    Returns:
+        A warning if the choice cannot be stored, and otherwise "".
+
+    Raises:
+        CourseError: There is no such plan.
+    """
+    if name != WHOLE_COURSE:
+        course.plan(name)
+    return progress.save(ChosenPlan(name, name=_RECORD_NAME))
+
+
+def chosen_plan(course: Course) -> CoursePlan | None:
+    """Return the learner's plan, or None for the whole course or a plan that has been removed."""
+    record = progress.load(ChosenPlan, _RECORD_NAME)
+    if record is None:
+        return None
+    return next((plan for plan in course.plans if plan.name == record.plan), None)
+
+
+def describe_plans(course: Course, heading: str) -> str:
+    """Return HTML that lists the choices, with their hours."""
+    html = markup(
+        _PLANS_HTML,
+        heading=heading,
+        plans=_choices(course),
+        workload=lambda plan: describe_workload(course.following(plan)),
+    )
+    return str(html)
+
+
+def _choices(course: Course) -> list[CoursePlan]:
+    everything = CoursePlan(
+        name=WHOLE_COURSE,
+        title=WHOLE_COURSE_TITLE,
+        summary="",
+        units=course.units,
+        labs=course.labs,
+    )
+    return [*course.plans, everything]
+
+
+class PlanChooser:
+    """Shows a button for each plan in the current cell, and below them the chosen plan's map.
+
+    Args:
+        course: The course.
+        draw_map: Draws the map of the plan that is chosen at that moment.
+        loop: The kernel's main loop.
+    """
+
+    def __init__(
+        self, course: Course, draw_map: Callable[[], Card], loop: asyncio.AbstractEventLoop
+    ):
+        self._course = course
+        self._draw_map = draw_map
+        self._names_by_title = {plan.title: plan.name for plan in _choices(course)}
+        self._buttons = QuestionPanel(loop, self._on_click, self._show)
+        # The map is a widget too, because an ordinary output ignores updates after a page reload.
+        self._map = QuestionPanel(loop, self._on_click, self._show)
+        self._show()
+
+    def _on_click(self, title: str) -> None:
+        self._show(warning=choose_plan(self._course, self._names_by_title[title]))
+
+    def _show(self, warning: str = "") -> None:
+        if plan := chosen_plan(self._course):
+            heading = f"Your plan is “{plan.title}”. You can change it, and keep your progress."
+        else:
+            heading = "Choose a plan. You can change it later, and keep your progress."
+        calls = " or ".join(f'overview("{name}")' for name in self._names_by_title.values())
+        advice = f"To choose a plan without the buttons, run {calls}."
+        question = Question(
+            html=describe_plans(self._course, warning or heading),
+            options=list(self._names_by_title),
+            static=Card(str(markup("<p>{{ advice }}</p>", advice=advice)), advice),
+        )
+        self._buttons.show([], question)
+        self._map.show([self._draw_map()])

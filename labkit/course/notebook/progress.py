@@ -1,0 +1,201 @@
+"""The learner's progress: scores, passed tasks, reached goals, and answers to questions.
+
+It is stored in `.progress/` in the course's folder, or in the folder that `LABKIT_PROGRESS` names.
+Each record is a file of its own and is replaced atomically, so kernels need no lock and a damaged
+file loses one record. Records that cannot be stored are kept in memory until the kernel stops.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import time
+import uuid
+from collections.abc import Container
+from contextlib import suppress
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+
+from labkit.authoring.result import ExerciseResult
+from labkit.catalog import find_course
+from labkit.course.files import sealed
+from labkit.course.program.kernel import is_notebook
+
+FOLDER = ".progress"
+FOLDER_VARIABLE = "LABKIT_PROGRESS"  # an environment variable that names another folder
+
+
+class Record(msgspec.Struct, frozen=True, kw_only=True):
+    """One fact about the learner's work, identified by its class, its `name` and its `key`.
+
+    `time` is the Unix time at which it was recorded.
+    """
+
+    name: str
+    key: str = ""
+    time: float = msgspec.field(default_factory=time.time)
+
+
+class PartScore(Record, frozen=True):
+    """The result of the latest check of a part. `name` is the lab's name, and `key` the part's."""
+
+    share: float  # the fraction of the part's points that was earned, from 0 to 1
+
+
+class PassedStep(Record, frozen=True):
+    """Records that the step called `name` has passed."""
+
+
+class ReachedGoal(Record, frozen=True):
+    """Records that the learner has reached a goal. `name` is its challenge, and `key` its text."""
+
+
+class Answer(Record, frozen=True):
+    """The learner's answer to a prediction. `name` is its question, and `key` lists its options."""
+
+    given: str
+
+
+class DefenceState(Record, frozen=True):
+    """The progress of a defence. `name` is the lab's name, and `key` the word given to `defend`.
+
+    Attributes:
+        seed: The seed from which its questions are drawn.
+        codes: The code of each answer so far.
+        finished: Whether the defence is over.
+    """
+
+    seed: str
+    codes: tuple[str, ...] = ()
+    finished: bool = False
+
+
+R = TypeVar("R", bound=Record)
+
+# The changes that could not be written, by folder and file name. None stands for a deletion.
+_unsaved: dict[tuple[Path | None, str], Record | None] = {}
+# The unwritable folders that the learner has already been warned about.
+_warned_folders: set[Path] = set()
+
+
+def record_lab(result: ExerciseResult, notebook: Container[str]) -> None:
+    """Record the score of each part that was judged in the notebook with these globals."""
+    for part in result.parts:
+        share = part.points / part.max if part.max else 1.0
+        save_if_in_notebook(PartScore(share, name=result.exercise, key=part.name), notebook)
+
+
+def record_step(name: str, passed: bool, notebook: Container[str]) -> None:
+    """Record the verdict on a step. A step that has passed once stays passed."""
+    if passed:
+        save_if_in_notebook(PassedStep(name=name), notebook)
+
+
+def save_if_in_notebook(record: Record, namespace: Container[str]) -> None:
+    """Store a record if these are the globals of a notebook, and print any warning."""
+    if not is_notebook(namespace):
+        return  # an audit or a test is not a learner's progress
+    if warning := save(record):
+        print(warning)
+
+
+def save(record: Record) -> str:
+    """Store a record.
+
+    Returns:
+        A warning for the learner the first time that this fails, and otherwise "".
+    """
+    folder = _folder()
+    file_name = _file_name(type(record), record.name, record.key)
+    _unsaved[folder, file_name] = record
+    if folder is None:
+        return ""
+
+    try:
+        _write_atomically(folder / file_name, msgspec.json.encode(record))
+    except OSError as error:
+        if folder in _warned_folders:
+            return ""
+        _warned_folders.add(folder)
+        return (
+            f"Your progress is not being saved, because {folder} cannot be written "
+            f"({error.strerror}). To save it, work in a copy of the course in a folder of your "
+            "own."
+        )
+    del _unsaved[folder, file_name]
+    return ""
+
+
+def load(kind: type[R], name: str, key: str = "") -> R | None:
+    """Return the record of this class, name and key, or None if it is missing or damaged."""
+    return _read_record(kind, _folder(), _file_name(kind, name, key))
+
+
+def load_all(kind: type[R]) -> list[R]:
+    """Return all readable records of this class."""
+    folder = _folder()
+    file_names = {name for unsaved_folder, name in _unsaved if unsaved_folder == folder}
+    if folder is not None:
+        with suppress(OSError):
+            file_names.update(os.listdir(folder))
+
+    prefix = f"{kind.__name__}-"
+    records = [
+        _read_record(kind, folder, name) for name in sorted(file_names) if name.startswith(prefix)
+    ]
+    return [record for record in records if record is not None]
+
+
+def delete(kind: type[Record], name: str, key: str = "") -> None:
+    """Delete a record, if it exists. In a read-only folder it is hidden until the kernel stops."""
+    folder = _folder()
+    file_name = _file_name(kind, name, key)
+    _unsaved[folder, file_name] = None
+    if folder is not None:
+        with suppress(OSError):
+            (folder / file_name).unlink(missing_ok=True)
+            del _unsaved[folder, file_name]
+
+
+def is_kept() -> bool:
+    """Return whether there is a folder for the records, so that they may outlive the kernel."""
+    return _folder() is not None
+
+
+def _folder() -> Path | None:
+    """Return the folder of the records, or None outside a course and in a solved notebook."""
+    course = find_course()
+    if course is None or sealed.solved() or Path.cwd().is_relative_to(course.root / "solutions"):
+        return None
+    return Path(os.environ.get(FOLDER_VARIABLE) or course.root / FOLDER)
+
+
+def _file_name(kind: type[Record], name: str, key: str) -> str:
+    digest = hashlib.sha256(msgspec.json.encode([name, key])).hexdigest()
+    return f"{kind.__name__}-{digest[:16]}.json"
+
+
+def _read_record(kind: type[R], folder: Path | None, file_name: str) -> R | None:
+    if folder is None or (folder, file_name) in _unsaved:
+        record = _unsaved.get((folder, file_name))
+        return record if isinstance(record, kind) else None
+    try:
+        return msgspec.json.decode((folder / file_name).read_bytes(), type=kind)
+    except (OSError, ValueError, msgspec.MsgspecError):
+        return None
+
+
+def _write_atomically(file: Path, content: bytes) -> None:
+    if not file.parent.is_dir():
+        file.parent.mkdir(parents=True, exist_ok=True)
+        # The course's folder may be a Git repository, which the records should stay out of.
+        (file.parent / ".gitignore").write_text("*\n")
+
+    draft = file.with_name(f".{uuid.uuid4().hex}")  # unique, as kernels may write at the same time
+    try:
+        draft.write_bytes(content)
+        os.replace(draft, file)
+    finally:
+        draft.unlink(missing_ok=True)

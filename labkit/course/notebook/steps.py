@@ -1,0 +1,492 @@
+"""`step`: checks a short coding task in a unit, using a `StepCheck` from the unit's `steps.py`."""
+
+from __future__ import annotations
+
+import ast
+import re
+import sys
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache
+from html import escape
+from typing import Any, NamedTuple
+
+from labkit.authoring.earlier_failures import EarlierFailure, judge_again, updated
+from labkit.authoring.exercise import builder
+from labkit.authoring.parts import Judge, Part
+from labkit.authoring.python_mistakes import find_mistake
+from labkit.authoring.result_view import warning_html
+from labkit.authoring.step_check import StepCheck
+from labkit.catalog import CourseError, Unit, current_course, import_file
+from labkit.catalog.cells import unwritten
+from labkit.course.files import sealed
+from labkit.course.files.unit_files import units_to_search
+from labkit.course.notebook.progress import record_step
+from labkit.course.program import skipped_cells
+from labkit.course.program.definitions import Cell, Definitions, Statement
+from labkit.course.program.kernel import (
+    defining_cell,
+    executed_cells,
+    find_failed_cell,
+    find_replaced_dependency,
+)
+from labkit.course.program.unrun_edits import find_unrun_edit
+from labkit.display import Card, markup
+from labkit.engine.data.tracebacks import program_stack
+from labkit.engine.stdlib.quiet import noticing
+from labkit.engine.trace.descriptions import join_names
+from labkit.engine.trace.trace import Trace
+from labkit.explore.counterexamples import last_failure
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.counterexamples.counterexample_view import (
+    Remark,
+    ended,
+    sentence,
+    story_html,
+    verdict_html,
+    with_code,
+)
+from labkit.explore.counterexamples.help_link import guide_html
+from labkit.explore.counterexamples.muted_output import is_worth_repeating, output_note, run_aloud
+from labkit.explore.runs.experiment import Plan
+from labkit.message import Message
+from labkit.view import Replay
+from labkit.view.kernel import shell
+
+# The notebook's global variable that maps the name of each unfinished step to its `_Attempt`.
+ATTEMPTS_VARIABLE = "_labkit_attempts"
+# The one that maps the name of each step to its list of `EarlierFailure`s.
+FAILURES_VARIABLE = "_labkit_step_failures"
+
+_OUTPUT_OF_ONE_RUN = Remark("The output above is that of one run. That of the others is hidden.")
+_MUTED_IN_SEARCH = Remark(
+    "This task's search hides what your code prints, and does not stop at breakpoints. For those, "
+    "call your code or run a `Cluster` of it in a cell of your own."
+)
+
+# Each hint is nested inside the one before it, and the reference code inside the last.
+_HINTS_HTML = """
+{% for hint in hints %}
+  <details><summary>{{ "A hint" if loop.first else "Another hint" }}</summary>{{ hint|safe }}
+{% endfor %}
+{% if code %}
+  <details>
+    <summary>{{ "The reference code" if passed else "Show the reference code" }}</summary>
+    <pre>{{ code }}</pre>
+  </details>
+{% endif %}
+{% for hint in hints %}</details>{% endfor %}
+"""
+_VERDICT_HTML = """
+<div class="said {{ state }}">
+  <strong>{% if passed %}✓ {% endif %}{{ message|safe }}</strong>
+  {% for remark in remarks %}{{ remark|safe }}{% endfor %}
+  {{ hints|safe }}
+  {{ picture|safe }}
+  {{ footer|safe }}
+  {% if guide %}<div class="next">{{ guide|safe }}</div>{% endif %}
+</div>
+"""
+
+
+@dataclass(frozen=True)
+class StepVerdict:
+    """The verdict on a step. If it is neither `passed` nor `wrong`, the code was not judged.
+
+    Attributes:
+        message: The feedback for the learner.
+        passed: Whether the code is correct.
+        wrong: Whether the code has a mistake.
+        counterexample: The run that shows the mistake, if one does.
+        picture: A replay of a passing run, as HTML.
+        remarks: Notes about earlier failures, and about output and breakpoints.
+    """
+
+    message: str
+    passed: bool = False
+    wrong: bool = False
+    counterexample: Counterexample | None = None
+    picture: str = ""
+    remarks: tuple[Remark, ...] = ()
+
+
+class StepCard(Card):
+    """The output of `step`.
+
+    Attributes:
+        counterexample: The failing run, which `debug` can open, or None.
+    """
+
+    def __init__(self, html: str, text: str, counterexample: Counterexample | None):
+        super().__init__(html, text)
+        self.counterexample = counterexample
+
+
+class _Attempt(NamedTuple):
+    """The latest attempt at a step that has not passed.
+
+    Attributes:
+        cells: The learner's cells that were checked.
+        reference: The reference code's objects that have replaced the learner's, by name.
+        verdict: The verdict on those cells.
+    """
+
+    cells: list[Cell]
+    reference: dict[str, Any]
+    verdict: StepVerdict
+
+
+def step(name: str) -> StepCard:
+    """Check the notebook's code for a step.
+
+    If the code does not pass, the reference code replaces it in the notebook's namespace, so that
+    later cells work.
+
+    Args:
+        name: The step's name.
+
+    Returns:
+        A card with the verdict and hints.
+
+    Raises:
+        CourseError: There is no such step, or a cell that it needs has not run.
+    """
+    skipped_cells.explain_errors(shell())
+    notebook = sys._getframe(1).f_globals
+    unit, steps = _steps_up_to(name)
+    *earlier_steps, this_step = steps
+    # This step may build on earlier ones that the learner has skipped.
+    attempts = notebook.get(ATTEMPTS_VARIABLE, {})
+    for earlier_step in earlier_steps:
+        if earlier_step.name not in attempts and _is_unwritten(earlier_step, notebook):
+            _install_reference(earlier_step, notebook)
+
+    # The learner's code most likely needs what the reference code needs.
+    needed_names = skipped_cells.needed_names(Cell.parse("", sealed.step(name).code))
+    if advice := skipped_cells.advice_for_names(needed_names, notebook):
+        raise CourseError(advice)
+
+    own_notebook = unit.solved if sealed.solved() else unit.notebook
+    unrun_edit = find_unrun_edit(this_step.writes, notebook, own_notebook)
+    return check_step(this_step, notebook, unrun_edit)
+
+
+def find_step(name: str) -> StepCheck:
+    """Return the current course's step with this name, or raise `CourseError` if there is none."""
+    _, steps = _steps_up_to(name)
+    return steps[-1]
+
+
+def _steps_up_to(name: str) -> tuple[Unit, Sequence[StepCheck]]:
+    """Return the unit that has a step with this name, and its steps up to and including it."""
+    course = current_course()
+    all_names: list[str] = []
+    for unit in units_to_search(course, "steps.py", name):
+        steps: Sequence[StepCheck] = getattr(import_file(unit, "steps"), "STEPS", ())
+        names = [check.name for check in steps]
+        if name in names:
+            return unit, steps[: names.index(name) + 1]
+        all_names += names
+    raise CourseError(
+        f"the course in {course.root} has no step {name!r}. Its steps are: "
+        f"{', '.join(sorted(all_names))}"
+    )
+
+
+def check_step(check: StepCheck, notebook: dict[str, Any], unrun_edit: str = "") -> StepCard:
+    """Check a step in a notebook's globals, and install the reference code there if it fails.
+
+    Args:
+        check: The step.
+        notebook: The notebook's globals.
+        unrun_edit: A warning to show above the verdict.
+    """
+    cells = _learners_cells(check, notebook)
+    attempts: dict[str, _Attempt] = notebook.setdefault(ATTEMPTS_VARIABLE, {})
+
+    holds_reference = False
+    if previous_attempt := attempts.get(check.name):
+        in_place = [
+            notebook.get(name) is value for name, value in previous_attempt.reference.items()
+        ]
+        holds_reference = any(in_place)
+        if holds_reference and all(in_place) and cells == previous_attempt.cells:
+            # The learner's cells are unchanged, and the reference code has replaced their objects,
+            # so there is nothing new to check.
+            last_failure.remember(previous_attempt.verdict.counterexample)
+            return _card(check, previous_attempt.verdict, unrun_edit, uses_reference=True)
+        del attempts[check.name]
+
+    verdict = _verdict(check, notebook, holds_reference)
+    record_step(check.name, verdict.passed, notebook)
+    if verdict.passed:
+        return _card(check, verdict, unrun_edit, uses_reference=False)
+
+    reference = _install_reference(check, notebook)
+    attempts[check.name] = _Attempt(cells, reference, verdict)
+    return _card(check, verdict, unrun_edit, uses_reference=bool(reference))
+
+
+def _learners_cells(check: StepCheck, notebook: Mapping[str, Any]) -> list[Cell]:
+    """Return the cells that last defined what the learner writes in this step."""
+    executed = executed_cells(notebook)
+    cells = [defining_cell(name, executed) for name in check.writes]
+    return [cell for cell in dict.fromkeys(cells) if cell is not None]
+
+
+def _is_unwritten(check: StepCheck, notebook: Mapping[str, Any]) -> bool:
+    if any(name not in notebook for name in check.writes):
+        return True
+    return any(unwritten(cell.source) for cell in _learners_cells(check, notebook))
+
+
+def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, Any]:
+    """Run a step's reference code, and copy all of its definitions into the notebook.
+
+    All of them are needed, because the reference nodes know only their own message classes. But a
+    message class that the notebook defines in the same way is shared, so that the learner's nodes
+    still work when `debug` repeats their run.
+
+    Returns:
+        The reference versions of what the learner writes, by name. The result is empty if the code
+        fails, which it does if the learner has not run the cells above.
+    """
+    namespace = dict(notebook)
+    reference_cell = Cell.parse("", sealed.step(check.name).code)
+    definitions = Definitions(executed_cells(notebook))
+    code = reference_cell.only(
+        [
+            statement
+            for statement in reference_cell.statements
+            if not _is_shared_message(statement, definitions, notebook)
+        ]
+    )
+    try:
+        exec(compile(code, "the reference code", "exec", dont_inherit=True), namespace)
+    except Exception:
+        return {}
+    new_definitions = {
+        name: value for name, value in namespace.items() if value is not notebook.get(name)
+    }
+    notebook.update(new_definitions)
+    return {name: new_definitions[name] for name in check.writes if name in new_definitions}
+
+
+def _is_shared_message(
+    statement: Statement, definitions: Definitions, notebook: Mapping[str, Any]
+) -> bool:
+    """Return whether a statement defines a message class exactly as the notebook has done."""
+    if not isinstance(statement.code, ast.ClassDef):
+        return False
+    value = notebook.get(statement.code.name)
+    own_definition = definitions.last(statement.code.name)
+    if own_definition is None or not (isinstance(value, type) and issubclass(value, Message)):
+        return False
+    return own_definition.tree == statement.tree
+
+
+# --- Judging
+
+
+def _verdict(check: StepCheck, notebook: dict[str, Any], holds_reference: bool) -> StepVerdict:
+    """Judge a step. `holds_reference` says that reference code still replaces the learner's."""
+    names = join_names(check.writes)
+    if problem := find_failed_cell(check.writes, executed_cells(notebook), notebook):
+        return StepVerdict(problem, wrong=True)
+    if _is_unwritten(check, notebook):
+        return StepVerdict(
+            f"Your turn: write {names} in the cell above, run that cell, then run this one again."
+        )
+    if holds_reference:
+        return StepVerdict(
+            f"The cell that defines {names} did not run to completion. Run it again, then this "
+            "one.",
+            wrong=True,
+        )
+
+    verdict = _run_check(check, notebook)
+    if not verdict.passed and (mistake := _python_mistake(check, notebook, verdict.message)):
+        return StepVerdict(sentence(mistake), wrong=True, remarks=verdict.remarks)
+    return verdict
+
+
+def _run_check(check: StepCheck, notebook: dict[str, Any]) -> StepVerdict:
+    @cache  # A counterexample keeps the learner's classes after the reference has replaced them.
+    def find(name: str) -> Any:
+        if name not in notebook:
+            raise CourseError(
+                f"This task needs {name}, which is not defined yet. Run the cells above in order "
+                "(Run ▸ Run All Above Selected Cell), then this one again."
+            )
+        return notebook[name]
+
+    try:
+        if isinstance(check.judged, Part):
+            failures = notebook.setdefault(FAILURES_VARIABLE, {}).setdefault(check.name, [])
+            return _simulate(check, check.judged, find, failures)
+        with noticing() as muted:
+            verdict = _call(check.judged, find, notebook)
+        return replace(verdict, remarks=(_MUTED_IN_SEARCH,)) if muted else verdict
+    except Exception as error:
+        return StepVerdict(_explain_exception(error, notebook), wrong=True)
+
+
+def _call(
+    judged: Callable[..., Any], find: Callable[[str], Any], notebook: Mapping[str, Any]
+) -> StepVerdict:
+    """Judge a step with its function."""
+    try:
+        feedback = judged(find)
+    except Exception as error:
+        return StepVerdict(_explain_exception(error, notebook), wrong=True)
+    if isinstance(feedback, str):
+        return StepVerdict(feedback, passed=True)
+    message, trace = feedback
+    return StepVerdict(message, passed=True, picture=_folded_replay(trace))
+
+
+def _simulate(
+    check: StepCheck, part: Part, find: Callable[[str], Any], failures: list[EarlierFailure]
+) -> StepVerdict:
+    """Judge a step with its part. Its earlier `failures` are tried first, and then updated."""
+    build = builder(find, check.writes[0])
+    judge = Judge(build, nodes=check.writes, shrinking=check.shrinking, is_interactive=True)
+    with noticing() as muted:
+        result = judge_again(part, judge, check.seeds, failures)
+    failures[:] = updated(failures, result, is_whole=True)
+    remarks: tuple[Remark, ...] = (result.retried,) if result.retried else ()
+
+    counterexample = result.counterexample
+    if counterexample is not None:
+        last_failure.remember(counterexample)
+        violation = counterexample.violation
+        one_run = f"Cluster({check.writes[0]}).run(1.0)"
+        if note := output_note(muted, counterexample, one_run):
+            remarks = (*remarks, Remark(note))
+        return StepVerdict(
+            sentence(violation.message, counterexample.picture["nodes"]),
+            wrong=True,
+            counterexample=counterexample,
+            remarks=remarks,
+        )
+
+    trace = part.run(build, check.seeds[0]).trace
+    if is_worth_repeating(muted):
+        run_aloud(part.experiment(build), Plan(muted.seed if muted else check.seeds[0]))
+    if muted.output:
+        remarks = (*remarks, _OUTPUT_OF_ONE_RUN)
+    return StepVerdict(
+        check.tells(trace), passed=True, picture=_folded_replay(trace), remarks=remarks
+    )
+
+
+def _python_mistake(check: StepCheck, notebook: Mapping[str, Any], failure: str) -> str:
+    """Describe a mistake in Python or in the order of cells that explains a failure, if any."""
+    own_cells = _learners_cells(check, notebook)
+    definitions = Definitions(executed_cells(notebook))
+
+    # Search the learner's own cells, and the plain variables of other cells that they use.
+    searched_statements = []
+    for statement in definitions.select(check.writes):
+        is_plain_variable = statement.replaces and statement.reads <= statement.eager
+        if definitions.cell_of[statement] in own_cells or is_plain_variable:
+            searched_statements.append(statement)
+    cells = dict.fromkeys(definitions.cell_of[statement] for statement in searched_statements)
+    if mistake := find_mistake([cell.only(searched_statements) for cell in cells], failure):
+        return mistake
+
+    for cell in own_cells:
+        for statement in cell.statements:
+            if mistake := find_replaced_dependency(statement, notebook):
+                return mistake
+    return ""
+
+
+def _explain_exception(error: Exception, notebook: Mapping[str, Any]) -> str:
+    """Explain an exception in a check, citing the learner's line if it was raised there."""
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    notebook_files = {frame.f_code.co_filename for frame in frames if frame.f_globals is notebook}
+    for place in reversed(program_stack(error)):
+        if place.file in notebook_files:
+            return f"Your code raised {type(error).__name__}: {error} ({place})."
+    if isinstance(error, AssertionError | CourseError):
+        return ended(str(error))
+    return (
+        f"Your code did something that this check does not expect ({type(error).__name__}: "
+        f"{error})."
+    )
+
+
+# --- Showing the verdict
+
+
+def _card(
+    check: StepCheck, verdict: StepVerdict, unrun_edit: str, *, uses_reference: bool
+) -> StepCard:
+    footer = ""
+    if uses_reference:
+        names = escape(join_names(check.writes))
+        footer = f"<p>Until it passes, the cells below use the reference {names}.</p>"
+
+    hints = _hints_html(check, verdict)
+    if verdict.counterexample is not None:
+        after_edit = "After an edit, run the edited cell, then this one."
+        body = story_html(
+            verdict.counterexample,
+            remarks=verdict.remarks,
+            folded_hints=hints,
+            after_edit=after_edit,
+            footer=footer,
+        )
+    else:
+        body = markup(
+            _VERDICT_HTML,
+            state=_css_class(verdict),
+            passed=verdict.passed,
+            message=with_code(verdict.message),
+            remarks=[remark.html() for remark in verdict.remarks],
+            hints=hints,
+            picture=verdict.picture,
+            footer=footer,
+            guide=guide_html() if verdict.wrong else "",
+        )
+    html = verdict_html(f"{warning_html(unrun_edit)}{body}")
+    return StepCard(html, f"{unrun_edit}\n{verdict.message}".strip(), verdict.counterexample)
+
+
+def _css_class(verdict: StepVerdict) -> str:
+    if verdict.passed:
+        return "holds"
+    return "violated" if verdict.wrong else ""
+
+
+def _hints_html(check: StepCheck, verdict: StepVerdict) -> str:
+    """Return the folded hints, from the one about this mistake to the reference code."""
+    sealed_step = sealed.step(check.name)
+    hints = []
+    if verdict.counterexample is not None and verdict.counterexample.violation.hint:
+        hints.append(ended(verdict.counterexample.violation.hint))
+    if not verdict.passed:
+        hints += sealed_step.hints
+    html = markup(
+        _HINTS_HTML,
+        passed=verdict.passed,
+        hints=[sealed.rendered(hint) for hint in hints],
+        code=_from_first_definition(sealed_step.code, check.writes),
+    )
+    return str(html)
+
+
+def _folded_replay(trace: Trace | None) -> str:
+    """Return a folded replay as HTML, or "" if no moment of the run is marked as worth seeing."""
+    if trace is None or not trace.marks:
+        return ""
+    return f"<details><summary>Watch it</summary>{Replay(trace).fragment()}</details>"
+
+
+def _from_first_definition(code: str, names: Sequence[str]) -> str:
+    """Return a cell's code from the first definition of one of these names onwards."""
+    matches = [re.search(rf"^(class|(async )?def) {name}\b", code, re.MULTILINE) for name in names]
+    start = min((match.start() for match in matches if match), default=0)
+    return code[start:]

@@ -1,0 +1,208 @@
+"""Runs a learner's program in the notebook's process, in a fresh namespace, to get its classes."""
+
+from __future__ import annotations
+
+import sys
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache
+from types import ModuleType
+from typing import Any
+
+from labkit.authoring.labs import load
+from labkit.catalog import CourseError, Lab, cells, current_course
+from labkit.course.program.assembly import Program, assemble
+from labkit.course.program.imports import refuse_unavailable_imports
+from labkit.course.program.kernel import (
+    executed_cells,
+    find_failed_cell,
+    find_outdated_class,
+    is_notebook,
+)
+from labkit.course.program.prerequisites import advice_to_pass, is_available, labs_used_by
+from labkit.course.program.skipped_cells import advice_for_names
+from labkit.engine.data.tracebacks import compile_cell
+from labkit.node import Node, as_node, undefined_node
+
+Find = Callable[[str], type[Node]]  # looks up one of a program's node classes by name
+
+
+def answer(
+    lab: Lab, names: Sequence[str], notebook: dict[str, Any], *, as_graded: bool = False
+) -> tuple[Find, Program]:
+    """Load the learner's answer from a running notebook.
+
+    Outside IPython there are no cells, so the classes are taken as they are and the program is
+    empty.
+
+    Args:
+        lab: The lab.
+        names: The names that the answer must define.
+        notebook: The notebook's globals.
+        as_graded: Whether to build on the reference answers to earlier labs, as the grader does
+            when it marks a defence.
+
+    Returns:
+        A function that looks up the answer's classes, and the program that defines them.
+
+    Raises:
+        CourseError: The answer is incomplete or does not run.
+    """
+    program = _executed_program(lab, names, notebook) if is_notebook(notebook) else Program()
+    if as_graded and (missing_labs := unavailable_labs(program)):
+        raise CourseError(
+            f"A defence in class is marked with the reference solution to {missing_labs[0]}, which "
+            "your copy of the course does not include. Ask your instructor to release it. You "
+            f"can practise with defend({lab.name!r})."
+        )
+
+    if program.cells:
+        find = run_program(program, own_earlier_labs=not as_graded)
+    else:
+        find = _class_finder(notebook)
+    for name in names:
+        find(name)  # raises if the name is missing or is not a node class
+    return find, program
+
+
+def classes(notebook: dict[str, Any], lab: Lab, *, as_graded: bool = False) -> Find:
+    """Load the learner's whole answer to a lab, and return the function that finds its classes."""
+    find, _ = answer(lab, load(lab.name).nodes, notebook, as_graded=as_graded)
+    return find
+
+
+def _executed_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> Program:
+    """Assemble the program for `names` from the cells as the notebook last executed them.
+
+    Raises:
+        CourseError: A cell that the program needs has not run, has failed or has run out of order,
+            or the program changes a given message in a way that is not allowed.
+    """
+    executed = executed_cells(notebook)
+    program, definitions = assemble(lab, names, executed, saved=False)
+    selected_statements = definitions.select(names)
+
+    # A name that is read but defined nowhere may belong to a cell that does not compile.
+    read_names = {name for statement in selected_statements for name in statement.reads}
+    undefined_names = {
+        name for name in read_names if name not in notebook and not definitions.positions_of(name)
+    }
+    bound_names = {name for statement in selected_statements for name in statement.binds} - {"*"}
+    dependencies = sorted((bound_names | undefined_names) - set(names))
+
+    exempt_names = undefined_names.union(program.missing)
+    if problem := find_failed_cell([*names, *dependencies], executed, notebook, exempt_names):
+        raise CourseError(problem)
+    if program.missing:
+        raise CourseError(_explain_missing_name(lab, program, notebook))
+    if advice := advice_for_names(undefined_names, notebook):
+        raise CourseError(advice)
+    if problem := find_outdated_class(selected_statements, definitions):
+        raise CourseError(problem)
+    if program.objections:
+        raise CourseError(program.objections[0])
+    return program
+
+
+def _explain_missing_name(lab: Lab, program: Program, notebook: Mapping[str, Any]) -> str:
+    name = program.missing[0]
+    if name in notebook:
+        return (
+            f"{name} comes from another file or from a trial run, so it is not graded. Define it "
+            "in a cell."
+        )
+
+    subject = name if name[0].islower() else f"class {name}"
+    # The cell may have failed because it needs an earlier lab that the learner has not passed.
+    for earlier_lab in _labs_to_pass_first(lab, program):
+        if advice := advice_to_pass(current_course().lab(earlier_lab)):
+            return f"This notebook has no {subject} yet. {advice}"
+    return f"This notebook has no {subject} yet. Run the cell that defines it, then this one again."
+
+
+def _labs_to_pass_first(lab: Lab, program: Program) -> list[str]:
+    if lab.builds_on and lab.notebook.is_file():
+        continued_lab_name = cells.continued_lab(cells.read(lab.notebook))
+        if continued_lab_name:
+            return [continued_lab_name]
+    return unavailable_labs(program)
+
+
+def run_program(program: Program, *, own_earlier_labs: bool = True) -> Find:
+    """Run a program, and return a function that finds its node classes by name.
+
+    Args:
+        program: The program.
+        own_earlier_labs: Whether `earlier` gives the learner's own code for the labs that they have
+            passed, instead of the reference answers.
+
+    Raises:
+        CourseError: The program raises an exception, or imports something that the grader does not
+            provide. The message cites the learner's line.
+    """
+    refuse_unavailable_imports(program.own)
+    # `earlier` decides by its caller's module name whose code to return.
+    module = ModuleType("passed.__main__" if own_earlier_labs else "submitted.__main__")
+    sys.modules[module.__name__] = module  # the types of message fields are resolved through this
+    namespace = vars(module)
+    namespace["display"] = lambda *_, **__: None
+
+    given: dict[str, Any] = {}
+    for label, source in program.cells:
+        try:
+            exec(compile_cell(label, source), namespace)
+        except CourseError:
+            raise
+        except Exception as error:
+            raise CourseError(_explain_exception(error, program)) from None
+        if label in program.given:
+            given = {name: value for name, value in namespace.items() if name not in program.names}
+
+    placeholders = {name: undefined_node(name) for name in program.missing}
+    # The given names take precedence, so that a program cannot replace the lab's own nodes.
+    return _class_finder(namespace | given | placeholders)
+
+
+def _explain_exception(error: Exception, program: Program) -> str:
+    labels = {label for label, _ in program.cells}
+    location = "Your solution"
+    for frame in traceback.extract_tb(error.__traceback__):
+        if frame.filename in labels:
+            location = f"Line {frame.lineno} of {frame.filename} (`{frame.line}`)"
+
+    if isinstance(error, NameError):
+        advice = (
+            "Check the spelling, and run the cell that defines that name. It must not depend on "
+            "a trial run."
+        )
+    else:
+        advice = "Correct it and run that cell again."
+    return f"{location} raises {type(error).__name__}: {str(error).rstrip('.')}. {advice}"
+
+
+def _class_finder(namespace: Mapping[str, Any]) -> Find:
+    @cache
+    def find(name: str) -> type[Node]:
+        if name not in namespace:
+            raise CourseError(
+                f"This notebook has no class {name} yet. Run the cell that defines it, then this "
+                "one again."
+            )
+        node_class = as_node(name, namespace[name])
+        if not (isinstance(node_class, type) and issubclass(node_class, Node)):
+            raise CourseError(
+                f"{name} is not a subclass of Node. Define it as `class {name}(Node):`."
+            )
+        return node_class
+
+    return find
+
+
+def earlier_labs(program: Program) -> list[str]:
+    """Return the names of the labs from which a program takes classes with `earlier`."""
+    return labs_used_by("\n".join(source for _, source in program.cells))
+
+
+def unavailable_labs(program: Program) -> list[str]:
+    """Return the `earlier_labs` whose reference answers this copy of the course does not have."""
+    return [name for name in earlier_labs(program) if not is_available(current_course().lab(name))]

@@ -1,0 +1,378 @@
+"""Turns a notebook into the program that is judged.
+
+`check`, `submit` and the grader all use `assemble`.
+
+The program is the course's given code, followed by the learner's last definitions of the names that
+the lab needs, and by what these depend on in any cell. Nothing else in the notebook runs. Learners
+may add fields to the given messages; their other changes to given code are not used.
+"""
+
+from __future__ import annotations
+
+import ast
+import json
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import groupby
+from typing import Any
+
+from labkit.catalog import CourseError, Lab, cells
+from labkit.course.program.definitions import (
+    Cell,
+    Definitions,
+    FunctionOrClass,
+    Statement,
+    statements,
+)
+from labkit.course.program.given import given_messages, given_source
+from labkit.tracing import GIVEN_LABEL
+
+FUTURE_IMPORT = "from __future__ import annotations"
+# Matches a gap in a lab's stub that the learner has not filled: in a function, a list or a string.
+PLACEHOLDER = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")
+
+_Definition = FunctionOrClass | ast.Assign
+
+
+@dataclass
+class Program:
+    """The code that is judged.
+
+    Attributes:
+        cells: The label and the source of each cell, in the order in which they run.
+        given: The labels of the cells that are the course's own.
+        names: The names that the lab needs.
+        missing: The names that the lab needs but the notebook does not define.
+        objections: Why the learner's changes to given messages are not allowed.
+        notes: Other things that the learner should know.
+        ambiguous: Whether a cell that was not used may hold the intended answer.
+        compile_errors: The errors of the cells that hold the last definition of a name that the
+            program needs, but do not compile.
+    """
+
+    cells: list[tuple[str, str]] = field(default_factory=list)
+    given: list[str] = field(default_factory=list)
+    names: Sequence[str] = ()
+    missing: list[str] = field(default_factory=list)
+    objections: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    ambiguous: bool = False
+    compile_errors: list[str] = field(default_factory=list)
+
+    @property
+    def own(self) -> list[str]:
+        """The sources of the learner's cells."""
+        return [source for label, source in self.cells if label not in self.given]
+
+
+def assemble(
+    lab: Lab, names: Sequence[str], notebook: Sequence[Cell], *, saved: bool
+) -> tuple[Program, Definitions]:
+    """Assemble the program that defines `names`.
+
+    Args:
+        lab: The lab.
+        names: The names that the learner must define.
+        notebook: The learner's code cells.
+        saved: True if the cells come from a file, and False if they are a kernel's history, in the
+            order of their execution.
+
+    Returns:
+        The program, and the definitions from which it was selected.
+
+    Raises:
+        CourseError: The lab's given code is missing.
+    """
+    source = given_source(lab)
+    given = statements(source)
+    names_in_given = {name for statement in given for name in statement.binds}
+    program = Program(cells=[(GIVEN_LABEL, source)], given=[GIVEN_LABEL], names=names)
+
+    given_code = _GivenCodeFilter(program, given, notebook)
+    if not saved:
+        given_code.ignore_undone_edits()
+    given_code.ignore_redefinitions()
+    extended_messages = given_code.review_messages()
+    ignored = set(given_code.ignored)
+    ignored.update(_imports_that_hide_own_debug(notebook))
+    if saved:
+        ignored.update(_leftover_stubs(notebook))
+
+    definitions = Definitions(notebook, ignored, known=names_in_given)
+    selected = definitions.select([*names, *extended_messages])
+    for cell, kept_statements in groupby(
+        selected, key=lambda statement: definitions.cell_of[statement]
+    ):
+        program.cells.append((cell.label, _source_to_run(cell, set(kept_statements), notebook)))
+    program.missing = [name for name in names if not definitions.positions_of(name)]
+
+    if saved and (notes := list(_unused_candidates(notebook, selected, names, names_in_given))):
+        program.notes += notes
+        program.ambiguous = True
+        used_names = {name for statement in selected for name in statement.reads} - names_in_given
+        program.compile_errors = _compile_errors(notebook, used_names.union(names))
+    return program, definitions
+
+
+def _compile_errors(notebook: Sequence[Cell], names: set[str]) -> list[str]:
+    """Describe each cell that is the last to define one of these names, and does not compile."""
+    errors: list[str] = []
+    remaining_names = set(names)
+    for cell in reversed(notebook):
+        defined_names = {name for name in remaining_names if cell.defines(name)}
+        if cell.error and defined_names:
+            errors.insert(0, f"{cell.label} does not compile: {cell.error}")
+        if not PLACEHOLDER.search(cell.source):  # A copy of the stub replaces nothing.
+            remaining_names -= defined_names
+    return errors
+
+
+def _source_to_run(cell: Cell, kept_statements: set[Statement], notebook: Sequence[Cell]) -> str:
+    source = cell.only(kept_statements)
+    # In IPython a `__future__` import also applies to all later cells.
+    cells_so_far = notebook[: notebook.index(cell) + 1]
+    if any(FUTURE_IMPORT in other.source for other in cells_so_far):
+        return f"{source}\n{FUTURE_IMPORT}"  # `compile_cell` accepts it here.
+    return source
+
+
+class _GivenCodeFilter:
+    """Decides which of the learner's statements give way to the course's own given code.
+
+    The learner's notebook contains the given cells too, but possibly edited or outdated. Whatever
+    the learner should know about that is added to the program's notes and objections.
+
+    Attributes:
+        ignored: The learner's statements that are not used. At first these are the exact copies of
+            given statements.
+    """
+
+    def __init__(self, program: Program, given: Sequence[Statement], notebook: Sequence[Cell]):
+        self._program = program
+        self._given = given
+        self._messages = given_messages(given)
+        self._statements = [statement for cell in notebook for statement in cell.statements]
+
+        self._latest_definitions: dict[
+            str, Statement
+        ] = {}  # the notebook's last definition of each name
+        for statement in self._statements:
+            if statement.replaces:
+                self._latest_definitions |= dict.fromkeys(statement.binds, statement)
+
+        given_trees = {statement.tree for statement in given}
+        self._copies_of_given = {
+            statement for statement in self._statements if statement.tree in given_trees
+        }
+        self.ignored = set(self._copies_of_given)
+
+    def ignore_undone_edits(self) -> None:
+        """Ignore edits of given code that the learner has undone, but that the history retains."""
+        restored_names = {
+            name
+            for name, statement in self._latest_definitions.items()
+            if statement in self._copies_of_given
+        }
+        restored_names -= set(self._program.names)
+        for statement in self._statements:
+            if isinstance(statement.code, FunctionOrClass) and statement.binds <= restored_names:
+                self.ignored.add(statement)
+
+    def ignore_redefinitions(self) -> None:
+        """Ignore other versions of the given functions, constants and classes, except messages."""
+        protected_names = set()
+        for statement in self._given:
+            if isinstance(statement.code, _Definition) and "earlier" not in statement.eager:
+                protected_names |= statement.binds
+        protected_names -= {*self._program.names, *self._messages}
+        edited_names = sorted(name for name in protected_names if self._uses_learners_version(name))
+
+        for statement in self._statements:
+            extends_old_value = statement.binds & statement.eager  # as in `class Log(Log)`
+            if statement.replaces and statement.binds & protected_names and not extends_old_value:
+                self.ignored.add(statement)
+
+        if overridden_names := [
+            name for name in edited_names if not self._uses_learners_version(name)
+        ]:
+            self._program.ambiguous = True
+            self._program.notes.append(
+                f"the lab provides {', '.join(overridden_names)}, so the course's version was "
+                "used. The notebook's version was edited, or is from an older release"
+            )
+
+    def review_messages(self) -> list[str]:
+        """Accept the fields that the learner has added to given messages, and reject other changes.
+
+        Returns:
+            The names of the given messages that must be taken from the notebook.
+        """
+        versions = given_messages([*self._given, *self._statements])
+        is_any_extended = False
+        for name, message in self._messages.items():
+            if not self._uses_learners_version(name):
+                continue
+            is_class = isinstance(self._latest_definitions[name].code, FunctionOrClass)
+            objection = message.objection(versions[name].fields if is_class else ())
+            if objection:
+                self._program.objections.append(objection)
+            if objection or message.fixed:
+                self.ignored |= self._statements_binding({name})
+            else:
+                is_any_extended = True
+        if not is_any_extended:
+            return []
+
+        # An unchanged message may contain an extended one, so its copy must be defined again too.
+        extensible_messages = [
+            name for name, message in self._messages.items() if not message.fixed
+        ]
+        self.ignored -= self._statements_binding(set(extensible_messages)) & self._copies_of_given
+        return extensible_messages
+
+    def _uses_learners_version(self, name: str) -> bool:
+        return (
+            name in self._latest_definitions and self._latest_definitions[name] not in self.ignored
+        )
+
+    def _statements_binding(self, names: set[str]) -> set[Statement]:
+        return {statement for statement in self._statements if statement.binds & names}
+
+
+def _leftover_stubs(notebook: Sequence[Cell]) -> Iterator[Statement]:
+    """Yield the definitions that have more untouched gaps than an earlier one of the same name.
+
+    Such a definition is not the learner's latest work but, for example, a backup of the stub.
+    """
+    fewest_gaps: dict[str, int] = {}
+    for cell in notebook:
+        for statement in cell.statements:
+            if not statement.replaces:
+                continue
+            gap_count = len(PLACEHOLDER.findall(statement.text))
+            redefined_names = statement.binds - statement.eager
+            if any(gap_count > fewest_gaps.get(name, gap_count) for name in redefined_names):
+                yield statement
+            else:
+                fewest_gaps |= dict.fromkeys(statement.binds, gap_count)
+
+
+def _imports_that_hide_own_debug(notebook: Sequence[Cell]) -> list[Statement]:
+    """Return the imports of labkit's `debug`, if the learner uses that name for something else.
+
+    It is a common name for a helper or a flag, and the cell that checks the lab imports it later.
+    """
+    imports = []
+    has_own_debug = False
+    for cell in notebook:
+        for statement in cell.statements:
+            if "debug" not in statement.binds:
+                continue
+            code = statement.code
+            if isinstance(code, ast.ImportFrom) and code.module == "labkit.course":
+                imports.append(statement)
+            else:
+                has_own_debug = True
+    return imports if has_own_debug else []
+
+
+def _unused_candidates(
+    notebook: Sequence[Cell], selected: list[Statement], names: Sequence[str], given: set[str]
+) -> Iterator[str]:
+    """Yield a note for each cell that seems to hold a part of the answer but was not used."""
+    relevant_names = set(names)
+    chosen_definitions: dict[
+        str, Statement
+    ] = {}  # the selected definition of each of the learner's names
+    for statement in selected:
+        relevant_names |= statement.binds | statement.reads
+        if isinstance(statement.code, _Definition):
+            chosen_definitions |= dict.fromkeys(statement.binds - given, statement)
+
+    for cell in notebook:
+        if cell.error and any(cell.defines(name) for name in relevant_names):
+            yield f"{cell.label} does not compile and was not used: {cell.error}"
+        for statement in cell.statements:
+            is_unused = isinstance(statement.code, _Definition) and statement not in selected
+            if not is_unused or PLACEHOLDER.search(statement.text):
+                continue
+            for name in statement.binds & chosen_definitions.keys():
+                if statement.tree != chosen_definitions[name].tree:
+                    yield f"{name} is defined more than once; the one in {cell.label} was not used"
+
+
+# --- Saved notebooks
+
+
+def read_notebook(data: bytes) -> dict[str, Any]:
+    """Parse a notebook file leniently, into JSON data whose `cells` are all dictionaries.
+
+    Raises:
+        CourseError: The data is not a notebook.
+    """
+    text = data.decode(json.detect_encoding(data), errors="replace")
+    try:
+        notebook = json.loads(text, strict=False)
+    except (ValueError, RecursionError):
+        raise CourseError(f"the file {_why_not_json(text)}") from None
+    if not isinstance(notebook, dict) or not isinstance(notebook.get("cells"), list):
+        raise CourseError("the file is not a notebook in Jupyter's format 4")
+    return notebook | {"cells": [cell for cell in notebook["cells"] if isinstance(cell, dict)]}
+
+
+def _why_not_json(text: str) -> str:
+    text = text.lstrip()
+    if not text:
+        return "is empty"
+    if text.startswith("{"):
+        return "is corrupt or truncated"
+    if text.startswith("<"):
+        return "is a web page, not a notebook"
+    return "is not a notebook"
+
+
+def lab_of(notebook: dict[str, Any]) -> str:
+    """Return the name of the lab that a notebook is for, or "" if it does not say.
+
+    The name comes from the notebook's metadata, or else from its call of `check` or `submit`. A
+    student controls both, so it is limited to 100 characters.
+    """
+    match notebook:
+        case {"metadata": {"labkit": {"exercise": str(name)}}}:
+            return name[:100]
+    text = "\n".join(cells.source_of(cell) for cell in notebook["cells"])
+    call = re.search(r"""^(?:check|submit)\(\s*["']([a-z0-9-]{1,100})["']""", text, re.MULTILINE)
+    return call[1] if call else ""
+
+
+def python_of(notebook: dict[str, Any]) -> str:
+    """Return the version of Python that last ran a notebook, such as "3.12", or "" if unknown."""
+    match notebook:
+        case {"metadata": {"language_info": {"version": str(version)}}}:
+            if release := re.match(r"[0-9]\.[0-9]{1,2}", version):
+                return release[0]
+    return ""
+
+
+def saved_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> Program:
+    """Assemble the program in a saved notebook.
+
+    A solution cell counts even if it has been turned into a Markdown or raw cell.
+    """
+    code_cells = []
+    notes = []
+    for cell_number, cell in enumerate(notebook["cells"], 1):
+        is_code = cell.get("cell_type") == "code"
+        if not is_code and cells.role(cell) != "solution":
+            continue
+        # JSON can hold lone surrogates, which Python cannot compile.
+        text = cells.source_of(cell).encode(errors="replace").decode()
+        parsed_cell = Cell.parse(f"cell {cell_number}", text)
+        code_cells.append(parsed_cell)
+        if not is_code and any(parsed_cell.defines(name) for name in names):
+            notes.append(f"{parsed_cell.label} is a Markdown or raw cell, and was read as code")
+
+    program, _ = assemble(lab, names, code_cells, saved=True)
+    program.notes += notes
+    return program

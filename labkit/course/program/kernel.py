@@ -1,0 +1,152 @@
+"""Reads what a running notebook has executed, and detects cells that failed or ran out of order."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import linecache
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
+from functools import lru_cache
+from typing import Any
+
+from labkit.course.program.definitions import Cell, Definitions, FunctionOrClass, Statement
+from labkit.engine.data import handlers
+
+# The global variable in which IPython keeps the source of every cell that it has executed.
+INPUT_HISTORY = "_ih"
+
+# Every check reads the whole history again, so each cell is parsed only once. This also gives a
+# cell the same identity each time.
+_parse_cell = lru_cache(maxsize=4096)(Cell.parse)
+
+
+def is_notebook(namespace: Container[str]) -> bool:
+    """Return whether these are the globals of an IPython session."""
+    return INPUT_HISTORY in namespace
+
+
+def executed_cells(notebook: Mapping[str, Any]) -> list[Cell]:
+    """Return the cells that a notebook with these globals has executed, in that order."""
+    history = notebook.get(INPUT_HISTORY, ())
+    return [
+        _parse_cell(f"In [{number}]", text) for number, text in enumerate(history) if text.strip()
+    ]
+
+
+def defining_cell(name: str, executed: Sequence[Cell]) -> Cell | None:
+    """Return the last of these cells that defines a name, if there is one."""
+    for cell in reversed(executed):
+        if cell.defines(name):
+            return cell
+    return None
+
+
+def find_failed_cell(
+    names: Iterable[str],
+    executed: Sequence[Cell],
+    notebook: Mapping[str, Any],
+    exempt: Collection[str] = (),
+) -> str:
+    """Detect that the latest cell for a name did not compile, or stopped before defining the name.
+
+    Args:
+        names: The names to check.
+        executed: The notebook's executed cells.
+        notebook: The notebook's globals.
+        exempt: The names whose cells only need to compile.
+
+    Returns:
+        A message for the learner, or "" if no such cell has failed.
+    """
+    for name in names:
+        cell = defining_cell(name, executed)
+        if cell is None:
+            continue
+        if cell.error:
+            return (
+                f"The cell that defines {name} does not compile: {cell.error}. Correct it and run "
+                "it again."
+            )
+
+        definition = [statement for statement in cell.statements if name in statement.binds][-1]
+        if name in exempt or not isinstance(definition.code, FunctionOrClass):
+            continue
+        if name not in notebook or _is_stale(notebook[name], definition.code.name, definition.text):
+            return (
+                f"The cell that defines {name} raised an error before that definition was "
+                f"complete (line {definition.code.lineno}). Read the error below that cell, "
+                "correct it and run it again."
+            )
+    return ""
+
+
+def _is_stale(value: Any, name: str, definition: str) -> bool:
+    """Return whether a class or function in the kernel was compiled from some other definition.
+
+    The value's functions lead to the cell that they were compiled from. Without any functions the
+    source is unknown, and the value is assumed to be current.
+    """
+    members = vars(value).values() if isinstance(value, type) else [value]
+    codes = [inspect.unwrap(member).__code__ for member in members if inspect.isfunction(member)]
+    filenames = {code.co_filename for code in codes if code.co_qualname.partition(".")[0] == name}
+    sources = ["".join(linecache.getlines(filename)) for filename in filenames]
+    return any(sources) and not any(definition.strip() in source for source in sources)
+
+
+def find_outdated_class(selected: Sequence[Statement], definitions: Definitions) -> str:
+    """Detect that a selected class was built from something that has been redefined since.
+
+    Returns:
+        A message for the learner, or "" if there is no such class.
+    """
+    position = {statement: index for index, statement in enumerate(definitions.cell_of)}
+    for statement in selected:
+        if not isinstance(statement.code, ast.ClassDef):
+            continue
+        earlier_statements = [other for other in selected if position[other] < position[statement]]
+        for name in sorted(statement.eager - statement.binds):
+            used_definitions = [other for other in earlier_statements if name in other.binds]
+            latest_definition = definitions.last(name)
+            if (
+                not used_definitions
+                or latest_definition is None
+                or position[latest_definition] <= position[statement]
+            ):
+                continue
+            # A definition such as `class Raft(Raft)` extends the old value on purpose.
+            extends_old_value = name in latest_definition.eager
+            if not extends_old_value and latest_definition.tree != used_definitions[-1].tree:
+                return _ask_to_rerun(statement.code, name)
+    return ""
+
+
+def find_replaced_dependency(definition: Statement, notebook: Mapping[str, Any]) -> str:
+    """Detect that a class in the kernel uses an old version of a base class or a message class.
+
+    Returns:
+        A message for the learner, or "" if the statement defines no such class.
+    """
+    if not isinstance(definition.code, FunctionOrClass):
+        return ""
+    cls = notebook.get(definition.code.name)
+    if not isinstance(cls, type):
+        return ""
+
+    for used_class in (*cls.__mro__[1:], *handlers.own(cls)):
+        current_class = notebook.get(used_class.__name__, used_class)
+        is_from_notebook = used_class.__module__ == cls.__module__
+        if (
+            is_from_notebook
+            and isinstance(current_class, type)
+            and not issubclass(current_class, used_class)
+        ):
+            return _ask_to_rerun(definition.code, used_class.__name__)
+    return ""
+
+
+def _ask_to_rerun(outdated_definition: FunctionOrClass, redefined_name: str) -> str:
+    return (
+        f"The cell that defines {redefined_name} has been rerun since you defined "
+        f"{outdated_definition.name} (line {outdated_definition.lineno}), which still uses the old "
+        f"{redefined_name}. Run your cell again."
+    )

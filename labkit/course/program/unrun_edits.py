@@ -1,0 +1,120 @@
+"""Detects that the learner has edited and saved a cell, but has not run it.
+
+A saved cell that differs from the executed one may be newer, or it may be older because the last
+edit is not saved yet. It is certainly newer if the file was written after the cell ran. IPython
+does not record when a cell ran, so this module does.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from labkit.catalog import CourseError, cells
+from labkit.course.files import sealed
+from labkit.course.program.assembly import read_notebook
+from labkit.course.program.definitions import Cell, Definitions, Import, Statement
+from labkit.course.program.kernel import INPUT_HISTORY, executed_cells, is_notebook
+
+# The notebook's global variable that maps each executed cell's label to a time by which it had run.
+RUN_TIMES_VARIABLE = "_labkit_run_times"
+
+
+def record_run_times(notebook: dict[str, Any]) -> None:
+    """Note from now on when each cell has run. Those that have run already get the present time."""
+    if RUN_TIMES_VARIABLE in notebook or not is_notebook(notebook):
+        return
+    run_times: dict[str, float] = {}
+    notebook[RUN_TIMES_VARIABLE] = run_times
+
+    def note_new_cells(_: object = None) -> None:
+        for number in range(len(run_times), len(notebook.get(INPUT_HISTORY, ()))):
+            run_times[f"In [{number}]"] = time.time()
+
+    note_new_cells()
+    if "get_ipython" in notebook:
+        notebook["get_ipython"]().events.register("post_run_cell", note_new_cells)
+
+
+def open_notebook_path(notebook: Mapping[str, Any], default: Path) -> Path:
+    """Return the running notebook's file as Jupyter or VS Code reports it, or else the default."""
+    return reported_notebook_path(notebook) or default
+
+
+def reported_notebook_path(notebook: Mapping[str, Any]) -> Path | None:
+    """Return the running notebook's file, if Jupyter or VS Code reports it."""
+    reported_path = Path(
+        notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", "")
+    )
+    # Some servers report a path relative to their root, but a kernel starts in the notebook's
+    # folder. Then only the bare file name leads to the file.
+    for path in (reported_path, Path(reported_path.name)):
+        if path.suffix == ".ipynb" and path.is_file():
+            return path.resolve()
+    return None
+
+
+def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file: Path) -> str:
+    """Detect a saved edit to the code that some names depend on, which the kernel has not run.
+
+    Args:
+        names: The names that are about to be judged.
+        notebook: The notebook's globals.
+        default_file: The notebook's file, if the host does not report it.
+
+    Returns:
+        A warning for the learner, or "" if there is no such edit.
+    """
+    record_run_times(notebook)
+    run_times = notebook.get(RUN_TIMES_VARIABLE, {})
+    file = open_notebook_path(notebook, default_file)
+    try:
+        saved_at = file.stat().st_mtime
+        older_cells = {label for label, run_at in run_times.items() if run_at < saved_at}
+        if not older_cells:
+            return ""
+        saved_cells = code_cells(file)
+    except (OSError, CourseError):
+        return ""  # The file is only consulted to help, so it need not exist.
+
+    definitions = Definitions(executed_cells(notebook))
+    for statement in definitions.select(names):
+        label = definitions.cell_of[statement].label
+        if label in older_cells and (name := _edited_name(statement, saved_cells)):
+            return (
+                f"You have edited `{name}` since its cell last ran, as {label}. This result is for "
+                "the old code. Run that cell, then this one again."
+            )
+    return ""
+
+
+def code_cells(file: Path) -> list[Cell]:
+    """Return the code cells of a saved notebook. That of a prediction includes its sealed code.
+
+    Raises:
+        OSError: The file cannot be read.
+        CourseError: It is not a notebook.
+    """
+    return [Cell.parse("", sealed.with_sealed_code(source)) for source in code_sources(file)]
+
+
+def code_sources(file: Path) -> list[str]:
+    """Return the texts of a saved notebook's code cells. This raises like `code_cells`."""
+    saved_cells = read_notebook(file.read_bytes())["cells"]
+    return [cells.source_of(cell) for cell in saved_cells if cell.get("cell_type") == "code"]
+
+
+def _edited_name(executed: Statement, saved_cells: Sequence[Cell]) -> str:
+    """Return a name that the saved cells define, but never as this statement does, or else ""."""
+    if isinstance(executed.code, Import):
+        return ""  # Notebooks import a name again wherever they need it, in varying company.
+    executed_tree = executed.tree
+    for name in sorted(executed.binds):
+        defining_cells = [cell for cell in saved_cells if cell.defines(name)]
+        saved_trees = {statement.tree for cell in defining_cells for statement in cell.statements}
+        if defining_cells and executed_tree not in saved_trees:
+            return name
+    return ""

@@ -1,0 +1,140 @@
+"""Searches the model answers of a unit for violations of the guarantees that it claims."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cache
+from typing import Any
+
+from labkit.authoring.exercise import builder
+from labkit.authoring.parts import Adversary, Part
+from labkit.authoring.soak import SoakResult, simulate
+from labkit.authoring.step_check import StepCheck
+from labkit.catalog import CourseError, Unit, cells, import_file
+from labkit.catalog.importer import guarantees_module, make_course_importable
+from labkit.course.program.definitions import Cell, Definitions, FunctionOrClass, Import
+
+# A function gets `find`, and raises AssertionError if the guarantee does not hold, as in a step.
+Guarantee = Part | Callable[[Callable[[str], Any]], object]
+
+
+def solved_names(unit: Unit, *, step: str = "", also: Iterable[str] = ()) -> dict[str, Any]:
+    """Execute the definitions of a unit's solved notebook, but none of its experiments.
+
+    Args:
+        unit: A unit of the current course.
+        step: Stop at the cell that checks this step, since later cells may redefine a name.
+        also: Variables to compute, besides the imports, classes, functions and capitalised names.
+
+    Returns:
+        The notebook's globals.
+    """
+    make_course_importable()
+    definitions = Definitions(list(_code_cells(unit, step)))
+    wanted_names = set(also)
+    for statement in definitions.cell_of:
+        is_definition = isinstance(statement.code, FunctionOrClass | Import)
+        wanted_names.update(name for name in statement.binds if is_definition or name[0].isupper())
+
+    selected_statements = set(definitions.select(wanted_names))
+    names: dict[str, Any] = {"__name__": "__main__"}
+    for cell in dict.fromkeys(definitions.cell_of.values()):
+        exec(compile(cell.only(selected_statements), cell.label, "exec", dont_inherit=True), names)
+    return names
+
+
+def _code_cells(unit: Unit, last_step: str) -> Iterator[Cell]:
+    for cell in cells.read(unit.solved).cells:
+        if cell.cell_type != "code":
+            continue
+        if last_step and cells.first_argument(cell.source, "step") == last_step:
+            return
+        yield _parse(f"{unit.solved.name}, cell {cell.id}", cell.source)
+
+
+_parse = cache(Cell.parse)
+
+
+def steps_of(unit: Unit) -> Sequence[StepCheck]:
+    """Return the checks of a unit's steps."""
+    if not (unit.folder / "steps.py").is_file():
+        return ()
+    return getattr(import_file(unit, "steps"), "STEPS", ())
+
+
+def search_steps(unit: Unit, seeds: range, depth: float) -> Iterator[SoakResult]:
+    """Search the model answer to each step that a `Part` judges. See `search_guarantees`."""
+    for check in steps_of(unit):
+        if isinstance(check.judged, Part):
+            names = solved_names(unit, step=check.name, also=check.writes)
+            build = builder(names.__getitem__, check.writes[0])
+            outcome = simulate(check.judged, build, seeds, depth)
+            yield outcome._replace(part=f"step “{check.name}”")
+
+
+def search_guarantees(
+    unit: Unit, names: Mapping[str, Any], seeds: range, depth: float
+) -> Iterator[SoakResult]:
+    """Search each of a unit's `GUARANTEES`, and yield its outcome.
+
+    Args:
+        unit: A unit of the current course.
+        names: The notebook's globals.
+        seeds: The seeds for each scripted part. An adversary starts at the same first seed.
+        depth: An adversary makes this many times its `runs`.
+
+    Raises:
+        CourseError: The guarantees cannot be loaded, or one does not name its classes.
+    """
+    if not unit.guarantees.is_file():
+        return
+    module = guarantees_module(unit)
+    guarantees: Sequence[Guarantee] = getattr(module, "GUARANTEES", ())
+    if not guarantees:
+        raise CourseError(f"{unit.guarantees} lists no GUARANTEES. Add some, or delete the file.")
+
+    # The file may define nodes that only the search needs, such as a client.
+    find = {**vars(module), **names}.__getitem__
+    for guarantee in guarantees:
+        if isinstance(guarantee, Part):
+            classes = _class_names(unit, guarantee)
+            outcome = simulate(guarantee, builder(find, classes[0]), seeds, depth)
+            yield outcome._replace(part=f"{guarantee.name} ({', '.join(classes)})")
+        else:
+            yield _call(guarantee, find, seeds.start)
+
+
+def _class_names(unit: Unit, part: Part) -> list[str]:
+    layouts = part.model.clusters if isinstance(part, Adversary) else (part.roles,)
+    names: list[str] = []
+    for layout in layouts:
+        if not isinstance(layout, Mapping):
+            raise CourseError(
+                f"{unit.guarantees}: the part {part.name!r} does not say which classes it runs. "
+                'Give its roles or its model\'s clusters as mappings, such as {"n1": "Server"}.'
+            )
+        names += layout.values()
+    return list(dict.fromkeys(names))
+
+
+def _call(guarantee: Callable[..., object], find: Callable[[str], Any], seed: int) -> SoakResult:
+    failures = {}
+    try:
+        guarantee(find)
+    except AssertionError as error:
+        failures[seed] = str(error)
+    return SoakResult(part=guarantee.__name__, runs=1, failures=failures)
+
+
+def audit_unit(unit: Unit, seeds: range, depth: float) -> Iterator[tuple[str, bool]]:
+    """Search a unit's steps and guarantees. The arguments are as in `search_guarantees`.
+
+    Yields:
+        The lines of a report as they become known, each paired with whether it is good news.
+    """
+    subject = f"unit {unit.name}"
+    for outcome in search_steps(unit, seeds, depth):
+        yield from outcome.report(subject)
+    if unit.guarantees.is_file():
+        for outcome in search_guarantees(unit, solved_names(unit), seeds, depth):
+            yield from outcome.report(subject)

@@ -1,0 +1,322 @@
+"""Builds the students' copy of a course: notebooks, checks, and only the released answers."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import labkit
+from labkit.catalog import Course, CourseError, Lab, Unit, cells
+from labkit.catalog.course import HIDDEN_SOLUTIONS, public_files, source_files
+from labkit.catalog.stock import PACKAGED
+from labkit.course.files.generated import Changes, Files, refuse, update
+from labkit.course.files.manifest import (
+    MANIFEST,
+    Manifest,
+    decode_manifest,
+    notebook_paths,
+    read_manifest,
+    with_manifest,
+)
+from labkit.course.files.symlinks import refuse_links, refuse_links_in
+from labkit.course.files.versions import lab_version
+from labkit.course.notebook import progress
+from labkit.course.publish.release import (
+    FOLDERS,
+    check_releasable,
+    generated_files,
+    released_answer,
+    start_notebook,
+)
+from labkit.course.publish.text import CourseText, is_due
+from labkit.course.publish.verification import verify
+from labkit.course.updates import pack, unpack
+from labkit.course.updates.state import STATE
+from labkit.course.updates.validation import validate
+
+KEY = "course.key"  # the file, beside course.toml, from which the secret seeds are derived
+# `include` in course.toml must not name these folders, which hold answers or learners' work.
+PRIVATE = (*FOLDERS, HIDDEN_SOLUTIONS, progress.FOLDER)
+
+
+def build(
+    course: Course,
+    *,
+    week: int | None = None,
+    self_study: bool = False,
+    hide_answers: bool = False,
+    previous: Manifest | None = None,
+) -> Files:
+    """Return the files of a handout of the current course, including its manifest.
+
+    Args:
+        course: The current course.
+        week: Leave out the units and labs of later weeks.
+        self_study: Include every answer that a later lab builds on, even if it is not released.
+        hide_answers: Put the labs' answers into a hidden folder.
+        previous: The manifest of the last release, whose date is kept if nothing has changed.
+
+    Raises:
+        CourseError: A solved notebook is unusable, or a secret would be revealed.
+    """
+    files = _read_public_files(course, [course.file, *included_files(course)])
+    files |= _with_references(course, files, week)
+    for owner in course.entries:
+        if is_due(owner, week):
+            files |= _files_of(course, owner, week)
+    files |= start_notebook(course, files)
+
+    answers = _labs_with_answers(course, week, self_study)
+    answer_folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
+    for lab in answers:
+        _refuse_revealing_answer(course, lab, answers)
+        exercise = files[lab.notebook.relative_to(course.root).as_posix()]
+        answer_name = f"{answer_folder}/{lab.folder.name}/{lab.notebook.name}"
+        files[answer_name] = released_answer(lab, exercise)
+    refuse_key(course, files)
+
+    due_labs = [lab for lab in course.labs if is_due(lab, week)]
+    description = Manifest(
+        title=course.title,
+        labkit=labkit.__version__,
+        week=week,
+        labs={lab.name: lab_version(course, lab, files) for lab in due_labs},
+        notebooks=notebook_paths(entry for entry in course.entries if is_due(entry, week)),
+    )
+    return with_manifest(files, description, previous)
+
+
+def write(
+    course: Course,
+    target: Path,
+    *,
+    week: int | None = None,
+    self_study: bool = False,
+    hide_answers: bool = False,
+    dry_run: bool = False,
+) -> Changes:
+    """Build a handout of the current course, verify it, and write or update it.
+
+    Args:
+        course: The current course.
+        target: The handout's folder, or a file whose name ends in `.zip`.
+        week: Leave out the units and labs of later weeks.
+        self_study: Include every answer that a later lab builds on, even if it is not released.
+        hide_answers: Put the labs' answers into a hidden folder.
+        dry_run: Only report the changes, without making them.
+
+    Raises:
+        CourseError: The handout would be broken or reveal a secret, a generated file was edited,
+            or `target` holds other files. Nothing has been written then.
+    """
+    check_target(course, target)
+    check_releasable(course)
+    previous = _read_zip_manifest(target) if _is_zip(target) else read_manifest(target)
+
+    files = build(
+        course,
+        week=week,
+        self_study=self_study,
+        hide_answers=hide_answers,
+        previous=previous,
+    )
+    validate(files)  # as each student's `labkit start` will
+    if _is_zip(target):
+        verify(files)
+        return _update_zip(target, files, previous, dry_run=dry_run)
+
+    changes = update(target, files, MANIFEST, dry_run=True)
+    _refuse_stray_answers(target, {*files, *changes.removed})
+    verify(files)
+    if not dry_run:
+        update(target, files, MANIFEST)
+    return changes
+
+
+def _is_zip(target: Path) -> bool:
+    return target.suffix.lower() == ".zip" and not target.is_dir()
+
+
+def _read_zip_manifest(target: Path) -> Manifest | None:
+    """Return the manifest of an earlier zip, and refuse to replace any other file."""
+    refuse_links_in(target.parent, [target.name])
+    if not target.exists():
+        return None
+    try:
+        return decode_manifest(unpack(target.read_bytes())[MANIFEST])
+    except CourseError:
+        raise CourseError(
+            f"{target} exists and is not an intact handout. Delete it, or choose another name."
+        ) from None
+
+
+def _update_zip(target: Path, files: Files, previous: Manifest | None, *, dry_run: bool) -> Changes:
+    manifest = decode_manifest(files[MANIFEST])
+    if manifest == previous:
+        return Changes(written=[], removed=[])
+    if not dry_run:
+        target.parent.mkdir(parents=True, exist_ok=True)
+        # Students may be downloading the zip, so it is replaced in one step.
+        with tempfile.TemporaryDirectory(dir=target.parent, prefix=".labkit-drafts-") as drafts:
+            draft = Path(drafts, target.name)
+            draft.write_bytes(pack(files))
+            draft.replace(target)
+
+    old_digests = previous.files if previous else {}
+    written = [path for path, digest in manifest.files.items() if old_digests.get(path) != digest]
+    return Changes(written=[*written, MANIFEST], removed=sorted(old_digests.keys() - files.keys()))
+
+
+def _refuse_stray_answers(target: Path, known_names: set[str]) -> None:
+    refuse_links_in(target, ["solutions"])
+    stray_files = [
+        str(path)
+        for path in source_files(target / "solutions")
+        if path.relative_to(target).as_posix() not in known_names
+    ]
+    refuse("the handout holds files that may give an answer away. Remove them", stray_files)
+
+
+def warnings(course: Course, *, week: int | None = None, self_study: bool = False) -> Iterator[str]:
+    """Yield a warning for each lab in the handout that builds on an unreleased answer."""
+    answers = _labs_with_answers(course, week, self_study)
+    for lab in course.labs:
+        unreleased_labs = [
+            earlier_lab.name
+            for earlier_lab in course.prerequisites(lab)
+            if earlier_lab not in answers
+        ]
+        if unreleased_labs and is_due(lab, week):
+            yield (
+                f"{lab.name} builds on unreleased solutions ({', '.join(unreleased_labs)}). "
+                "Students must pass those labs first, and grading uses your version of them, "
+                "which they cannot test against. To release a solution, set `released = true` in "
+                "course.toml."
+            )
+
+
+def included_files(course: Course) -> list[Path]:
+    """List the files that `include` in `course.toml` names.
+
+    Raises:
+        CourseError: An entry is missing or unsafe.
+    """
+    files: list[Path] = []
+    for entry in course.include:
+        if not _is_safe_to_include(Path(entry)):
+            raise CourseError(
+                f"{course.file}: `include` cannot name {entry!r}. List only paths inside the "
+                f"course's folder and outside {', '.join(PRIVATE)}."
+            )
+        refuse_links_in(course.root, [entry])
+        path = course.root / entry
+        if not path.exists():
+            raise CourseError(
+                f"{course.file}: `include` names {entry!r}, which does not exist. Remove that "
+                "entry."
+            )
+        files += source_files(path) if path.is_dir() else [path]
+    return files
+
+
+def _is_safe_to_include(entry: Path) -> bool:
+    is_whole_course = not entry.parts
+    if is_whole_course or entry.is_absolute() or ".." in entry.parts:
+        return False
+    return entry.parts[0] not in PRIVATE
+
+
+def refuse_key(course: Course, files: Files) -> None:
+    """Raise `CourseError` if a file that is about to be copied is or contains the course's key."""
+    path = course.root / KEY
+    key = path.read_bytes().strip() if path.is_file() else b""
+    for name, content in files.items():
+        if Path(name).name.lower() == KEY or (key and key in content):
+            raise CourseError(
+                f"{course.root / name} would be copied, but it contains the course's key, which "
+                "must stay secret. Move it elsewhere, or remove it from `include` in course.toml."
+            )
+
+
+def _with_references(course: Course, files: Files, week: int | None) -> Files:
+    """Return the Markdown files among `files`, with their links to units and labs filled in."""
+    text = CourseText(course, week)
+    pages = {}
+    for name, content in files.items():
+        if name.endswith(".md"):
+            folder = (course.root / name).parent
+            markdown = text.with_links(content.decode(errors="surrogateescape"), folder, folder)
+            pages[name] = markdown.encode(errors="surrogateescape")
+    return pages
+
+
+def _labs_with_answers(course: Course, week: int | None, self_study: bool) -> list[Lab]:
+    """List the labs whose solved notebooks belong in the handout."""
+    due_labs = [lab for lab in course.labs if is_due(lab, week)]
+    prerequisite_names = {name for lab in due_labs for name in lab.builds_on}
+    return [
+        lab for lab in due_labs if lab.released or (self_study and lab.name in prerequisite_names)
+    ]
+
+
+def _files_of(course: Course, owner: Unit | Lab, week: int | None) -> Files:
+    """Return the files that students get for one unit or lab."""
+    paths = public_files(owner)
+    if isinstance(owner, Unit) and owner.released and owner.answers.is_file():
+        paths.append(owner.answers)
+    files = _read_public_files(course, paths)
+    files |= _with_references(course, files, week)
+    if course.root == PACKAGED and week is None:  # the whole course in a wheel is released already
+        return files | _read_public_files(course, [owner.notebook])
+    return files | generated_files(course, owner, week)
+
+
+def _read_public_files(course: Course, paths: list[Path]) -> Files:
+    """Read files for the handout, and raise `CourseError` for one that holds a solution."""
+    refuse_links(course.root, paths)
+    files: Files = {}
+    for path in paths:
+        content = path.read_bytes()
+        if path.suffix in (".py", ".ipynb") and cells.BEGIN.encode() in content:
+            raise CourseError(
+                f"{path} would be handed out, but it contains a solution. Keep it in solutions/ "
+                "only."
+            )
+        files[path.relative_to(course.root).as_posix()] = content
+    return files
+
+
+def _refuse_revealing_answer(course: Course, lab: Lab, answers: list[Lab]) -> None:
+    """Raise `CourseError` if a lab's answer contains an earlier answer that is not handed out."""
+    if all(earlier_lab in answers for earlier_lab in course.prerequisites(lab)):
+        return
+    earlier_lab = cells.continued_lab(cells.read(lab.solved))
+    if earlier_lab and course.lab(earlier_lab) not in answers:
+        raise CourseError(
+            f"{course.file}: the solution to {lab.name} builds on the solution to {earlier_lab}, "
+            "and reveals it. Release both or neither."
+        )
+
+
+def check_target(course: Course, target: Path) -> None:
+    """Raise `CourseError` unless `target` lies apart, and is a zip, a handout or empty."""
+    target = target.resolve()
+    own_folders = [course.root / name for name in (*FOLDERS, *course.include)]
+    is_inside_course = any(target.is_relative_to(folder) for folder in own_folders)
+    if is_inside_course or course.root.is_relative_to(target):
+        raise CourseError(
+            f"{target} overlaps with the course's own files. Choose a separate folder for the "
+            "handout."
+        )
+
+    if (target / STATE).exists():
+        raise CourseError(
+            f"{target} is a student's folder, which `labkit start` updates. Choose another folder "
+            "for the handout."
+        )
+    if _is_zip(target) or not target.exists() or (target / MANIFEST).exists():
+        return
+    is_empty = target.is_dir() and all(path.name.startswith(".") for path in target.iterdir())
+    if not is_empty:
+        raise CourseError(f"{target} exists and is not a handout. Choose a new or empty folder.")

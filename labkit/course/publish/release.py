@@ -1,0 +1,218 @@
+"""Generates what learners get from the solved notebooks in `solutions/`.
+
+A lab yields its notebook and `given.py`, the code of its given cells. A unit yields its notebook
+and `sealed.json`: the explanations, hints and code that learners see only after trying for
+themselves.
+"""
+
+import ast
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+from labkit.authoring.labs import load
+from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
+from labkit.course.files.dependencies import order_problems
+from labkit.course.files.generated import (
+    RELEASE_MANIFEST,
+    Changes,
+    Files,
+    is_untouched,
+    refuse,
+    update,
+)
+from labkit.course.files.symlinks import refuse_links_in
+from labkit.course.notebook.overview import course_map
+from labkit.course.notebook.steps import find_step
+from labkit.course.program.imports import GRADED_MODULES, imported_modules
+from labkit.course.program.prerequisites import labs_used_by
+from labkit.course.publish.text import START, CourseText, moved
+from labkit.course.publish.walkthrough import for_learners
+from labkit.engine.data.course_modules import is_provided_module
+
+FOLDERS = ("solutions", "exercises", "notebooks")
+
+
+def release(course: Course, dry_run: bool = False) -> Changes:
+    """Update the generated files of the current course in place.
+
+    Raises:
+        CourseError: A solved notebook is unusable, something comes before its prerequisite, or a
+            generated file was edited.
+    """
+    check_sources(course)
+
+    # A lab's checks may import its given code, so that must be current before they are loaded.
+    files: Files = {}
+    for lab in course.labs:
+        files |= _as_files(course, _given_file(lab))
+    given_changes = update(course.root, files, RELEASE_MANIFEST, prune=False, dry_run=dry_run)
+
+    for owner in course.entries:
+        files |= generated_files(course, owner)
+    files |= start_notebook(course, files)
+    changes = update(course.root, files, RELEASE_MANIFEST, dry_run=dry_run)
+    return changes._replace(written=sorted({*given_changes.written, *changes.written}))
+
+
+def check_releasable(course: Course) -> None:
+    """Raise `CourseError` as `check_sources` does, or if a generated file was edited."""
+    check_sources(course)
+    if not is_untouched(course.root, RELEASE_MANIFEST):
+        release(course, dry_run=True)  # tells an edited notebook from one that was only run
+
+
+def check_sources(course: Course) -> None:
+    """Raise `CourseError` if the course has a symbolic link, or its order is impossible."""
+    refuse_links_in(course.root, [course.file.name, *FOLDERS])
+    refuse(f"{course.file} cannot be taught as it is listed", list(order_problems(course)))
+
+
+def start_notebook(course: Course, files: Files) -> Files:
+    """Generate the notebook that shows the map of the course, unless a unit has its file name.
+
+    Its saved output is the map of the notebooks among `files`, without any progress.
+    """
+    if any(unit.notebook == course.root / START for unit in course.units):
+        return {}
+    template = (Path(__file__).parents[1] / "template" / "start.ipynb").read_text("utf-8")
+    escaped_title = json.dumps(course.title, ensure_ascii=False)[1:-1]  # without the quotes
+    start = json.loads(template.replace("COURSE_TITLE", escaped_title))
+
+    names = {entry: entry.notebook.relative_to(course.root).as_posix() for entry in course.entries}
+    notebooks = {entry: files[name] for entry, name in names.items() if name in files}
+    card = course_map(course, notebooks, (course.root / START).parent)
+    # Line by line, so that two changes to the course can be merged.
+    html_lines = card.html.replace("</tr>", "</tr>\n").splitlines(keepends=True)
+    data = {"text/html": html_lines, "text/plain": card.text.splitlines(keepends=True)}
+    (map_cell,) = (cell for cell in start["cells"] if cell["id"] == "overview")
+    map_cell["outputs"] = [{"data": data, "metadata": {}, "output_type": "display_data"}]
+    return {START: f"{json.dumps(start, ensure_ascii=False, indent=1)}\n".encode()}
+
+
+def generated_files(course: Course, owner: Unit | Lab, week: int | None = None) -> Files:
+    """Generate the files of a unit or a lab of the current course, as handed out in a week."""
+    solved = cells.read(owner.solved)
+    if isinstance(owner, Lab):
+        _validate_cells(owner, solved)
+        _validate_code(course, owner, solved)
+        load(owner.name)  # raises if the checks are unusable
+    elif owner.released and not owner.answers.is_file():
+        raise CourseError(
+            f"{course.file}: the unit {owner.name!r} is released, but it has no worked answers. "
+            f"Write {owner.answers}, or remove `released`."
+        )
+    if (owner.folder / "captions.py").is_file():
+        import_file(owner, "captions")  # raises if the captions are unusable
+
+    _fill_in_text(CourseText(course, week), owner, solved)
+    if isinstance(owner, Lab):
+        texts = _lab_files(owner, solved)
+    else:
+        texts = _unit_files(owner, solved)
+    return _as_files(course, texts)
+
+
+def _as_files(course: Course, texts: dict[Path, str]) -> Files:
+    return {path.relative_to(course.root).as_posix(): text.encode() for path, text in texts.items()}
+
+
+def released_answer(lab: Lab, exercise: bytes) -> bytes:
+    """Return a lab's solved notebook, with the text of the students' notebook `exercise`."""
+    texts = {cell["id"]: cells.source_of(cell) for cell in json.loads(exercise)["cells"]}
+    answer = json.loads(lab.solved.read_bytes())
+    for cell in answer["cells"]:
+        if cell["cell_type"] == "markdown":
+            text = moved(texts.get(cell.get("id"), ""), lab.folder, lab.solved.parent)
+            cell["source"] = text.splitlines(keepends=True)
+    return f"{json.dumps(answer, ensure_ascii=False, indent=1)}\n".encode()
+
+
+def _fill_in_text(text: CourseText, owner: Unit | Lab, solved: Any) -> None:
+    for cell in solved.cells:
+        if cell.cell_type == "markdown":
+            try:
+                cell.source = text.of_cell(cell.source, owner)
+            except cells.CellError as error:
+                raise CourseError(f"{owner.solved}, cell {cell.id!r}: {error}") from None
+
+
+def _lab_files(lab: Lab, solved: Any) -> dict[Path, str]:
+    notebook = cells.for_students(solved, lab.solved)
+    return {**_given_file(lab), lab.notebook: _serialize(notebook)}
+
+
+def _given_file(lab: Lab) -> dict[Path, str]:
+    given, _ = cells.read_sources(lab.solved)
+    header = f'"""The given cells of {lab.notebook.name}. `labkit release` generates this file."""'
+    return {lab.folder / "given.py": f"{header}\n\n{given}\n"}
+
+
+def _unit_files(unit: Unit, solved: Any) -> dict[Path, str]:
+    notebook = cells.without_outputs(solved)
+    try:
+        sealed_json = for_learners(notebook)
+    except (cells.CellError, SyntaxError) as error:
+        raise CourseError(f"{unit.solved}: {error}") from None
+
+    texts = {}
+    if sealed_json:
+        for name in json.loads(sealed_json)["steps"]:
+            find_step(name)  # raises if the course has no check for the step
+        texts[unit.folder / "sealed.json"] = sealed_json
+    texts[unit.notebook] = _serialize(notebook)
+    return texts
+
+
+def _serialize(notebook: Any) -> str:
+    import nbformat  # slow to import, and a copy of the packaged course does not need it
+
+    text: str = nbformat.writes(notebook, version=4)
+    return text.removesuffix("\n") + "\n"
+
+
+def _validate_cells(lab: Lab, solved: Any) -> None:
+    """Raise `CourseError` if a cell has an unknown role, or checks a different lab."""
+    for cell in solved.cells:
+        where = f"{lab.solved}, cell {cell.id!r}"
+        role = cell.metadata.get("labkit", {}).get("role")
+        if role not in (None, *cells.ROLES):
+            raise CourseError(
+                f"{where}: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}."
+            )
+        checked_labs = re.findall(
+            r"""^(?:check|defend)\(\s*["']([^"']+)""", cell.source, re.MULTILINE
+        )
+        if cell.cell_type == "code" and set(checked_labs) - {lab.name}:
+            raise CourseError(
+                f"{where}: it checks the lab {checked_labs[0]!r}. Change that name to {lab.name!r}."
+            )
+
+
+def _validate_code(course: Course, lab: Lab, solved: Any) -> None:
+    """Raise `CourseError` if the lab's code would work in a notebook but not in the grader."""
+    source = "\n".join(cells.sources(solved))
+    try:
+        tree = ast.parse(source)
+    except SyntaxError as error:
+        line = (error.text or "").strip()
+        raise CourseError(f"{lab.solved}: {error.msg} in `{line}`. Correct that cell.") from None
+
+    for module in imported_modules(tree):
+        if is_provided_module(module) and not GRADED_MODULES.fullmatch(module):
+            raise CourseError(
+                f"{lab.solved}: a given cell or a solution cell imports {module}, which does not "
+                "exist when a submission is graded. Put the code into the cell, or the import "
+                "into a cell without a role."
+            )
+
+    used_labs = labs_used_by(source)
+    if continued_lab_name := cells.continued_lab(solved):
+        used_labs.append(continued_lab_name)
+    declared_labs = {earlier.name for earlier in course.prerequisites(lab)}
+    for name in used_labs:
+        if name not in declared_labs:
+            raise CourseError(
+                f"{lab.solved} uses the lab {name!r}. Add it to `builds_on` in {course.file}."
+            )

@@ -1,0 +1,176 @@
+"""Starts a new course, or a new lab from the template. Neither overwrites a file."""
+
+from __future__ import annotations
+
+import json
+import tomllib
+from collections.abc import Iterable
+from pathlib import Path
+
+import tomlkit
+
+from labkit.catalog import Course, CourseError, CoursePlan, Lab, Unit, read_course, use_course
+from labkit.catalog.course import FILE, PASSED, source_files
+from labkit.course.files import generated
+from labkit.course.files.symlinks import refuse_links
+from labkit.course.publish import handout, release
+from labkit.course.publish.handout import included_files
+
+TEMPLATE = Path(__file__).parents[1] / "template"
+LAB_NAME_PLACEHOLDER = b"LAB_NAME"
+# Keeps the key and the grades from being committed by accident.
+GITIGNORE = f"{handout.KEY}\nbuild/\ngrades/\nlabkit-work/\n"
+
+
+def new_course(folder: Path, source: Path | None = None, plan: str | None = None) -> Course:
+    """Create a course and make it the current one.
+
+    Args:
+        folder: The new course's folder.
+        source: A course to copy, with its solutions but without learners' work. By default the new
+            course is empty.
+        plan: The name of one of that course's plans. The copy then lists only its units and labs,
+            in its weeks. The others' sources are copied too, so that they can be listed again.
+
+    Raises:
+        CourseError: A file exists already, or `source` is not a complete course or has no such
+            plan. Nothing has been written then.
+    """
+    folder = folder.resolve()
+    planned_file = None
+    if source is None:
+        quoted_title = json.dumps(folder.name, ensure_ascii=False).encode()
+        template = (TEMPLATE / "empty-course.toml").read_bytes()
+        files = {FILE: template.replace(b'"TITLE"', quoted_title)}
+    else:
+        source_course = use_course(source)
+        if plan is not None:
+            planned_file = _course_file_for(source_course, source_course.plan(plan))
+        files = _files_to_copy(source_course)
+
+    written_names = [*files, ".gitignore", generated.RELEASE_MANIFEST, release.START]
+    refuse_links(folder, (folder / name for name in written_names))
+    _refuse_existing(folder / name for name in files)
+    _create_files({folder / name: content for name, content in files.items()})
+    if not (folder / ".gitignore").exists():
+        _create_files({folder / ".gitignore": GITIGNORE.encode()})
+
+    course = use_course(folder)
+    release.release(course)
+    if planned_file is not None:
+        # Adopting a plan is an edit of course.toml like any other.
+        course.file.write_text(planned_file, encoding="utf-8")
+        course = use_course(folder)
+        release.release(course)
+    return course
+
+
+def _course_file_for(course: Course, plan: CoursePlan) -> str:
+    """Return a `course.toml` that has a plan as its only schedule."""
+    document = tomllib.loads(course.file.read_text(encoding="utf-8-sig"))
+    del document["plans"]
+    # What the whole course leaves out is missing from the plan too.
+    document["summary"] = f"{course.summary}\n\n{plan.summary}".strip()
+    for key, entries in (("units", plan.units), ("labs", plan.labs)):
+        tables_by_name = {table["name"]: table for table in document.pop(key, [])}
+        for entry in entries:
+            table = tables_by_name[entry.name]
+            table.pop("duration", None)
+            # A lab follows its unit by default, so that the two can be moved with one edit.
+            if isinstance(entry, Unit) or entry.week != _week_of_unit(entry, plan):
+                table["week"] = entry.week
+            else:
+                table.pop("week", None)
+            if len(entry.weeks) > 1:
+                table["duration"] = len(entry.weeks)
+            document.setdefault(key, []).append(table)
+
+    heading = f"# The course: its units and labs, in order. It began as the plan {plan.name!r}.\n"
+    return heading + tomlkit.dumps(document)
+
+
+def _week_of_unit(lab: Lab, plan: CoursePlan) -> int | None:
+    return next((unit.week for unit in plan.units if unit.name == lab.unit), None)
+
+
+def _files_to_copy(course: Course) -> generated.Files:
+    release.check_sources(course)
+    paths = [course.file, *included_files(course), *source_files(course.root / "solutions")]
+    paths += _code_files(course.root)
+    files = {path.relative_to(course.root).as_posix(): path.read_bytes() for path in paths}
+    for owner in course.entries:
+        files |= release.generated_files(course, owner)
+    handout.refuse_key(course, files)
+    return files
+
+
+def _code_files(root: Path) -> list[Path]:
+    """List the authors' files of all units and labs, so that dropped ones can be put back too."""
+    paths = [*source_files(root / "exercises"), *source_files(root / "notebooks" / "support")]
+    generated_patterns = ("*.ipynb", "exercises/*/given.py", "support/*/sealed.json")
+    paths = [path for path in paths if not any(map(path.match, generated_patterns))]
+    return [path for path in paths if not path.is_relative_to(root / "exercises" / PASSED)]
+
+
+def new_lab(course: Course, name: str, unit: str | None = None) -> Lab:
+    """Add a copy of the template lab to the current course.
+
+    Args:
+        course: The current course.
+        name: The new lab's name.
+        unit: The name of its unit, if it has one.
+
+    Raises:
+        CourseError: The name is invalid or taken, or there is no such unit. Nothing has been
+            written then.
+    """
+    if (course.root / handout.MANIFEST).exists():
+        raise CourseError(f"{course.root} is a handout. Add the lab in the course's own folder.")
+    if any(lab.name == name for lab in course.labs):
+        raise CourseError(f"{course.file} already has a lab {name!r}. Choose another name.")
+
+    entry = f"\n[[labs]]\nname = {json.dumps(name)}\n"
+    if unit is not None:
+        entry += f'unit = "{course.unit(unit).name}"\n'
+    entry += "released = false\n"
+
+    # Parse the extended course.toml before changing it, so that an invalid entry leaves no trace.
+    extended_course = read_course(course.root, course.file.read_text(encoding="utf-8-sig") + entry)
+    lab = extended_course.lab(name)
+    refuse_links(course.root, [course.file, lab.folder, lab.solved])
+    _refuse_existing([lab.folder, lab.solved.parent])
+
+    _create_files(_files_from_template(lab))
+    with course.file.open("a", encoding="utf-8") as file:
+        file.write(entry)
+    released = release.generated_files(extended_course, lab)
+    generated.update(course.root, released, generated.RELEASE_MANIFEST, prune=False)
+    return lab
+
+
+def _files_from_template(lab: Lab) -> dict[Path, bytes]:
+    templates = {
+        lab.folder / "checks.py": TEMPLATE / "checks.py",
+        lab.solved: TEMPLATE / "solved.ipynb",
+    }
+    for folder in ("correct", "mutants", "cheats"):
+        for template in source_files(TEMPLATE / folder):
+            templates[lab.solved.parent / folder / template.name] = template
+    return {
+        target: template.read_bytes().replace(LAB_NAME_PLACEHOLDER, lab.name.encode())
+        for target, template in templates.items()
+    }
+
+
+def _refuse_existing(paths: Iterable[Path]) -> None:
+    for path in paths:
+        if path.exists() or path.is_symlink():
+            raise CourseError(
+                f"{path} already exists, so nothing was written. Move it, or choose another name."
+            )
+
+
+def _create_files(files: dict[Path, bytes]) -> None:
+    for path, content in files.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content)

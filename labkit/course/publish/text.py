@@ -1,0 +1,232 @@
+"""Fills in the parts of a course's Markdown that depend on `course.toml`.
+
+An author refers to a unit or a lab by an ordinary link to its solved notebook, so the link works
+while the course is being written. Everything else is in double braces: a field such as
+`{{hours}}`, or a passage that is left out together with a unit or lab that it links to.
+docs/write-a-course.md describes the notation.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Callable
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from labkit.authoring.labs import load
+from labkit.catalog import Course, Lab, Unit, cells
+from labkit.course.files.dependencies import direct_prerequisites
+
+START = "notebooks/00-start.ipynb"
+
+# Code and formulas have braces and brackets of their own, and are never changed.
+_VERBATIM = (
+    r"(?P<verbatim>(?P<fence>`{3,}|~{3,}|\$\$)[\s\S]*?(?P=fence)"
+    r"|(?P<ticks>`+)[^\n]+?(?P=ticks)"
+    r"|(?<!\\)\$(?!\s)[^$\n]+(?<!\s)\$(?!\d))"
+)
+_LINK = re.compile(_VERBATIM + r"|\[(?P<label>[^\[\]]*)\]\((?P<path>[^()\s#]+)(?P<rest>[^()]*)\)")
+_BRACES = re.compile(_VERBATIM + r"|(?P<space> ?)\{\{(?P<content>[\s\S]+?)\}\}")
+_PROBLEMS = re.compile(r"^## Problems *$.*?(?=\s*(^##? |\Z))", re.MULTILINE | re.DOTALL)
+_MINUTES_STEP = 5  # an estimate of "24 minutes" would claim too much precision
+
+
+class CourseText:
+    """Generates the text for one handout, or for the whole course.
+
+    Args:
+        course: The current course.
+        week: The last week that is handed out. By default, all are.
+    """
+
+    def __init__(self, course: Course, week: int | None = None):
+        self._course = course
+        self._week = week
+        self._entries_by_path = {
+            path: entry for entry in course.entries for path in (entry.solved, entry.notebook)
+        }
+
+    def of_cell(self, markdown: str, owner: Unit | Lab) -> str:
+        """Return the learner's version of a Markdown cell of a solved notebook.
+
+        Raises:
+            CellError: A field is unknown, or has no value.
+        """
+
+        def fill_in(braces: re.Match[str]) -> str:
+            text = self._expand(braces["content"].strip(), owner)
+            return braces["space"] + text if text else ""
+
+        expanded = _substitute(_BRACES, fill_in, markdown)
+        if isinstance(owner, Unit) and owner.released:
+            link = f"[Worked answers]({_address(owner.answers, owner.notebook.parent)})"
+            expanded = _PROBLEMS.sub(lambda section: f"{section[0]}\n\n{link}", expanded)
+        return self.with_links(expanded, owner.solved.parent, owner.notebook.parent)
+
+    def with_links(self, markdown: str, source: Path, destination: Path) -> str:
+        """Point the links to units and labs at the learner's notebooks, if those are handed out.
+
+        Args:
+            markdown: The author's text.
+            source: The folder of the author's file.
+            destination: The folder of the learner's file.
+        """
+        return _substitute(_LINK, lambda link: self._reference(link, source, destination), markdown)
+
+    def _reference(self, link: re.Match[str], source: Path, destination: Path) -> str:
+        target = _target(link, source)
+        label = link["label"]
+        if self._is_dropped(target):
+            return _dropped_label(label, target)
+        entry = self._entries_by_path.get(target)
+        if entry is None:
+            return link[0]
+
+        if isinstance(entry, Unit) and label.lower() == f"unit {entry.name}":
+            label = label.removesuffix(entry.name) + str(entry.number)
+        if not is_due(entry, self._week):
+            return label
+        return f"[{label}]({_address(entry.notebook, destination)}{link['rest']})"
+
+    def _is_dropped(self, path: Path) -> bool:
+        """Return whether this is a solved notebook that `course.toml` does not list."""
+        is_solved = path.suffix == ".ipynb" and path.is_relative_to(self._course.root / "solutions")
+        return is_solved and path not in self._entries_by_path and path.is_file()
+
+    def _expand(self, content: str, owner: Unit | Lab) -> str:
+        """Return the text that stands for a pair of double braces, in the author's notation."""
+        links = [link for link in _LINK.finditer(content) if not link["verbatim"]]
+        if any(self._is_dropped(_target(link, owner.solved.parent)) for link in links):
+            return ""
+        if links:
+            return content
+
+        match content.split(maxsplit=1):
+            case ["hours"]:
+                return _duration(owner)
+            case ["prerequisites"]:
+                return self._prerequisites(owner)
+            case ["next"]:
+                return self._next(owner)
+            case ["parts"] if isinstance(owner, Lab):
+                return _table_of_parts(owner)
+            case ["points"] if isinstance(owner, Lab):
+                return f"{load(owner.name).max:g}"
+            case ["points", part] if isinstance(owner, Lab):
+                return _points_of_part(owner, part)
+        raise cells.CellError(
+            f"there is no field {content!r}. In double braces, write hours, prerequisites, next, a "
+            "passage with a link or, in a lab, parts, points or points PART. Put any other braces "
+            "in backticks."
+        )
+
+    def _prerequisites(self, owner: Unit | Lab) -> str:
+        phrases = []
+        for entry in direct_prerequisites(self._course, owner):
+            address = _address(entry.solved, owner.solved.parent)
+            if isinstance(entry, Unit):
+                phrases.append(f"unit {entry.number} ([{_title(entry.solved)}]({address}))")
+            else:
+                phrases.append(f"the lab [{entry.name}]({address})")
+
+        if not phrases:
+            return "No prerequisites."
+        if len(phrases) == 1:
+            return f"Prerequisite: {phrases[0]}."
+        return f"Prerequisites: {', '.join(phrases[:-1])} and {phrases[-1]}."
+
+    def _next(self, owner: Unit | Lab) -> str:
+        """Return a list of what follows, up to the next unit, and the start page."""
+        order = self._course.working_order
+        items = []
+        for entry in order[order.index(owner) + 1 :]:
+            items.append(self._announcement(entry, owner))
+            if isinstance(entry, Unit) or entry.unit is None:
+                break
+
+        start_page = _address(self._course.root / START, owner.notebook.parent)
+        items.append(f"[Start page]({start_page}): the course map and your progress.")
+        return "\n".join(f"- {item}" for item in items)
+
+    def _announcement(self, entry: Unit | Lab, owner: Unit | Lab) -> str:
+        title = _title(entry.solved)
+        link = f"[{title}]({_address(entry.solved, owner.solved.parent)})"
+        if not title.endswith((".", "?", "!")):
+            link += "."
+        when = f" (week {entry.week})" if entry.week != owner.week else ""
+        if isinstance(entry, Lab):
+            return f"Lab{when}: {link}"
+        return f"Unit {entry.number}{when}: {link} {entry.question}".rstrip()
+
+
+def is_due(entry: Unit | Lab, week: int | None) -> bool:
+    """Return whether a unit or lab has been handed out by a week. None is the end of the course."""
+    return week is None or entry.week <= week
+
+
+def moved(markdown: str, source: Path, destination: Path) -> str:
+    """Adjust the relative links of a text that moves from one folder to another."""
+
+    def adjust(link: re.Match[str]) -> str:
+        if urlsplit(link["path"]).scheme or link["path"].startswith("/"):
+            return link[0]
+        return f"[{link['label']}]({_address(_target(link, source), destination)}{link['rest']})"
+
+    return _substitute(_LINK, adjust, markdown)
+
+
+def _substitute(
+    pattern: re.Pattern[str], replacement: Callable[[re.Match[str]], str], markdown: str
+) -> str:
+    return pattern.sub(lambda match: match["verbatim"] or replacement(match), markdown)
+
+
+def _target(link: re.Match[str], folder: Path) -> Path:
+    return Path(os.path.normpath(folder / link["path"]))
+
+
+def _address(target: Path, folder: Path) -> str:
+    return Path(os.path.relpath(target, folder)).as_posix()
+
+
+def _title(solved: Path) -> str:
+    title = cells.title(cells.texts(solved, "markdown"), default=solved.stem)
+    return title.replace("[", "&#91;").replace("]", "&#93;")  # A bracket would end a link's label.
+
+
+def _dropped_label(label: str, solved: Path) -> str:
+    """Return what remains of a link to a unit or lab that is not in the course."""
+    if label.lower() == f"unit {solved.stem}":
+        article = "The" if label[0].isupper() else "the"
+        label = f"{article} unit “{_title(solved)}”"
+    # A topic, such as "Raft", is still true without its link. A "unit" would be looked for in vain.
+    if re.search(r"\b(unit|lab)\b", label, re.IGNORECASE):
+        return f"{label} (not part of this course)"
+    return label
+
+
+def _duration(owner: Unit | Lab) -> str:
+    if not owner.hours:
+        raise cells.CellError(f"{owner.name!r} has no `hours` in course.toml. Add them there.")
+    if owner.hours < 1:
+        steps = max(1, round(owner.hours * 60 / _MINUTES_STEP))
+        return f"{steps * _MINUTES_STEP} minutes"
+    if owner.hours == 1:
+        return "one hour"
+    return f"{owner.hours:g} hours"
+
+
+def _table_of_parts(lab: Lab) -> str:
+    rows = ["| part | points | requirement |", "|---|---|---|"]
+    for part in load(lab.name).parts:
+        requirement = part.title.replace("|", r"\|")
+        rows.append(f"| {part.name} | {part.points:g} | {requirement} |")
+    return "\n".join(rows)
+
+
+def _points_of_part(lab: Lab, name: str) -> str:
+    points = {part.name: part.points for part in load(lab.name).parts}
+    if name not in points:
+        raise cells.CellError(f"the lab has no part {name!r}. Use one of: {', '.join(points)}.")
+    return f"{points[name]:g}"

@@ -1,0 +1,264 @@
+"""Says where in a program an exception was raised, without the frames of labkit and libraries."""
+
+from __future__ import annotations
+import __future__
+
+import ast
+import asyncio
+import inspect
+import linecache
+import os
+import sys
+import traceback
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from pathlib import Path, PurePath
+from types import CodeType, ModuleType, TracebackType
+from typing import Any, Literal, NamedTuple
+
+from labkit.errors import LabkitError
+
+_LABKIT_FOLDER = str(Path(__file__).parents[2]) + os.sep
+_PROTOCOLS_FOLDER = _LABKIT_FOLDER + "protocols" + os.sep
+_ASYNCIO_FOLDER = os.path.dirname(asyncio.__file__) + os.sep
+# The files of the standard library, and of the methods that dataclasses and named tuples generate.
+_STANDARD_LIBRARY = (os.path.dirname(os.__file__) + os.sep, "<frozen ", "<string>")
+
+# A longer line is cut short where it is quoted.
+MAX_QUOTED_CHARACTERS = 100
+# An endless recursion has a thousand frames. The innermost ones are enough to show it.
+MAX_FRAMES = 20
+
+
+class SourceLocation(NamedTuple):
+    """A line of a program.
+
+    Attributes:
+        file: The name under which its code was compiled, or "" if its source must not be shown.
+        line: Its number, from 1.
+        function: The name of the function or class that it belongs to.
+    """
+
+    file: str
+    line: int
+    function: str
+
+    @property
+    def code(self) -> str:
+        """The line's text, or "" if that is not available."""
+        return linecache.getline(self.file, self.line).strip()
+
+    def __str__(self) -> str:
+        """Cite the line, as in "line 7 of In [3], in ping: `self.count += 1`"."""
+        citation = f"line {self.line} of {label_of(self.file)}, in {self.function}"
+        code = self.code
+        if len(code) > MAX_QUOTED_CHARACTERS:
+            code = code[:MAX_QUOTED_CHARACTERS] + "…"
+        return f"{citation}: `{code}`" if code else citation
+
+
+# What a program needs and this Python lacks: an import, or a name such as `itertools.batched`.
+MissingCode = Literal["import", "module attribute"]
+
+
+def missing_code_in(error: BaseException) -> MissingCode | None:
+    """Return the kind of code whose absence caused an exception, or None for any other cause."""
+    if isinstance(error, ImportError):
+        return "import"
+    if isinstance(error, AttributeError) and isinstance(error.obj, ModuleType):
+        return "module attribute"
+    return None
+
+
+class ErrorDetails(dict[str, str]):
+    """The data of an "error" event.
+
+    Its items, "error" and "where", are the same wherever the program runs. The names of its cells
+    are not, so the stack is an attribute, which neither a trace's digest nor its file includes.
+
+    Attributes:
+        stack: The program's lines that led to the exception, the innermost last.
+        missing_code: The result of `missing_code_in` for the exception.
+        is_endless_loop: Whether the exception has interrupted a step that did not end.
+    """
+
+    stack: Sequence[SourceLocation] = ()
+    missing_code: MissingCode | None = None
+    is_endless_loop = False
+
+
+def stack_in(details: Mapping[str, str]) -> Sequence[SourceLocation]:
+    """Return the stack in the data of an "error" event. It is empty in a trace that was loaded."""
+    return details.stack if isinstance(details, ErrorDetails) else ()
+
+
+def describe_failure(details: Mapping[str, str]) -> str:
+    """Describe the exception in the data of an "error" event, with its cell and its line."""
+    stack = stack_in(details)
+    return f"{details['error']} ({stack[-1] if stack else details['where']})"
+
+
+def compile_cell(label: str, source: str) -> CodeType:
+    """Compile a cell of a program, and register its source so that reports can quote its lines.
+
+    A `__future__` import may stand anywhere. In IPython it also applies to later cells, and adding
+    it at their ends keeps their line numbers.
+    """
+    linecache.cache[label] = (len(source), None, source.splitlines(keepends=True), label)
+    flags = 0
+    module = ast.parse(source, label)
+    for statement in list(module.body):
+        match statement:
+            case ast.ImportFrom(module="__future__", names=[ast.alias(name="annotations")]):
+                flags = __future__.annotations.compiler_flag
+                module.body.remove(statement)
+    return compile(module, label, "exec", flags, dont_inherit=True)
+
+
+def label_of(file: str) -> str:
+    """Return the name by which a reader knows the cell or file that code was compiled from."""
+    if not file:
+        return "the course's code"
+    ipython = sys.modules.get("IPython")
+    shell = ipython.get_ipython() if ipython else None
+    if shell is not None and (cell := shell.compile.format_code_name(file)):
+        _, prompt = cell
+        return str(prompt).replace("In[", "In [")  # as `check` and the prompts of Jupyter spell it
+    path = PurePath(file)
+    if path.name.endswith(".ipynb.py"):  # the module that is made of a solved notebook
+        return f"the reference solution to {path.name.removesuffix('.ipynb.py')}"
+    if not path.is_absolute():
+        return file
+    # The whole path would tell a reader of the saved notebook about its author's computer.
+    if path.is_relative_to(os.getcwd()):
+        return path.relative_to(os.getcwd()).as_posix()
+    return f"{path.parent.name}/{path.name}"
+
+
+def program_stack(error: BaseException) -> list[SourceLocation]:
+    """Return the program's lines that led to an exception, the innermost last."""
+    places = []
+    for frame, line in traceback.walk_tb(error.__traceback__):
+        code = frame.f_code
+        if not is_hidden(code.co_filename):
+            linecache.lazycache(code.co_filename, frame.f_globals)  # A module may have no file.
+            places.append(
+                SourceLocation(code.co_filename, line or code.co_firstlineno, code.co_name)
+            )
+    own_places = [place for place in places if not place.file.startswith(_STANDARD_LIBRARY)]
+    # A program may itself have been compiled from a string, or be installed among the libraries.
+    return (own_places or places)[-MAX_FRAMES:]
+
+
+def definition_of(culprit: Any) -> SourceLocation | None:
+    """Return the line that defines a function, a coroutine or a class, unless it is labkit's."""
+    while isinstance(culprit, partial):
+        culprit = culprit.func
+    if isinstance(culprit, type):
+        return _class_definition(culprit)
+
+    function = inspect.unwrap(culprit)
+    code = getattr(culprit, "cr_code", None) or getattr(function, "__code__", None)
+    if not isinstance(code, CodeType) or is_hidden(code.co_filename):
+        return None
+    linecache.lazycache(code.co_filename, getattr(function, "__globals__", {}))
+
+    # The code of a decorated function begins at its first decorator.
+    def_lines = [
+        node.lineno
+        for node in _syntax_nodes(code.co_filename)
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
+        and node.name == code.co_name
+        and node.lineno >= code.co_firstlineno
+    ]
+    return SourceLocation(
+        code.co_filename, min(def_lines, default=code.co_firstlineno), code.co_name
+    )
+
+
+def _class_definition(cls: type) -> SourceLocation | None:
+    """Find a class through one of its methods, because Python does not know its cell."""
+    for member in vars(cls).values():
+        method = definition_of(member) if inspect.isfunction(member) else None
+        if method is None:
+            continue
+        for node in _syntax_nodes(method.file):
+            is_this_class = isinstance(node, ast.ClassDef) and node.name == cls.__name__
+            if is_this_class and node.lineno <= method.line <= node.end_lineno:
+                return SourceLocation(method.file, node.lineno, cls.__name__)
+    return None
+
+
+def enclosing_loop(stack: Sequence[SourceLocation]) -> SourceLocation | None:
+    """Return the first line of the loop that a stack is most likely stuck in, if it is in any."""
+    loops = []
+    for depth, place in enumerate(stack):
+        for node in _syntax_nodes(place.file):
+            is_loop = isinstance(node, ast.While | ast.For)
+            if is_loop and node.lineno <= place.line <= node.end_lineno:
+                # A `for` loop is rarely endless, so the outermost `while` loop comes first.
+                rank = (isinstance(node, ast.For), depth, node.lineno)
+                loops.append((rank, place._replace(line=node.lineno)))
+    if not loops:
+        return None
+    _, loop = min(loops)
+    return loop
+
+
+def _syntax_nodes(file: str) -> Iterator[Any]:
+    try:
+        return ast.walk(ast.parse("".join(linecache.getlines(file))))
+    except SyntaxError:
+        return iter(())
+
+
+def is_hidden(filename: str) -> bool:
+    """Return whether a file belongs to labkit or asyncio, and not to a node's program."""
+    if filename.startswith(_PROTOCOLS_FOLDER):
+        return False  # The reference protocols are node programs, just like a learner's.
+    return filename.startswith((_LABKIT_FOLDER, _ASYNCIO_FOLDER))
+
+
+def describe_error(error: BaseException) -> str:
+    """Describe an exception in a user's function, with the line that raised it."""
+    text = f"{type(error).__name__}: {error}".removesuffix(": ")
+    stack = program_stack(error)
+    return f"{text} ({stack[-1]})" if stack else text
+
+
+def student_traceback(error: BaseException, stack: Sequence[SourceLocation]) -> str:
+    """Format an exception and the program's `stack` as Python does, but with the cells' names."""
+    lines = ["Traceback (most recent call last):\n"]
+    frames = [
+        traceback.FrameSummary(
+            _traceback_name(place.file), place.line, place.function, line=place.code
+        )
+        for place in stack
+    ]
+    if not frames and not isinstance(error, LabkitError):
+        frames = traceback.extract_tb(error.__traceback__)  # The fault may be labkit's own.
+    lines += traceback.format_list(frames)
+    lines.append(f"{type(error).__name__}: {error}".removesuffix(": ") + "\n")
+    if isinstance(error, BaseExceptionGroup):
+        for member in error.exceptions:
+            member_lines = student_traceback(member, program_stack(member)).splitlines()
+            lines += [f"  | {line}\n" for line in member_lines]
+    return "".join(lines)
+
+
+def _traceback_name(file: str) -> str:
+    """Return a cell's label, but a file's whole path, which editors and terminals can open."""
+    label = label_of(file)
+    return label if label.startswith("In [") else file
+
+
+def drop_frames_without_a_line(entry: TracebackType | None) -> None:
+    """Remove the frames that have no line number from a traceback.
+
+    An interrupt can occur at an instruction that belongs to no line. IPython cannot print the
+    traceback then.
+    """
+    while entry is not None:
+        while entry.tb_next is not None and entry.tb_next.tb_lineno is None:
+            entry.tb_next = entry.tb_next.tb_next
+        entry = entry.tb_next

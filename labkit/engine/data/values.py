@@ -1,0 +1,491 @@
+"""Plain data: converting values to JSON data, copying them for the disk, and detecting changes.
+
+This code runs after almost every step, often on a long log of which only the last entry is new. So
+it tests exact types first, handles scalars inline instead of with a recursive call, and caches the
+work that it has done for each message.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import copy as copying
+import dataclasses
+import enum
+import re
+import sys
+from collections.abc import Container, Iterator
+from contextlib import suppress
+from math import isfinite
+from typing import Any
+
+import msgspec
+from msgspec.structs import asdict, astuple
+
+from labkit.engine.data import records
+from labkit.errors import LabkitError
+from labkit.message import MAX_INT, MIN_INT, Message
+
+SCALARS = frozenset({int, float, str, bool, bytes, type(None)})
+_CONTAINERS = frozenset({list, dict, set, tuple, frozenset})
+_BUILT_IN_TYPES = SCALARS | _CONTAINERS
+# Every value of these types is valid JSON data, whereas an int may be too large and a float
+# infinite.
+_ALWAYS_JSON_TYPES = frozenset({str, bool, type(None)})
+_ABSENT = object()
+
+# Up to this length, copying a list item by item is faster than first examining its items' types.
+_SHORT_LIST_LENGTH = 5
+
+# Two caches of messages by `id`. Each entry holds its message, so that the id cannot be reused. A
+# cache is emptied when it is full, which bounds its memory.
+_CACHE_SIZE = 10_000
+# Messages that are immutable at every depth: (message, plain form). They never need a copy.
+_immutable_messages: dict[int, tuple[Message, dict[str, Any]]] = {}
+# Other messages that occur in lists: (message, deep copy, plain form). The copy and the plain form
+# are valid as long as the message still equals the copy.
+_mutable_messages: dict[int, tuple[Message, Message, dict[str, Any]]] = {}
+
+
+# --- JSON data
+
+
+def plain(value: Any) -> Any:
+    """Convert `value` to JSON data.
+
+    A message or a dataclass becomes an object with its class name under "$", a set a sorted list,
+    bytes their `repr`, a date or a UUID its text, and anything that is not data its class name. The
+    result may share parts with `value`: do not modify it.
+    """
+    kind = type(value)  # The following tests are ordered by frequency, for speed.
+    if kind in _ALWAYS_JSON_TYPES:
+        return value
+    if kind is int:
+        return value if MIN_INT <= value <= MAX_INT else repr(value)
+    if kind is float:
+        return value if isfinite(value) else repr(value)
+    if kind is dict:
+        return _plain_dict(value)
+    if kind is list or isinstance(value, tuple):
+        return _plain_list(value)
+    if isinstance(value, msgspec.Struct):
+        return _plain_struct(value)
+    if kind is set or kind is frozenset:
+        return in_order(
+            [item if type(item) in _ALWAYS_JSON_TYPES else plain(item) for item in value]
+        )
+    return _plain_object(value)
+
+
+def likely_key(name: str) -> str | int:
+    """Guess the key of a dict that `plain` has turned into this text: "36" was probably 36."""
+    try:
+        number = int(name)
+    except ValueError:
+        return name
+    return number if str(number) == name else name
+
+
+def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
+    result = {}
+    for key, item in value.items():
+        name = key if isinstance(key, str) else str(plain(key))
+        kind = type(item)
+        if kind in _ALWAYS_JSON_TYPES or (kind is int and MIN_INT <= item <= MAX_INT):
+            result[name] = item
+        else:
+            result[name] = plain(item)
+    return result
+
+
+def _plain_list(items: Any) -> list[Any]:
+    result = []
+    for item in items:
+        kind = type(item)
+        if kind not in _BUILT_IN_TYPES:
+            cache_entry = _immutable_messages.get(id(item))
+            result.append(cache_entry[1] if cache_entry else _plain_list_item(item))
+        elif kind in _ALWAYS_JSON_TYPES or (kind is int and MIN_INT <= item <= MAX_INT):
+            result.append(item)
+        else:
+            result.append(plain(item))
+    return result
+
+
+def _plain_list_item(value: Any) -> Any:
+    """Convert an object in a list, and cache the result if the object is a mutable message."""
+    cache_entry = _mutable_messages.get(id(value))
+    if cache_entry is not None:
+        _, cached_copy, cached_form = cache_entry
+        if cached_copy == value:
+            return cached_form
+
+    plain_form = plain(value)
+    if id(value) not in _immutable_messages and isinstance(value, Message):
+        if len(_mutable_messages) >= _CACHE_SIZE:
+            _mutable_messages.clear()
+        with suppress(_NotData):
+            deep_copy = _copy_message(value)
+            _mutable_messages[id(value)] = (value, deep_copy, plain_form)
+            # The copy goes to the disk, and is converted again when the write is traced.
+            _mutable_messages[id(deep_copy)] = (deep_copy, deep_copy, plain_form)
+    return plain_form
+
+
+def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
+    """Convert a struct, and cache the result if it is a deeply immutable message."""
+    if cache_entry := _immutable_messages.get(id(value)):
+        return dict(cache_entry[1])
+
+    plain_form: dict[str, Any] = {"$": type(value).__name__}
+    has_immutable_fields = True
+    for name, item in asdict(value).items():
+        kind = type(item)
+        if kind in _ALWAYS_JSON_TYPES or (kind is int and MIN_INT <= item <= MAX_INT):
+            plain_form[name] = item
+        else:
+            plain_form[name] = plain(item)
+            if has_immutable_fields and (kind in _CONTAINERS or not _is_immutable(item)):
+                has_immutable_fields = False
+
+    if has_immutable_fields and isinstance(value, Message) and value.__struct_config__.frozen:
+        if len(_immutable_messages) >= _CACHE_SIZE:
+            _immutable_messages.clear()
+        _immutable_messages[id(value)] = (value, dict(plain_form))
+    return plain_form
+
+
+def _plain_object(value: Any) -> Any:
+    """Convert a value of one of the rarer types."""
+    if type(value) is bytes:
+        return repr(value)
+    if isinstance(value, enum.Enum):
+        return member_name(value)
+    if type(value) in records.TEXT_TYPES:
+        return records.to_text(value)
+    if isinstance(value, dict):
+        return _plain_dict(value)
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        names = [field.name for field in dataclasses.fields(value) if field.repr]
+        return {"$": type(value).__name__} | {name: plain(getattr(value, name)) for name in names}
+    if (fields := records.fields_of(value)) is not None:
+        return {"$": type(value).__name__} | _plain_dict(fields)
+    if hasattr(value, "tolist") and not isinstance(value, type):  # a NumPy array or scalar
+        return plain(value.tolist())
+    if _is_collection(value):
+        return [plain(item) for item in value]
+    return f"<{type(value).__name__}>"
+
+
+def member_name(member: enum.Enum) -> str:
+    """Return the name of an enum's member. A `Flag` without any bits has none of its own."""
+    return member.name or str(member.value)
+
+
+def _is_immutable(value: Any) -> bool:
+    """Return whether a value is known to be immutable. A message is, once `plain` has cached it."""
+    return (
+        type(value) in SCALARS or id(value) in _immutable_messages or isinstance(value, enum.Enum)
+    )
+
+
+def _is_collection(value: Any) -> bool:
+    """Return whether a value has a length and items, like a deque, a range or an array."""
+    return hasattr(value, "__iter__") and hasattr(value, "__len__") and not isinstance(value, type)
+
+
+def messages_in(data: Any) -> list[dict[str, Any]]:
+    """Return the messages in the result of `plain`, at any depth, outer ones first."""
+    if type(data) is dict:
+        messages = [data] if "$" in data else []
+        items = data.values()
+    elif type(data) is list:
+        messages = []
+        items = data  # type: ignore[assignment]
+    else:
+        return []
+
+    for item in items:
+        if type(item) not in SCALARS:
+            messages += messages_in(item)
+    return messages
+
+
+def in_order(items: Any) -> list[Any]:
+    """Return the items of a set in an order that does not depend on their hashes."""
+    items = list(items)
+    try:
+        return sorted(items)
+    except TypeError:
+        return sorted(items, key=lambda item: (type(item).__name__, repr(item)))
+
+
+def without_addresses(text: str) -> str:
+    """Remove the addresses of objects from a text, because they differ from run to run."""
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", text)
+
+
+def is_number(value: Any) -> bool:
+    """Return whether a value is an int or a float, but not a bool."""
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+# --- copies for the disk
+
+
+class _NotData(Exception):
+    """A value contains something other than plain data."""
+
+
+def copy(value: Any, where: str = "the value") -> Any:
+    """Return a deep copy of plain data.
+
+    Args:
+        value: Anything that a field of a message can hold.
+        where: What an error message calls the value.
+
+    Raises:
+        LabkitError: The value contains anything else. The message says where.
+    """
+    try:
+        return _copy(value)
+    except _NotData:
+        path, culprit = next(_find_non_data(value, where))
+    raise LabkitError(
+        f"{path} is a {type(culprit).__name__}; only data can be stored: numbers, strings, lists, "
+        "dicts, sets, dataclasses, messages, and whatever else a message can carry"
+    )
+
+
+def _copy(value: Any) -> Any:
+    kind = type(value)
+    if kind in SCALARS:
+        return value
+    if kind is list:
+        return [
+            item if type(item) in SCALARS or id(item) in _immutable_messages else _copy(item)
+            for item in value
+        ]
+    if isinstance(value, dict):
+        return _copy_dict(value)
+    if kind in _CONTAINERS:
+        return kind([item if type(item) in SCALARS else _copy(item) for item in value])
+
+    if cache_entry := _mutable_messages.get(id(value)):
+        _, cached_copy, _ = cache_entry
+        if cached_copy is not value and cached_copy == value:
+            return cached_copy
+    if isinstance(value, Message):
+        is_cached = id(value) in _immutable_messages
+        if not is_cached and _CONTAINERS.isdisjoint(map(type, astuple(value))):
+            plain(value)  # This caches the message if it is immutable.
+        return value if id(value) in _immutable_messages else _copy_message(value)
+    return _copy_uncommon(value)
+
+
+def _copy_uncommon(value: Any) -> Any:
+    kind = type(value)
+    if isinstance(value, enum.Enum) or kind in records.TEXT_TYPES:
+        return value
+    if kind is bytearray:
+        return value.copy()
+    if (fields := records.fields_of(value)) is not None:
+        return records.build(kind, _copy_dict(fields))
+    for container in _CONTAINERS:
+        if isinstance(value, container):  # As in a message, a subclass becomes its base class.
+            return _copy(container(value))
+    raise _NotData
+
+
+def _copy_dict(value: dict[Any, Any]) -> dict[Any, Any]:
+    result = {}
+    for key, item in value.items():
+        key_copy = key if type(key) in SCALARS else _copy(key)
+        result[key_copy] = item if type(item) in SCALARS else _copy(item)
+    return result
+
+
+def _copy_message(message: Message) -> Message:
+    return type(message)(**_copy_dict(asdict(message)))
+
+
+def _find_non_data(value: Any, path: str) -> Iterator[tuple[str, Any]]:
+    """Yield the path and the value of everything inside `value` that is not plain data."""
+    if (fields := records.fields_of(value)) is not None:
+        for name, item in fields.items():
+            yield from _find_non_data(item, f"{path}.{name}")
+    elif isinstance(value, list | tuple):
+        for index, item in enumerate(value):
+            yield from _find_non_data(item, f"{path}[{index}]")
+    elif isinstance(value, dict):
+        for key, item in value.items():
+            yield from _find_non_data(key, f"a key of {path}")
+            yield from _find_non_data(item, f"{path}[{key!r}]")
+    elif isinstance(value, set | frozenset):
+        for item in value:
+            yield from _find_non_data(item, f"an item of {path}")
+    else:
+        try:
+            _copy(value)
+        except _NotData:
+            yield path, value
+
+
+# --- changes to a node's public state
+
+
+class ObjectState(dict[str, Any]):
+    """The public attributes of an object that a node keeps, such as its store."""
+
+
+def is_shown(name: str, value: Any) -> bool:
+    """Return whether an attribute is part of a node's public state.
+
+    Private attributes are not, and neither are futures, timers and functions.
+    """
+    if name[:1] == "_":
+        return False
+    if type(value) in _BUILT_IN_TYPES:
+        return True
+    return not (isinstance(value, asyncio.Future) or callable(value) or hasattr(value, "cancel"))
+
+
+def object_state(value: Any) -> Any:
+    """Return the public attributes of an instance of a user-defined class, as an `ObjectState`.
+
+    Any other value, and an object without public attributes, is returned unchanged.
+    """
+    kind = type(value)
+    if kind in _BUILT_IN_TYPES:
+        return value
+    package, _, _ = kind.__module__.partition(".")
+    attributes = getattr(value, "__dict__", None)
+    if package in sys.stdlib_module_names or not attributes:
+        return value
+    if isinstance(value, type | enum.Enum) or _is_collection(value) or not is_shown("", value):
+        return value
+
+    public_attributes = {name: item for name, item in attributes.items() if is_shown(name, item)}
+    return ObjectState(public_attributes) if public_attributes else value
+
+
+def changes(  # noqa: C901
+    attributes: dict[str, Any], snapshots: dict[str, Any], hidden: Container[int] = ()
+) -> dict[str, Any]:
+    """Find the public attributes that have changed since the last call.
+
+    Args:
+        attributes: The `__dict__` of a node.
+        snapshots: The attributes as they were at the last call. This call updates them.
+        hidden: The ids of objects that are never shown, whichever attribute refers to them.
+
+    Returns:
+        The new value of each changed attribute as JSON data, or None if it was deleted.
+    """
+    # This loop runs for every attribute after most steps, so the common cases make no calls.
+    changed_attributes: dict[str, Any] = {}
+    for name in attributes:
+        value = attributes[name]
+        try:
+            old_value = snapshots[name]
+        except KeyError:
+            old_value = _ABSENT
+        if old_value is value:
+            continue
+
+        kind = type(value)
+        if kind is type(old_value) and (kind is int or kind is str or kind is bool):
+            if old_value != value:
+                snapshots[name] = value
+                if name[0] != "_":
+                    changed_attributes[name] = value
+        elif name[0] == "_" or id(value) in hidden:
+            # A hidden value is not copied, so its next comparison is a fast test of identity.
+            snapshots[name] = value
+        elif kind in _BUILT_IN_TYPES:
+            if not _equal(old_value, value):
+                snapshots[name] = _snapshot(value)
+                changed_attributes[name] = plain(value)
+        else:
+            state = object_state(value)
+            if old_value is _ABSENT or not _equal(old_value, state):
+                snapshots[name] = _snapshot(state)
+                changed_attributes |= _object_changes(name, old_value, state)
+
+    if len(snapshots) != len(attributes):
+        changed_attributes |= _forget_deleted(snapshots, attributes)
+    return changed_attributes
+
+
+def _object_changes(name: str, old: Any, new: Any) -> dict[str, Any]:
+    """Return what to record for a changed attribute that is not of a built-in type.
+
+    The attributes of an `ObjectState` are recorded separately, with names such as "store.data".
+    """
+    if not is_shown(name, new):
+        return {}
+    if type(new) is not ObjectState:
+        return {name: plain(new)}
+
+    old_fields = old if type(old) is ObjectState else {}
+    changed_fields = {f"{name}.{field}": None for field in old_fields if field not in new}
+    for field, value in new.items():
+        if field not in old_fields or not _equal(old_fields[field], value):
+            changed_fields[f"{name}.{field}"] = plain(value)
+    return changed_fields
+
+
+def _forget_deleted(snapshots: dict[str, Any], attributes: dict[str, Any]) -> dict[str, None]:
+    """Remove the snapshots of deleted attributes. Return the public ones, each mapped to None."""
+    deleted_attributes: dict[str, None] = {}
+    for name in list(snapshots):
+        if name not in attributes and is_shown(name, snapshots.pop(name)):
+            deleted_attributes[name] = None
+    return deleted_attributes
+
+
+def _snapshot(value: Any) -> Any:
+    """Return what to compare an attribute with later: a copy of a container, or else the object."""
+    kind = type(value)
+    if kind in SCALARS:
+        return value
+    if kind is list:
+        if len(value) > _SHORT_LIST_LENGTH and _has_only_scalars_and_messages(value):
+            return value.copy()
+        return [item if type(item) in SCALARS else _snapshot(item) for item in value]
+    if kind is tuple:
+        return tuple([item if type(item) in SCALARS else _snapshot(item) for item in value])
+    if isinstance(value, dict):
+        items = {
+            key: item if type(item) in SCALARS else _snapshot(item) for key, item in value.items()
+        }
+        return ObjectState(items) if kind is ObjectState else items
+    if kind in (set, frozenset):
+        return kind(value)
+    if isinstance(value, Message):
+        return value
+    return _snapshot_object(value)
+
+
+def _has_only_scalars_and_messages(items: list[Any]) -> bool:
+    return all(kind in SCALARS or issubclass(kind, Message) for kind in set(map(type, items)))
+
+
+def _snapshot_object(value: Any) -> Any:
+    """Return a shallow copy of a dataclass or a collection if possible, or else the object."""
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        can_be_rebuilt = all(field.init for field in dataclasses.fields(value))
+        return dataclasses.replace(value) if can_be_rebuilt else value
+    if _is_collection(value):
+        with suppress(Exception):
+            return copying.copy(value)
+    return value
+
+
+def _equal(first: Any, second: Any) -> bool:
+    """Compare two values, even if their `==` gives no truth value, as with NumPy arrays."""
+    if first is second:
+        return True
+    try:
+        return bool(first == second)
+    except Exception:
+        return bool(plain(first) == plain(second))

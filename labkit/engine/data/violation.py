@@ -1,0 +1,163 @@
+"""`Violation`, which every property of a run reports.
+
+Its public home is `labkit.check`. It is defined here because programs with shared memory report it
+too, even in the grader's sandbox, which does not have the checkers.
+"""
+
+from __future__ import annotations
+
+import builtins
+from collections.abc import Sequence
+from dataclasses import KW_ONLY, dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from labkit.errors import LabkitError
+
+if TYPE_CHECKING:
+    from labkit.check.histories.verdict import Verdict
+    from labkit.check.runs.steps import Call, Step
+
+# A report lists about 20 steps, and needs room for those that the evidence depends on.
+MAX_EVIDENCE = 8
+# Two lines of a report. A fact may quote a value of the program's, which can be of any size.
+MAX_FACT_CHARACTERS = 240
+
+
+@dataclass(frozen=True, kw_only=True)
+class Evidence:
+    """A fact of a run that a violation rests on. `cite` and `Past.cite` create one.
+
+    Attributes:
+        text: The fact, as a sentence without a final period.
+        seq: The sequence number of the event that shows it.
+        node: The node or client that it is about, if any.
+        attribute: The node's public attribute that it is about, if any.
+        key: The key, index or element of that attribute, or None for all of it. It is a number or
+            a string: anything else is replaced by its text.
+        is_message: Whether it is about the message that the event sends, and not the whole step.
+        is_inferred: Whether labkit chose it, because the rule cited nothing.
+
+    Raises:
+        LabkitError: An attribute has the wrong type.
+
+    Example:
+        >>> from labkit.check import Evidence
+        >>> Evidence(text="n1 leads term 2", seq=40, node="n1", attribute="role").attribute
+        'role'
+    """
+
+    text: str
+    seq: int
+    node: str = ""
+    attribute: str = ""
+    key: Any = None
+    is_message: bool = False
+    is_inferred: bool = False
+
+    def __post_init__(self) -> None:
+        if not (isinstance(self.text, str) and self.text):
+            raise LabkitError(
+                f'evidence needs a sentence, such as "n2 votes for n1", but got {self.text!r}'
+            )
+        if not (isinstance(self.seq, int) and self.seq >= 0):
+            raise LabkitError(
+                f"the evidence {self.text!r} has seq={self.seq!r}, which is not the number of an "
+                "event. Create evidence with cite(step, text)"
+            )
+        if not (isinstance(self.node, str) and isinstance(self.attribute, str)):
+            raise LabkitError(
+                f"the evidence {self.text!r} has node={self.node!r} and "
+                f"attribute={self.attribute!r}: pass their names, as strings"
+            )
+        # The class is frozen, so plain assignments would fail.
+        object.__setattr__(self, "text", _shortened(self.text))
+        if not (self.key is None or type(self.key) in (int, float, bool)):
+            object.__setattr__(self, "key", _shortened(str(self.key)))
+
+
+def _shortened(text: str) -> str:
+    if len(text) <= MAX_FACT_CHARACTERS:
+        return text
+    return f"{text[: MAX_FACT_CHARACTERS - 1]}…"
+
+
+@dataclass(frozen=True)
+class Violation:
+    """A violation of a property in a run.
+
+    A rule's handler gives only the message, and perhaps the next seven attributes. The rule adds
+    its own title, kind and statement, and the moment.
+
+    Attributes:
+        message: What happened, as a sentence without a final period.
+        nodes: The nodes involved.
+        hint: The cause, if the trace shows it. A rule never guesses.
+        diagnosis: A short identifier of that cause, such as "stale-vote". Mutants name it, and
+            shrinking preserves it.
+        evidence: The steps and values that the rule read, the most telling first. The first eight
+            are kept. A rule drops those after its violation, and infers some if none are left.
+        attributes: The public attributes that a replay draws on the nodes. Those of the evidence
+            are always among them. If that names none, a rule adds those that its handler read.
+        at: The step or call at which the violation occurred, if it was before the one that the
+            handler was called for. The rule turns it into `seq` and `time`.
+        verdict: The verdict of a history checker, if one found the violation. It is neither
+            compared nor pickled.
+        property: The name of the property.
+        seq: The sequence number of the event at which the property was violated.
+        time: The virtual time of that event, in seconds.
+        kind: The kind of the property, as in `Rule`.
+        statement: What the property requires, as in `Rule`.
+
+    Raises:
+        LabkitError: `evidence` is not a list of `Evidence`, or `attributes` is a single string.
+
+    Example:
+        >>> from labkit.check import Violation
+        >>> print(Violation("n1 and n2 disagree", property="Agreement", seq=42, time=1.5))
+        Agreement: n1 and n2 disagree (at 1.500 s, event 42)
+    """
+
+    message: str
+    nodes: Sequence[str] = ()
+    hint: str = ""
+    diagnosis: str = ""
+    _: KW_ONLY
+    evidence: Sequence[Evidence] = field(default=(), compare=False, repr=False)
+    attributes: Sequence[str] = field(default=(), compare=False, repr=False)
+    at: Step | Call | None = field(default=None, compare=False, repr=False)
+    verdict: Verdict | None = field(default=None, compare=False, repr=False)
+    property: str = ""
+    seq: int = 0
+    time: float = 0.0
+    kind: str = "safety"
+    statement: str = ""
+
+    def __post_init__(self) -> None:
+        is_list = isinstance(self.evidence, list | tuple)
+        if not (is_list and all(isinstance(fact, Evidence) for fact in self.evidence)):
+            raise LabkitError(
+                f"the violation {self.message!r} has evidence={_shortened(repr(self.evidence))}. "
+                'Pass a flat list of citations, as in evidence=[cite(step, "n2 votes for n1")]'
+            )
+        if isinstance(self.attributes, str):
+            raise LabkitError(
+                f"the violation {self.message!r} has attributes={self.attributes!r}. Pass a list "
+                f"of names, as in attributes=[{self.attributes!r}]"
+            )
+        evidence = tuple(dict.fromkeys(self.evidence))[:MAX_EVIDENCE]
+        attributes = [*(fact.attribute for fact in evidence if fact.attribute), *self.attributes]
+        # The class is frozen, so plain assignments would fail.
+        object.__setattr__(self, "evidence", evidence)
+        object.__setattr__(self, "attributes", tuple(dict.fromkeys(attributes)))
+
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self) | {"at": None, "verdict": None}
+
+    # In this class, the plain name `property` refers to the field.
+    @builtins.property
+    def cause(self) -> tuple[str, str]:
+        """A key that is equal for violations of the same property with the same diagnosis."""
+        return self.property, self.diagnosis
+
+    def __str__(self) -> str:
+        return f"{self.property}: {self.message} (at {self.time:.3f} s, event {self.seq})"

@@ -1,0 +1,1 @@
+"""The path of a message between nodes: latencies, links, and the order of arrivals."""

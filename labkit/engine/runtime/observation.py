@@ -1,0 +1,89 @@
+"""The hook through which a debugger sees every step of a run.
+
+A cluster with a `StepObserver` boots its nodes as `ObservedProcess`. Any other cluster uses the
+plain `Process`, and so pays nothing for the hook.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Literal, Protocol
+
+from labkit.engine.runtime.process import Process
+from labkit.engine.runtime.timers import Timer
+from labkit.engine.trace.trace import Trace
+
+NodeStepKind = Literal["boot", "message", "timer", "wakeup"]
+
+
+class StepObserver(Protocol):
+    """Is told when the steps of a cluster's nodes begin and end. Clients are not observed."""
+
+    def begin_run(self, trace: Trace) -> None:
+        """Receive the trace to which the following steps add their events."""
+
+    def begin_step(self, process: Process, kind: NodeStepKind) -> None:
+        """Prepare for a step. The "start", "deliver" or "timer" event is in the trace already."""
+
+    def end_step(self, process: Process, error: BaseException | None) -> None:
+        """Conclude a step, which the node's code may have ended with an exception."""
+
+
+class ObservedProcess(Process):
+    """A process that reports its steps to an observer. The other arguments are `Process`'s."""
+
+    def __init__(self, observer: StepObserver, *arguments: Any, **options: Any):
+        super().__init__(*arguments, **options)
+        self._observer = observer
+        self._has_booted = False
+        self._is_in_step = False
+        self._fatal_error: BaseException | None = None
+
+    def deliver(
+        self, message: Any, sender: str | None, call: int | None = None, reply: int | None = None
+    ) -> None:
+        if self._is_in_step:  # The cleanup at the end of a step belongs to that step.
+            super().deliver(message, sender, call, reply)
+            return
+
+        kind = self._kind_of_step(message, sender)
+        self._has_booted = True
+        self._observer.begin_step(self, kind)
+        self._is_in_step = True
+        try:
+            super().deliver(message, sender, call, reply)
+        finally:
+            self._is_in_step = False
+            self._observer.end_step(self, self._fatal_error)
+
+    def _kind_of_step(self, event: Any, sender: str | None) -> NodeStepKind:
+        if not self._has_booted:
+            return "boot"
+        if sender is not None:
+            return "message"
+        if type(event) is Timer:
+            return "timer"
+        return "wakeup"
+
+    def _fail(self, error: BaseException, event: Any) -> None:
+        if self.alive:  # Otherwise a fault has crashed the node in mid-step.
+            self._fatal_error = error
+        super()._fail(error, event)
+
+
+def process_factory(observer: StepObserver | None) -> Callable[..., Process]:
+    """Return what creates a process, given the arguments of `Process`."""
+    if observer is None:
+        return Process
+    return partial(ObservedProcess, observer)
+
+
+def first_seq_of_step(trace: Trace, kind: NodeStepKind) -> int:
+    """Return the sequence number at which the step that is just beginning starts in the trace."""
+    if kind == "wakeup":
+        return len(trace)  # No event announces a wakeup.
+    seq = len(trace) - 1
+    while trace[seq].kind == "damage":  # A disk can rot between the "start" event and the boot.
+        seq -= 1
+    return seq

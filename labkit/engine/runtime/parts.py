@@ -1,0 +1,168 @@
+"""Parts: several node programs in one process, each with its own messages, timers and disk keys.
+
+Everything that belongs to a part is prefixed with its name: the message `log.Vote`, the attribute
+`log.term`, the timer `log.tick`, the disk key `log.vote`. The network, the disk and the trace
+therefore need no support for parts.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Collection, Mapping
+from types import CoroutineType
+from typing import TYPE_CHECKING, Any
+
+from labkit.engine.data import handlers
+from labkit.engine.data.part_messages import to_part, without_part
+from labkit.engine.data.values import changes
+from labkit.engine.runtime.disk import Disk, split_off_part
+from labkit.engine.runtime.futures import Later
+from labkit.engine.runtime.world import NodeProgram
+from labkit.errors import HandlerError, RemoteError
+from labkit.message import Error
+
+if TYPE_CHECKING:
+    from labkit.engine.runtime.process import Process
+
+
+class Parts(dict[str, "PartProcess"]):
+    """The parts of one node, by path. Their random number generators derive from `seed`."""
+
+    def __init__(self, seed: str):
+        super().__init__()
+        self.seed = seed
+        # An attribute that refers to the node or to a part is not traced, since that object's own
+        # attributes already are.
+        self._node_object_ids: set[int] = set()
+
+    def add(self, part: PartProcess) -> None:
+        """Register a part, so that it receives its messages and its state is traced."""
+        self[part.path] = part
+        self._node_object_ids |= {id(part.main.node), id(part.node)}
+
+    def changes(self, node: NodeProgram, snapshot: dict[str, Any]) -> dict[str, Any]:
+        """Return the public attributes that have changed, of the whole node and of each part."""
+        changed_attributes = self._changes_of(node, snapshot)
+        for path, part in self.items():
+            for name, value in self._changes_of(part.node, part.snapshot).items():
+                changed_attributes[f"{path}.{name}"] = value
+        return changed_attributes
+
+    def _changes_of(self, node: NodeProgram, snapshot: dict[str, Any]) -> dict[str, Any]:
+        try:
+            may_have_changed = node.__dict__ != snapshot
+        except Exception:  # Comparing NumPy arrays, for example, gives no truth value.
+            may_have_changed = True
+        if not may_have_changed:
+            return {}
+        return changes(node.__dict__, snapshot, self._node_object_ids)
+
+
+class PartProcess:
+    """What a part has in place of a `Process`. It delegates to the node's process.
+
+    Attributes:
+        main: The process of the whole node.
+        path: The part's name, after those of the parts that contain it, as in "store.log".
+        snapshot: The part's attributes after the last step.
+    """
+
+    def __init__(
+        self,
+        outer_process: Process | PartProcess,
+        name: str,
+        program: type[NodeProgram],
+        peers: Collection[str] | None,
+    ):
+        main_process = outer_process.main
+        self.main: Process = main_process
+        self.path: str = f"{outer_process.path}.{name}" if outer_process.path else name
+        self.id = main_process.id
+        self.identity = main_process.identity
+        self.peers: tuple[str, ...] = outer_process.peers
+        if peers is not None:
+            self.peers = tuple(peer for peer in peers if peer != self.identity)
+        self.random = random.Random(f"{main_process.parts.seed}/{self.path}")
+        self.disk: Disk = split_off_part(outer_process.disk, name)
+        self.clock = main_process.clock
+        self.sleep = main_process.sleep
+        self.note = main_process.note
+        self._handlers = handlers.table(program)
+
+        self.node = program.__new__(program)
+        self.node._process = self
+        self.node.send = self.send
+        self.node.__dict__ = {}  # for faster attribute access, as in `Process`
+        self.snapshot: dict[str, Any] = {}
+
+    def send(self, to: str, message: Any) -> None:
+        """Send a message to the same part of another node."""
+        self.main.send(to, to_part(message, self.path))
+
+    async def call(self, to: str, message: Any, timeout: float | None) -> Any:
+        reply = without_part(await self.main.call(to, to_part(message, self.path), timeout))
+        if type(reply) is Error:
+            raise RemoteError(reply.code, reply.text)
+        return reply
+
+    async def receive(self) -> Any:
+        raise HandlerError(
+            f"the part {self.path} cannot receive(): give it a handler for each message, with @on"
+        )
+
+    def deliver(self, message: Any, sender: str) -> Any:
+        """Run the part's handler for a message, and return its result."""
+        message = without_part(message)
+        handler = self.handler(type(message))
+        if handler is None:
+            raise HandlerError(handlers.why_none(type(self.node), type(message)))
+        return self._address_result(handler(self.node, message, sender))
+
+    def handler(self, kind: type) -> Callable[..., Any] | None:
+        """Return the part's handler for a message class, or None."""
+        return self._handlers.get(kind) or handlers.by_base(type(self.node), kind)
+
+    def _address_result(self, result: Any) -> Any:
+        """Make the reply in a handler's result go to the same part on the sender."""
+        if type(result) is CoroutineType:
+            return self._address_result_later(result)
+        if type(result) is Later:
+            result.part = self.path
+            result.early = to_part(result.early, self.path)
+            return result
+        return to_part(result, self.path)
+
+    async def _address_result_later(self, coroutine: Any) -> Any:
+        return self._address_result(await coroutine)
+
+
+def add_part(
+    outer_process: Process | PartProcess,
+    name: str,
+    program: type[NodeProgram],
+    peers: Collection[str] | None,
+    attributes: Mapping[str, Any],
+) -> Any:
+    """Implement `Node.part`: create a part, set its attributes, start it, and return its node."""
+    main_process = outer_process.main
+    main_process.world.open_parts()
+    if not (isinstance(name, str) and name.isidentifier()):
+        raise HandlerError(
+            f"{name!r} is not a valid name for a part: use a single word, as in self.part('log', "
+            "Raft)"
+        )
+    part = PartProcess(outer_process, name, program, peers)
+    if part.path in main_process.parts:
+        raise HandlerError(
+            f"{main_process.id} already has a part {part.path!r}: each part needs a unique name"
+        )
+    main_process.parts.add(part)
+
+    node = part.node
+    node.__init__()  # type: ignore[misc]
+    for attribute, value in attributes.items():
+        setattr(node, attribute, value)
+    result = node.start()
+    if type(result) is CoroutineType:
+        main_process.tasks.create(result, name=None, context=None)
+    return node

@@ -1,0 +1,123 @@
+"""The asyncio tasks of one process.
+
+They are closed when the process crashes. An exception that nobody retrieves from a task crashes
+the process, where asyncio would only log it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import zlib
+from collections.abc import Coroutine
+from contextvars import Context
+from typing import Any
+
+from labkit.engine.runtime.loop import Task, VirtualLoop
+
+# Finished tasks are removed whenever the list has doubled and grown by this many more. The cost
+# of pruning is then constant for each task.
+_PRUNE_MARGIN = 64
+
+
+class Tasks:
+    """The tasks that the node `id` has started since it booted.
+
+    Attributes:
+        context: The node's context variables. Plain handlers run in it, and tasks in a copy.
+        failed: The tasks that failed in this step. Their exceptions may still be unretrieved.
+    """
+
+    def __init__(self, id: str, loop: VirtualLoop):
+        self._node_id = id
+        self._loop = loop
+        self._tasks: list[Task] = []
+        self._prune_threshold = _PRUNE_MARGIN
+        self._tasks_created = 0
+        # Each node counts on its own, as it must in the grader. They start from different numbers,
+        # because asyncio keeps the tasks of all nodes in one set. 30 bits fit a browser's hashes.
+        self._last_hash = zlib.crc32(id.encode()) >> 2
+        self.context = Context()
+        self.failed: list[asyncio.Task[Any]] = []
+
+    def start_handler(self, coroutine: Coroutine[Any, Any, None]) -> None:
+        """Start a handler's coroutine, which reports its own exceptions."""
+        self._add(Task(coroutine, loop=self._loop, name=self._node_id, context=self.context.copy()))
+
+    def create(
+        self, coroutine: Any, name: str | None, context: Context | None, internal: bool = False
+    ) -> Task:
+        """Implement `asyncio.create_task` inside a node.
+
+        A task that fails while nobody waits for it is an error of the node. That does not apply to
+        an `internal` task, which asyncio has created for itself and whose outcome it handles.
+        """
+        self._tasks_created += 1
+        name = name or f"{self._node_id}-task-{self._tasks_created}"
+        if context is None:
+            task = Task(coroutine, loop=self._loop, name=name)
+        else:
+            task = Task(coroutine, loop=self._loop, name=name, context=context)
+        if not internal:
+            task.add_done_callback(self._note_failure)
+        self._add(task)
+        return task
+
+    def next_hash(self) -> int:
+        """Return the hash for one of the node's tasks or futures."""
+        self._last_hash += 1
+        return self._last_hash
+
+    def _add(self, task: Task) -> None:
+        self._tasks.append(task)
+        if len(self._tasks) > self._prune_threshold:
+            self._tasks = self.waiting
+            self._prune_threshold = 2 * len(self._tasks) + _PRUNE_MARGIN
+
+    @property
+    def waiting(self) -> list[Task]:
+        """The tasks that are not done, in the order in which they were started."""
+        return [task for task in self._tasks if not task.done()]
+
+    def _note_failure(self, task: asyncio.Task[Any]) -> None:
+        if _has_unretrieved_exception(task) and not self._is_awaited_by_asyncio(task):
+            self.failed.append(task)
+
+    def _is_awaited_by_asyncio(self, task: asyncio.Task[Any]) -> bool:
+        """Return whether a `gather`, `wait` or `as_completed` is waiting for this task.
+
+        The exception may then be retrieved in a later step, when the other tasks are done too.
+        """
+        return any(
+            getattr(handle.callback, "__module__", None) == "asyncio.tasks"
+            for handle in self._loop.ready
+            if handle.args[:1] == (task,)
+        )
+
+    def raise_unretrieved(self) -> None:
+        """Raise the first exception of this step that nobody has retrieved, if there is one."""
+        failed_tasks = self.failed
+        self.failed = []
+        for task in failed_tasks:
+            if _has_unretrieved_exception(task):
+                error = task.exception()
+                assert error is not None
+                raise error
+
+    def close(self) -> None:
+        """Close the coroutines of all unfinished tasks."""
+        for task in self._tasks:
+            if task.done():
+                continue
+            task._log_destroy_pending = False  # type: ignore[attr-defined]
+            try:
+                # Its `finally` blocks must not set the context variables of whoever crashes it.
+                self.context.copy().run(task.get_coro().close)  # type: ignore[union-attr]
+            except KeyboardInterrupt:
+                raise
+            except BaseException:
+                pass  # A `finally` or `except` block failed, but the node has crashed anyway.
+        self._tasks.clear()
+
+
+def _has_unretrieved_exception(task: asyncio.Task[Any]) -> bool:
+    return task._log_traceback  # type: ignore[attr-defined,no-any-return]

@@ -1,0 +1,172 @@
+"""The watchdog, which interrupts a handler that never returns, so that the kernel stays usable.
+
+A plain `while True:` never gives control back to the event loop, so the loop's own budgets cannot
+stop it. While a cluster runs, a daemon thread checks periodically whether virtual time has moved.
+If it has stood still for too much CPU time, or the heap is flooded, the watchdog raises
+`EndlessLoop` in the running thread, much as Ctrl-C would. Where there are no threads (JupyterLite),
+a signal handler calls `poll` instead.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import sys
+import threading
+import time
+from typing import TYPE_CHECKING
+
+from labkit.engine.stdlib.debuggers import is_paused
+
+if TYPE_CHECKING:
+    from labkit.engine.runtime.loop import VirtualLoop
+
+# More entries than this on the heap count as a flood of messages or timers.
+PENDING_LIMIT = 1_000_000
+
+_CHECK_INTERVAL = 0.2  # real seconds between two checks
+# `_wait_until_outside_warnings` polls this often and at this interval, so for about half a second.
+_MAX_WARNING_POLLS = 1000
+_WARNING_POLL_INTERVAL = 0.0005
+
+
+class EndlessLoop(BaseException):
+    """Raised in a node's code by the watchdog.
+
+    It is not an Exception, so that `except Exception` inside the endless loop does not catch it.
+    """
+
+    def __str__(self) -> str:
+        return (
+            "a single step never finishes, so no message arrives and no time passes: is there an "
+            "endless loop?"
+        )
+
+
+class Flood(EndlessLoop):
+    """Raised in an endless loop that keeps sending messages or setting timers."""
+
+    def __str__(self) -> str:
+        return (
+            f"over {PENDING_LIMIT:,} messages and timers are pending, and a single step keeps "
+            "creating more: is there an endless loop?"
+        )
+
+
+class Watchdog:
+    """Watches one running loop at a time, from a thread that sleeps while there is none."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._has_work = threading.Event()
+        self._thread: threading.Thread | None = None
+        self._loop: VirtualLoop | None = None
+        self._loop_thread_id = 0
+        # A position is a loop and its virtual time. These hold the position at the last check, and
+        # the thread's CPU time when the watchdog first saw that position.
+        self._last_position: tuple[VirtualLoop, float] | None = None
+        self._cpu_time_at_position = 0.0
+
+    def watch(self, loop: VirtualLoop | None) -> VirtualLoop | None:
+        """Watch a loop of the calling thread, or stop with None. Return the previous loop."""
+        with self._lock:
+            previous_loop = self._loop
+            self._loop = loop
+            self._loop_thread_id = threading.get_ident()
+        if loop is None or self._has_work.is_set():
+            return previous_loop
+
+        if self._thread is None:
+            self._thread = threading.Thread(target=self._run, name="labkit-watchdog", daemon=True)
+            try:
+                self._thread.start()
+            except RuntimeError:  # This platform has no threads.
+                return previous_loop
+        self._has_work.set()
+        return previous_loop
+
+    def poll(self) -> None:
+        """Raise `EndlessLoop` if the current step is endless.
+
+        Where there are no threads, a signal handler calls this often.
+        """
+        loop = self._loop
+        error = self._detect_endless_step(loop, self._loop_thread_id)
+        if error and loop is not None and loop.current is not None:
+            raise error
+
+    def _detect_endless_step(
+        self, loop: VirtualLoop | None, thread_id: int
+    ) -> type[EndlessLoop] | None:
+        """Return the error to raise if the loop is stuck, or else None."""
+        if loop is None:
+            self._last_position = None
+            return None
+
+        position = (loop, loop.now)
+        # Time that is spent at a breakpoint does not count.
+        if position != self._last_position or is_paused(sys._current_frames().get(thread_id)):
+            self._last_position = position
+            self._cpu_time_at_position = _cpu_time(thread_id)
+            return None
+
+        if len(loop.heap) > PENDING_LIMIT:
+            self._last_position = None
+            return Flood
+        if _cpu_time(thread_id) - self._cpu_time_at_position >= loop.step_cpu_limit:
+            self._last_position = None
+            return EndlessLoop
+        return None
+
+    def _run(self) -> None:
+        while True:
+            with self._lock:
+                loop = self._loop
+                thread_id = self._loop_thread_id
+            if loop is None:
+                self._sleep_until_needed()
+                continue
+
+            checked_at = loop.now
+            if error := self._detect_endless_step(loop, thread_id):
+                _wait_until_outside_warnings(thread_id)
+                with self._lock:
+                    # The step may have ended by itself since the check.
+                    if self._loop is loop and loop.now == checked_at and loop.current is not None:
+                        _raise_in_thread(thread_id, error)
+            time.sleep(_CHECK_INTERVAL)
+
+    def _sleep_until_needed(self) -> None:
+        self._last_position = None
+        self._has_work.clear()
+        if self._loop is None:  # `watch` may have been called just before the event was cleared.
+            self._has_work.wait()
+
+
+def _raise_in_thread(thread_id: int, error: type[BaseException]) -> None:
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread_id), ctypes.py_object(error))
+
+
+def _wait_until_outside_warnings(thread_id: int) -> None:
+    """Wait briefly until a thread is outside the `warnings` module.
+
+    The warning about a coroutine that was never awaited is issued by the coroutine's finalizer,
+    and Python ignores an exception that is raised inside a finalizer.
+    """
+    for _ in range(_MAX_WARNING_POLLS):
+        frame = sys._current_frames().get(thread_id)
+        while frame is not None and frame.f_globals.get("__name__") != "warnings":
+            frame = frame.f_back
+        if frame is None:
+            return
+        time.sleep(_WARNING_POLL_INTERVAL)
+
+
+def _cpu_time(thread_id: int) -> float:
+    """Return a thread's CPU time in seconds, or the real time if the platform cannot tell."""
+    try:
+        return time.clock_gettime(time.pthread_getcpuclockid(thread_id))
+    except (AttributeError, OSError):
+        return time.monotonic()
+
+
+watchdog = Watchdog()

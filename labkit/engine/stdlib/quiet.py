@@ -1,0 +1,241 @@
+"""Keeps a search quiet: what its runs print or log is discarded, and no breakpoint stops them.
+
+Nothing vanishes without a word, though. `noticing` tells a caller whether the program printed or
+reached a breakpoint, so that its report can say where to see that: in one run that is made `aloud`.
+"""
+
+from __future__ import annotations
+
+import bdb
+import io
+import logging
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from dataclasses import dataclass
+from typing import Any, TextIO
+
+from labkit.engine.stdlib import debuggers
+from labkit.engine.stdlib.interception import Patch, Patched
+
+# A run that is made aloud shows this many characters, some thousand lines. Much more would slow
+# down the browser and bloat the saved notebook.
+MAX_CHARACTERS_ALOUD = 50_000
+
+# This module prints the exceptions of nodes. They are not the program's output.
+_CLUSTER_MODULE = "labkit.cluster.simulation"
+_DEFAULT_LOG_FORMAT = logging.Formatter(logging.BASIC_FORMAT)
+
+
+@dataclass
+class Muted:
+    """What a program did to no effect. It is true if there was anything.
+
+    Attributes:
+        output: Whether it printed or logged.
+        breakpoint: Whether it called `breakpoint()` or `pdb.set_trace()`.
+        seed: The seed of the first run in which it did either.
+    """
+
+    output: bool = False
+    breakpoint: bool = False
+    seed: int = 0
+
+    def __bool__(self) -> bool:
+        return self.output or self.breakpoint
+
+    def add(self, other: Muted) -> None:
+        """Include what was muted later."""
+        if other and not self:
+            self.seed = other.seed
+        self.output |= other.output
+        self.breakpoint |= other.breakpoint
+
+
+class _ThreadState(threading.local):
+    """The contexts of this module that a thread is in.
+
+    Attributes:
+        notices: One record for each `noticing`.
+        quiet_seeds: One seed for each `quietly`.
+        is_aloud: Whether it is in `aloud`.
+    """
+
+    def __init__(self) -> None:
+        self.notices: list[Muted] = []
+        self.quiet_seeds: list[int] = []
+        self.is_aloud = False
+
+
+_thread = _ThreadState()
+
+
+@contextmanager
+def noticing() -> Iterator[Muted]:
+    """Yield a record of what is muted within this context. It mutes nothing itself."""
+    muted = Muted()
+    _thread.notices.append(muted)
+    try:
+        yield muted
+    finally:
+        _thread.notices.pop()
+
+
+def notice(muted: Muted) -> None:
+    """Record that something was muted, here or in a worker process."""
+    for record in _thread.notices:
+        record.add(muted)
+
+
+@contextmanager
+def quietly(seed: int = 0) -> Iterator[None]:
+    """Discard what is printed or logged, and ignore breakpoints. This does nothing within `aloud`.
+
+    Code in this context may redirect `sys.stderr` again, and then receives the log too.
+
+    Args:
+        seed: The seed of the run that is made, for `Muted`.
+    """
+    if _thread.is_aloud:
+        yield
+        return
+
+    sink = _Sink(seed)
+    _thread.quiet_seeds.append(seed)
+    try:
+        with _no_breakpoints, _logs_to_stderr, _streams(sink, sink), debuggers.suspended():
+            yield
+    finally:
+        _thread.quiet_seeds.pop()
+
+
+@contextmanager
+def aloud() -> Iterator[None]:
+    """Let even a search print, log and stop at breakpoints. Endless output is cut short."""
+    budget = _Budget()
+    was_aloud = _thread.is_aloud
+    _thread.is_aloud = True
+    try:
+        with (
+            debuggers.session(),
+            _logs_to_stderr,
+            _streams(_Bounded(sys.stdout, budget), _Bounded(sys.stderr, budget)),
+        ):
+            yield
+    finally:
+        _thread.is_aloud = was_aloud
+
+
+def ignore_breakpoints_for_good() -> None:
+    """Make `breakpoint()` and `pdb.set_trace()` do nothing, in a process that has no user."""
+    for owner, name in _entries_to_debuggers():
+        setattr(owner, name, lambda *arguments, **options: None)
+
+
+# --- Streams
+
+
+@contextmanager
+def _streams(stdout: Any, stderr: Any) -> Iterator[None]:
+    outer_stderr = sys.stderr
+    had_handlers = bool(logging.root.handlers)
+    try:
+        with redirect_stdout(stdout), redirect_stderr(stderr):
+            yield
+    finally:
+        # The first `logging.warning(...)` creates a handler for the `sys.stderr` of that moment.
+        if not had_handlers:
+            for handler in logging.root.handlers:
+                if type(handler) is logging.StreamHandler:
+                    handler.setStream(outer_stderr)
+
+
+class _Sink(io.TextIOBase):
+    """A stream that keeps nothing, so that even endless output takes no memory."""
+
+    def __init__(self, seed: int):
+        self._seed = seed
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, text: str) -> int:
+        if sys._getframe(1).f_globals.get("__name__") != _CLUSTER_MODULE:
+            notice(Muted(output=True, seed=self._seed))
+        return len(text)
+
+
+@dataclass
+class _Budget:
+    characters: int = MAX_CHARACTERS_ALOUD
+
+
+class _Bounded(io.TextIOBase):
+    """Passes a program's text on until a budget is spent. A debugger's text always passes."""
+
+    def __init__(self, stream: TextIO, budget: _Budget):
+        self._stream = stream
+        self._budget = budget
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, text: str) -> int:
+        budget = self._budget
+        if debuggers.is_paused(sys._getframe(1)):
+            self._stream.write(text)
+        elif budget.characters >= 0:
+            self._stream.write(text[: budget.characters])
+            budget.characters -= len(text)
+            if budget.characters < 0:
+                self._stream.write(
+                    f"\n[The output after {MAX_CHARACTERS_ALOUD:,} characters is not shown.]\n"
+                )
+        return len(text)
+
+    def flush(self) -> None:
+        self._stream.flush()
+
+
+# --- Logging and breakpoints
+
+
+def _entries_to_debuggers() -> list[tuple[Any, str]]:
+    """Return the functions that enter a debugger, each as its owner and its name."""
+    entries = [(sys, "breakpointhook"), (bdb.Bdb, "set_trace")]
+    # Every kind of pdb ends up in `Bdb.set_trace`, but it is slow to create one for each call.
+    if pdb := sys.modules.get("pdb"):
+        entries.append((pdb, "set_trace"))
+    return entries
+
+
+def _note_breakpoint(*arguments: Any, **options: Any) -> None:
+    seed = _thread.quiet_seeds[-1] if _thread.quiet_seeds else 0
+    notice(Muted(breakpoint=True, seed=seed))
+
+
+_call_real_handlers = logging.Logger.callHandlers
+
+
+def _log_to_stderr(logger: logging.Logger, record: logging.LogRecord) -> None:
+    """Write a record to the current `sys.stderr`, in the format that the user has chosen.
+
+    A handler keeps the stream that it was created with, so a redirection would not reach it.
+    """
+    if not (_thread.quiet_seeds or _thread.is_aloud):
+        _call_real_handlers(logger, record)
+        return
+    handlers = logger.handlers or logging.root.handlers
+    formatter = (handlers and handlers[0].formatter) or _DEFAULT_LOG_FORMAT
+    try:
+        text = formatter.format(record)
+    except Exception as error:  # `logging` reports such a mistake too, and never raises it.
+        text = f"Logging error: cannot format {record.msg!r} with its arguments: {error}"
+    sys.stderr.write(f"{text}\n")
+
+
+_no_breakpoints = Patched(
+    lambda: [Patch(owner, name, _note_breakpoint) for owner, name in _entries_to_debuggers()]
+)
+_logs_to_stderr = Patched(lambda: [Patch(logging.Logger, "callHandlers", _log_to_stderr)])

@@ -1,0 +1,137 @@
+"""`Event`, one entry of a trace, and `ClusterState`, the state after a prefix of the trace."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from labkit.display import Displayable, bundle
+from labkit.engine.data.kinds import HEALED_SETTINGS, PAUSED_AFTER, EventKind
+
+
+class Event(NamedTuple):
+    """One event of a trace.
+
+    What `node`, `peer`, `id`, `due` and `data` hold depends on the kind; docs/trace.md has the
+    table.
+
+    Attributes:
+        seq: Its position in the trace, from 0.
+        time: When it happened, in virtual seconds.
+        kind: What happened, such as "send", "deliver", "timer", "state" or "crash".
+        node: The node at which it happened.
+        peer: The other node that it concerns, such as the receiver of a send.
+        id: The number of the message, timer, boot or operation.
+        due: The virtual time at which a message is to arrive, or a timer is to fire.
+        data: The details, such as the message or the changed attributes.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> cluster = Cluster(Node, size=1)
+        >>> cluster.run(1.0)
+        >>> event = cluster.trace[0]
+        >>> event.time, event.kind, event.node
+        (0.0, 'start', 'n1')
+    """
+
+    seq: int
+    time: float
+    kind: EventKind
+    node: str | None
+    peer: str | None
+    id: int | None
+    due: float | None
+    data: Any
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        return bundle(self)
+
+
+# The kinds of events that change a `ClusterState`.
+STATE_CHANGING_KINDS = frozenset[EventKind](
+    {"state", "start", "crash", "partition", "heal", "link", "add", "remove", *PAUSED_AFTER}
+)
+
+
+@dataclass
+class ClusterState(Displayable):
+    """The state of the cluster just after an event, reconstructed from the trace.
+
+    Attributes:
+        event: That event, or None for the initial state.
+        state: Maps each running node to its public attributes.
+        sides: The ids on each side of the partition, if there is one. A bridge is on several.
+        is_one_way: Whether the partition blocks messages only from an earlier side to a later one.
+        paused: The ids of the paused nodes.
+        links: Maps (sender, receiver) to the link's changed settings. None matches any node.
+        added: The ids of the nodes that have joined during the run.
+        removed: The ids of the nodes that have been removed.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> cluster = Cluster(Node, size=3)
+        >>> cluster.run(1.0)
+        >>> cluster.crash("n2")
+        >>> list(cluster.trace.at(0.5).state)
+        ['n1', 'n2', 'n3']
+        >>> list(cluster.trace.at(1.0).state)
+        ['n1', 'n3']
+    """
+
+    event: Event | None = None
+    state: dict[str, dict[str, Any]] = field(default_factory=dict)
+    sides: list[list[str]] = field(default_factory=list)
+    is_one_way: bool = False
+    paused: frozenset[str] = frozenset()
+    links: dict[tuple[str | None, str | None], dict[str, Any]] = field(default_factory=dict)
+    added: frozenset[str] = frozenset()
+    removed: frozenset[str] = frozenset()
+
+    def apply(self, event: Event) -> None:
+        """Update the state with the next event."""
+        # Inner dicts are replaced and never modified, so that `copy` can share them.
+        self.event = event
+        node = event.node or ""
+        if event.kind in PAUSED_AFTER:
+            self.paused = self.paused | {node} if PAUSED_AFTER[event.kind] else self.paused - {node}
+
+        if event.kind == "state":
+            self.state[node] = {**self.state.get(node, {}), **event.data}
+        elif event.kind == "start":
+            self.state[node] = {}
+        elif event.kind == "crash":
+            self.state.pop(node, None)
+        elif event.kind == "add":
+            self.added |= {node}
+        elif event.kind == "remove":
+            self.removed |= {node}
+        elif event.kind in ("partition", "heal", "link"):
+            self._apply_network_fault(event)
+
+    def _apply_network_fault(self, event: Event) -> None:
+        if event.kind == "partition":
+            self.sides = [list(group) for group in event.data]
+            self.is_one_way = bool(event.id)
+        elif event.kind == "heal":
+            self.sides = []
+            self.is_one_way = False
+            self.links = {pair: settings | HEALED_SETTINGS for pair, settings in self.links.items()}
+        else:
+            pairs = [(event.node, event.peer)]
+            if not event.node and not event.peer:
+                pairs += self.links  # A setting for all links overrides those for single links.
+            for pair in pairs:
+                self.links[pair] = {**self.links.get(pair, {}), **event.data}
+
+    def copy(self) -> ClusterState:
+        """Return a copy that can be updated independently."""
+        return ClusterState(
+            event=self.event,
+            state=dict(self.state),
+            sides=[list(side) for side in self.sides],
+            is_one_way=self.is_one_way,
+            paused=self.paused,
+            links=dict(self.links),
+            added=self.added,
+            removed=self.removed,
+        )

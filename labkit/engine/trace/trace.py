@@ -1,0 +1,635 @@
+"""The trace: everything that happened in a run, in order.
+
+The animation, the checkers and the grader read nothing else.
+
+An event consists of seven values, `(time, kind, node, peer, id, due, data)`, and its position in
+the trace is its `seq`. docs/trace.md lists what they hold for each kind of event.
+
+A trace stores the values of all its events in one flat list, because a million tuples would be slow
+to create and to collect. When this list, the *tail*, gets long, its oldest events are encoded and
+archived in *chunks* of a fixed size. Chunks are numbered from 0, and the tail has the next number.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import tempfile
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator
+from itertools import compress
+from pathlib import Path
+from typing import IO, Any, cast, overload
+
+import msgspec
+
+from labkit.display import Displayable, renderer
+from labkit.engine.data.kinds import KINDS_WITH_MESSAGE, SENDING_KINDS, EventKind
+from labkit.engine.data.values import plain
+from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState, Event
+from labkit.errors import LabkitError
+
+FORMAT = "labkit-trace"
+VERSION = 1
+
+COLUMNS = ("time", "kind", "node", "peer", "id", "due", "data")
+WIDTH = len(COLUMNS)
+# The offsets of some columns from the start of an event's values.
+_KIND_OFFSET = COLUMNS.index("kind")
+_NODE_OFFSET = COLUMNS.index("node")
+_ID_OFFSET = COLUMNS.index("id")
+_DATA_OFFSET = COLUMNS.index("data")
+
+CHUNK_EVENTS = 10_000  # the number of events in one chunk
+_CHUNK_VALUES = CHUNK_EVENTS * WIDTH
+# When the tail holds twice this many chunks, the older half is archived.
+TAIL_CHUNKS = 20
+# The archive moves from memory to a temporary file when it exceeds this many bytes.
+ARCHIVE_MEMORY_LIMIT = 64 << 20
+# This many archived chunks stay decoded, so that reading nearby events again is fast.
+_MAX_CACHED_CHUNKS = 4
+# `Trace.after` saves the cluster's state at intervals of this many events, and replays from there.
+CHECKPOINT_INTERVAL = 2_000
+
+_encode = msgspec.msgpack.Encoder(order="sorted").encode
+_decode = msgspec.msgpack.Decoder(list).decode
+
+
+class _Chunk:
+    """`CHUNK_EVENTS` old events.
+
+    Attributes:
+        start_time: The time of its first event.
+        values: The events' values, or None if they are encoded in the archive.
+        offset: The position of the encoded values in the archive, in bytes.
+        length: Their length in bytes.
+    """
+
+    __slots__ = ("length", "offset", "start_time", "values")
+
+    def __init__(self, values: list[Any]):
+        self.start_time: float = values[0]
+        self.values: list[Any] | None = values
+        self.offset = 0
+        self.length = 0
+
+
+class Trace(Displayable):
+    """The events of one run.
+
+    Indexing, slicing and iteration give `Event` objects, and `select` filters them.
+
+    At least the last 200,000 events are kept as objects. Older ones are encoded, in about 40 bytes
+    each, and move to a temporary file beyond 64 MB. All are read in the same way.
+
+    Attributes:
+        title: The cluster's title.
+        seed: The cluster's seed.
+        nodes: The ids of all nodes that have taken part in the run.
+        edges: The links of the topology, or None if all nodes are connected.
+        joined: The ids of the nodes that were added during the run.
+        drawn: Maps a node to its class's attribute `drawn`, which tells the views what to show.
+        programs: The node classes, against which rules check the names that they use. It is not
+            saved. If it is empty, rules accept any name.
+        origin: The `Origin` from which a debugger can make the run again, or None. It is not saved.
+        now: The virtual time that the run has reached, in seconds.
+        marks: The labels that `mark` has added.
+
+    Example:
+        >>> from labkit import Cluster, Node
+        >>> class Counter(Node):
+        ...     def start(self):
+        ...         self.ticks = 0
+        ...         self.every(1.0, self.tick)
+        ...
+        ...     def tick(self):
+        ...         self.ticks += 1
+        >>> cluster = Cluster(Counter, size=1)
+        >>> cluster.run(3.5)
+        >>> [event.time for event in cluster.trace.select("timer")]
+        [1.0, 2.0, 3.0]
+        >>> cluster.trace.at(2.5).state
+        {'n1': {'ticks': 2}}
+    """
+
+    def __init__(
+        self,
+        *,
+        title: str = "",
+        seed: int = 0,
+        nodes: tuple[str, ...] = (),
+        edges: list[list[str]] | None = None,
+    ):
+        self.title = title
+        self.seed = seed
+        self.nodes = tuple(nodes)
+        self.edges = edges
+        self.joined: tuple[str, ...] = ()
+        self.drawn: dict[str, dict[str, Any]] = {}
+        self.programs: tuple[type, ...] = ()
+        self.origin: Any = None
+        self.now = 0.0
+        self.marks: list[dict[str, Any]] = []
+
+        self._tail: list[Any] = []
+        # `record((time, kind, node, peer, id, due, data))` appends an event. It is the list's own
+        # method, so that recording runs no Python code.
+        self.record = self._tail.extend
+
+        self._chunks: list[_Chunk] = []
+        self._archive: IO[bytes] | None = None
+        self._message_classes: dict[str, type] = {}  # of archived messages, by tag
+        self._restored_chunks: dict[int, list[Any]] = {}  # a cache for `_values`
+        self._last_decoded_chunk: tuple[int, list[Any]] = (-1, [])  # a cache for `_raw_values`
+        self._checkpoints: list[ClusterState] = []
+
+        self._hash = hashlib.sha256(_encode([FORMAT, VERSION, self.nodes]))
+        # How many chunks `_hash` covers. This may include full chunks that are still in the tail.
+        self._hashed_chunk_count = 0
+
+    # --- events
+
+    def __len__(self) -> int:
+        return len(self._chunks) * CHUNK_EVENTS + len(self._tail) // WIDTH
+
+    @overload
+    def __getitem__(self, index: int) -> Event: ...
+    @overload
+    def __getitem__(self, index: slice) -> list[Event]: ...
+    def __getitem__(self, index: int | slice) -> Event | list[Event]:
+        event_count = len(self)
+        if isinstance(index, slice):
+            start, stop, step = index.indices(event_count)
+            if step == 1:
+                return list(_events(start, self._values_between(start, stop)))
+            return [self[seq] for seq in range(start, stop, step)]
+
+        if not -event_count <= index < event_count:
+            raise IndexError(f"event {index} of a trace of {event_count} events")
+        seq = index % event_count
+        chunk = self._chunk_of(seq)
+        offset = (seq - chunk * CHUNK_EVENTS) * WIDTH
+        return Event(seq, *self._values(chunk)[offset : offset + WIDTH])
+
+    def __iter__(self) -> Iterator[Event]:
+        for first_seq, values in self._values_by_chunk():
+            yield from _events(first_seq, values)
+
+    def select(self, *kinds: EventKind, node: str | None = None) -> Iterator[Event]:
+        """Yield the matching events in order.
+
+        Args:
+            *kinds: The kinds of events, such as "send". By default all kinds match.
+            node: The node at which they happened. By default all nodes match.
+        """
+        is_wanted = frozenset(kinds).__contains__
+        for first_seq, values in self._values_by_chunk():
+            offsets: Iterable[int] = range(0, len(values), WIDTH)
+            if kinds:  # `compress` and `map` skip the other events without running Python code.
+                offsets = compress(offsets, map(is_wanted, values[_KIND_OFFSET::WIDTH]))
+            for offset in offsets:
+                if node is None or values[offset + _NODE_OFFSET] == node:
+                    yield Event(first_seq + offset // WIDTH, *values[offset : offset + WIDTH])
+
+    def raw(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
+        """Yield the events in chunks of flat values. This is the fastest way to scan a long trace.
+
+        Args:
+            start: The number of an event. The first chunk is the one that contains it.
+
+        Yields:
+            The number of a chunk's first event, and a list with the seven values (time, kind, node,
+            peer, id, due, data) of each of its events. Old messages may be dicts.
+        """
+        for chunk in range(self._chunk_of(start), len(self._chunks) + 1):
+            yield chunk * CHUNK_EVENTS, self._raw_values(chunk)
+
+    def attribute_names(self) -> set[str]:
+        """Return the names of all public attributes that any node has had."""
+        names: set[str] = set()
+        for _, values in self.raw():
+            is_state = map("state".__eq__, values[_KIND_OFFSET::WIDTH])
+            names.update(*compress(values[_DATA_OFFSET::WIDTH], is_state))
+        return names
+
+    def message(self, event: Event) -> Any:
+        """Return the message that an event is about.
+
+        Args:
+            event: A send, duplicate, corrupt, retime, wait, deliver or drop event.
+
+        Raises:
+            LabkitError: The event is not about a message of this trace.
+        """
+        if event.kind in SENDING_KINDS:
+            return event.data
+
+        # Search backwards for the event that sent it.
+        for chunk in range(self._chunk_of(event.seq), -1, -1):
+            values = self._values(chunk)
+            end = min(len(values), (event.seq - chunk * CHUNK_EVENTS) * WIDTH)
+            for offset in range(end - WIDTH, -1, -WIDTH):
+                if (
+                    values[offset + _ID_OFFSET] == event.id
+                    and values[offset + _KIND_OFFSET] in SENDING_KINDS
+                ):
+                    return values[offset + _DATA_OFFSET]
+        raise LabkitError(f"event {event.seq} ({event.kind}) is not about a message")
+
+    def count(self, time: float) -> int:
+        """Return the number of events up to and including `time`, in virtual seconds."""
+        tail_start_time = self._tail[:1]  # This list is empty if the tail is.
+        start_times = [chunk.start_time for chunk in self._chunks] + tail_start_time
+        chunk = max(0, bisect_right(start_times, time) - 1)
+        values = self._raw_values(chunk)
+        offsets = range(0, len(values), WIDTH)
+        return chunk * CHUNK_EVENTS + bisect_right(offsets, time, key=lambda offset: values[offset])
+
+    def part(self, name: str) -> Trace:
+        """Return the trace of one part of the nodes (`Node.part`), without the part's prefix.
+
+        The checkers and views of a protocol then work on a part: `Replay(trace.part("log"))`.
+
+        Args:
+            name: The part's name.
+
+        Raises:
+            LabkitError: No node has such a part.
+        """
+        from labkit.engine.trace.part_trace import of_part
+
+        return of_part(self, name)
+
+    def mark(self, seq: int, label: str, kind: str = "violation") -> None:
+        """Label an event on the animation's timeline.
+
+        Args:
+            seq: The event's number.
+            label: The text to show.
+            kind: The kind of mark, which decides how it is drawn.
+
+        Raises:
+            IndexError: There is no such event.
+        """
+        self.marks.append({"seq": seq, "time": self[seq].time, "label": label, "kind": kind})
+
+    # --- states
+
+    def at(self, time: float) -> ClusterState:
+        """Return the state of the cluster after all events up to `time`, in virtual seconds."""
+        return self.after(self.count(time) - 1)
+
+    def after(self, seq: int) -> ClusterState:
+        """Return the state of the cluster just after an event.
+
+        It is replayed from the nearest checkpoint; there is one every 2,000 events.
+
+        Args:
+            seq: The event's number, or -1 for the initial state.
+
+        Raises:
+            IndexError: There is no such event.
+        """
+        if not -1 <= seq < len(self):
+            raise IndexError(f"event {seq} of a trace of {len(self)} events")
+        index = (seq + 1) // CHECKPOINT_INTERVAL
+        state = self._replay(self._checkpoint(index), index * CHECKPOINT_INTERVAL, seq + 1)
+        state.event = self[seq] if seq >= 0 else None
+        return state
+
+    def members(self, moment: ClusterState) -> tuple[str, ...]:
+        """Return the ids of the nodes that belong to the cluster at some point of the run.
+
+        Args:
+            moment: The state at that point, such as `trace.at(1.5)`.
+        """
+        not_yet_joined = set(self.joined) - moment.added
+        absent_ids = moment.removed | not_yet_joined
+        return tuple(id for id in self.nodes if id not in absent_ids)
+
+    def _checkpoint(self, index: int) -> ClusterState:
+        """Return the state after `index * CHECKPOINT_INTERVAL` events."""
+        if not self._checkpoints:
+            self._checkpoints.append(ClusterState())
+        while len(self._checkpoints) <= index:
+            stop = len(self._checkpoints) * CHECKPOINT_INTERVAL
+            state = self._replay(self._checkpoints[-1], stop - CHECKPOINT_INTERVAL, stop)
+            self._checkpoints.append(state)
+        return self._checkpoints[index]
+
+    def _replay(self, state: ClusterState, start: int, stop: int) -> ClusterState:
+        """Return a copy of `state` to which the events from `start` up to `stop` are applied."""
+        state = state.copy()
+        while start < stop:
+            chunk = self._chunk_of(start)
+            values = self._raw_values(chunk)
+            first_seq = chunk * CHUNK_EVENTS
+            end = min(stop, first_seq + len(values) // WIDTH)
+            for offset in range((start - first_seq) * WIDTH, (end - first_seq) * WIDTH, WIDTH):
+                if values[offset + _KIND_OFFSET] in STATE_CHANGING_KINDS:
+                    seq = first_seq + offset // WIDTH
+                    state.apply(Event(seq, *values[offset : offset + WIDTH]))
+            start = end
+        return state
+
+    # --- digests, JSON and files
+
+    def digest(self) -> str:
+        """Return the SHA-256 of the whole trace, in hexadecimal.
+
+        The same code, seed and faults give the same digest in every process.
+        """
+        # The running hash covers whole chunks only, whether they are archived or not. So the digest
+        # does not depend on when this method or `compact` was called before.
+        start = (self._hashed_chunk_count - len(self._chunks)) * _CHUNK_VALUES
+        while start + _CHUNK_VALUES <= len(self._tail):
+            self._hash.update(_encode_for_hash(self._tail[start : start + _CHUNK_VALUES]))
+            self._hashed_chunk_count += 1
+            start += _CHUNK_VALUES
+
+        digest = self._hash.copy()
+        if unhashed_values := self._tail[start:]:
+            digest.update(_encode_for_hash(unhashed_values))
+        return digest.hexdigest()
+
+    def header(self) -> dict[str, Any]:
+        """Return everything but the events as JSON data."""
+        header: dict[str, Any] = {
+            "format": FORMAT,
+            "version": VERSION,
+            "title": self.title,
+            "seed": self.seed,
+            "nodes": list(self.nodes),
+            "edges": self.edges,
+            "now": self.now,
+        }
+        if self.joined:
+            header["joined"] = self.joined
+        if self.drawn:
+            header["drawn"] = self.drawn
+        if self.marks:
+            header["marks"] = self.marks
+        return header
+
+    def columns(self, start: int = 0, stop: int | None = None) -> dict[str, list[Any]]:
+        """Return a range of events as JSON data.
+
+        Args:
+            start: The number of the first event.
+            stop: The number after that of the last event. By default the range goes to the end.
+
+        Returns:
+            One list for each of "time", "kind", "node", "peer", "id", "due" and "data".
+        """
+        values = self._values_between(start, len(self) if stop is None else stop)
+        columns = {name: values[offset::WIDTH] for offset, name in enumerate(COLUMNS)}
+        columns["data"] = [plain(data) for data in columns["data"]]
+        return columns
+
+    def document(self) -> dict[str, Any]:
+        """Return the whole trace as JSON data: the `header`, with the `columns` under "events"."""
+        return self.header() | {"events": self.columns()}
+
+    @classmethod
+    def from_document(cls, document: dict[str, Any]) -> Trace:
+        """Rebuild a trace from its `document`.
+
+        Its messages are dicts with their class name under "$".
+
+        Raises:
+            LabkitError: The document is not a labkit trace.
+        """
+        trace = empty_trace(document)
+        columns = [document["events"][name] for name in COLUMNS]
+        for values in zip(*columns, strict=True):
+            trace.record(values)
+        compact(trace)
+        return trace
+
+    def save(self, path: str | Path, **page: Any) -> None:
+        """Write the trace to a file, as JSON lines or as a web page.
+
+        Args:
+            path: If it ends in .html, the file is a standalone page that plays the run. Otherwise
+                it holds the header and then one JSON array for each event (docs/trace.md).
+            **page: Options of `labkit.view.Replay`, as in `trace.save("run.html", views=["logs"])`.
+
+        Raises:
+            LabkitError: There are options, but the file is not a page.
+        """
+        if Path(path).suffix == ".html":
+            renderer("replay").Replay(self, **page).save(path)
+            return
+        if page:
+            raise LabkitError(
+                f"only an HTML page has {', '.join(page)}: give the file a name that ends in "
+                f".html, not {path}"
+            )
+        from labkit.engine.trace import trace_file
+
+        trace_file.write(self, Path(path))
+
+    @classmethod
+    def open(cls, path: str | Path) -> Trace:
+        """Read the JSON lines that `save` wrote to `path`.
+
+        Raises:
+            LabkitError: The file is missing, was written by a newer labkit, or has an invalid line,
+                which the error names.
+        """
+        from labkit.engine.trace import trace_file
+
+        return trace_file.read(path)
+
+    def __repr__(self) -> str:
+        return (
+            f"<Trace of {len(self)} events, {self.now:g} s, {len(self.nodes)} nodes, seed "
+            f"{self.seed}>"
+        )
+
+    # --- storage
+
+    def _chunk_of(self, seq: int) -> int:
+        """Return the number of the chunk, or of the tail, that holds an event."""
+        return min(seq // CHUNK_EVENTS, len(self._chunks))
+
+    def _values_by_chunk(self, start: int = 0) -> Iterator[tuple[int, list[Any]]]:
+        """Like `raw`, but with messages as objects."""
+        chunk = self._chunk_of(start)
+        while chunk <= len(self._chunks):  # The trace may grow between two iterations.
+            yield chunk * CHUNK_EVENTS, self._values(chunk)
+            chunk += 1
+
+    def _values_between(self, start: int, stop: int) -> list[Any]:
+        """Return the flat values of the events from `start` up to `stop`."""
+        selected_values: list[Any] = []
+        for first_seq, values in self._values_by_chunk(start):
+            if first_seq >= stop:
+                break
+            selected_values += values[
+                max(0, start - first_seq) * WIDTH : (stop - first_seq) * WIDTH
+            ]
+        return selected_values
+
+    def _values(self, chunk: int) -> list[Any]:
+        """Return the values of a chunk or of the tail, with messages as objects."""
+        if chunk == len(self._chunks):
+            return self._tail
+        values = self._chunks[chunk].values
+        if values is not None:
+            return values
+
+        if chunk not in self._restored_chunks:
+            if len(self._restored_chunks) >= _MAX_CACHED_CHUNKS:
+                oldest_chunk = next(iter(self._restored_chunks))
+                del self._restored_chunks[oldest_chunk]
+            self._restored_chunks[chunk] = self._with_message_objects(self._raw_values(chunk))
+        return self._restored_chunks[chunk]
+
+    def _raw_values(self, chunk: int) -> list[Any]:
+        """Like `_values`, but faster, because archived messages are left as dicts."""
+        if chunk == len(self._chunks) or self._chunks[chunk].values is not None:
+            return self._values(chunk)
+
+        cached_chunk, values = self._last_decoded_chunk
+        if cached_chunk != chunk:
+            assert self._archive is not None
+            self._archive.seek(self._chunks[chunk].offset)
+            values = _decode(self._archive.read(self._chunks[chunk].length))
+            self._last_decoded_chunk = (chunk, values)
+        return values
+
+    def _with_message_objects(self, raw_values: list[Any]) -> list[Any]:
+        """Return a copy of decoded values in which messages have their classes again."""
+        values = list(raw_values)
+        for offset in range(0, len(values), WIDTH):
+            data = values[offset + _DATA_OFFSET]
+            if type(data) is dict and values[offset + _KIND_OFFSET] in KINDS_WITH_MESSAGE:
+                message_class = self._message_classes.get(data.get("$", ""))
+                if message_class is not None:
+                    values[offset + _DATA_OFFSET] = msgspec.convert(data, message_class)
+        return values
+
+    def _add_chunk(self, values: list[Any]) -> None:
+        """Append a chunk, and archive it unless it could not be read back exactly."""
+        encoded = _try_encode(values)
+        if self._hashed_chunk_count == len(self._chunks):
+            self._hash.update(_encode_for_hash(values) if encoded is None else encoded)
+            self._hashed_chunk_count += 1
+
+        chunk = _Chunk(values)
+        if encoded is not None and self._register_message_classes(values):
+            if self._archive is None:
+                archive = tempfile.SpooledTemporaryFile(ARCHIVE_MEMORY_LIMIT)  # noqa: SIM115
+                self._archive = cast(IO[bytes], archive)
+            chunk.values = None
+            chunk.offset = self._archive.seek(0, os.SEEK_END)
+            chunk.length = len(encoded)
+            self._archive.write(encoded)
+        self._chunks.append(chunk)
+
+    def _register_message_classes(self, values: list[Any]) -> bool:
+        """Remember the classes of a chunk's messages. Return False if two have the same tag."""
+        for data_class in set(map(type, values[_DATA_OFFSET::WIDTH])):
+            if issubclass(data_class, msgspec.Struct):
+                tag = str(data_class.__struct_config__.tag)
+                if self._message_classes.setdefault(tag, data_class) is not data_class:
+                    return False
+        return True
+
+
+def empty_trace(header: Any) -> Trace:
+    """Return a trace without events that has this `Trace.header`.
+
+    Raises:
+        LabkitError: The header is incomplete, or its format or version is not supported.
+    """
+    _check_header(header)
+    joined_ids = tuple(header.get("joined", ()))
+    initial_ids = tuple(id for id in header["nodes"] if id not in joined_ids)
+
+    # The digest covers only the initial nodes, so the others are added afterwards.
+    trace = Trace(
+        title=header["title"], seed=header["seed"], nodes=initial_ids, edges=header["edges"]
+    )
+    trace.nodes = initial_ids + joined_ids
+    trace.joined = joined_ids
+    trace.now = header["now"]
+    trace.marks = list(header.get("marks", []))
+    trace.drawn = dict(header.get("drawn", {}))
+    return trace
+
+
+def _check_header(header: Any) -> None:
+    if not isinstance(header, dict) or header.get("format") != FORMAT:
+        raise LabkitError(
+            "this is not a labkit trace: its first object is missing {'format': 'labkit-trace'}"
+        )
+
+    version = header.get("version")
+    if version != VERSION:
+        problem = f"this trace has version {version!r}; this labkit reads version {VERSION}"
+        if isinstance(version, int) and version > VERSION:
+            problem += ": it was written by a newer version, so update labkit to read it"
+        raise LabkitError(problem)
+
+    missing_keys = [
+        name for name in ("title", "seed", "nodes", "edges", "now") if name not in header
+    ]
+    if missing_keys:
+        raise LabkitError(f"the header of this trace is missing {', '.join(missing_keys)}")
+
+
+def compact(trace: Trace) -> None:
+    """Archive the older half of the events in memory, if there are many.
+
+    The event loop calls this periodically. Readers of the trace see no difference.
+    """
+    if len(trace._tail) < 2 * TAIL_CHUNKS * _CHUNK_VALUES:
+        return
+    archived_value_count = TAIL_CHUNKS * _CHUNK_VALUES
+    for start in range(0, archived_value_count, _CHUNK_VALUES):
+        trace._add_chunk(trace._tail[start : start + _CHUNK_VALUES])
+    del trace._tail[:archived_value_count]
+
+
+def have_same_prefix(first: Trace, second: Trace, count: int) -> bool:
+    """Return whether the first `count` events of two traces are equal."""
+    if min(len(first), len(second)) < count:
+        return False
+    for start in range(0, count, CHUNK_EVENTS):
+        stop = min(start + CHUNK_EVENTS, count)
+        first_values = first._values_between(start, stop)
+        second_values = second._values_between(start, stop)
+        if first_values == second_values:
+            continue
+        # Messages are unequal if their class was redefined, but their encodings are still equal.
+        if _encode_for_hash(first_values) != _encode_for_hash(second_values):
+            return False
+    return True
+
+
+def _events(first_seq: int, values: list[Any]) -> Iterator[Event]:
+    """Yield the events in a flat list of values."""
+    for seq, offset in enumerate(range(0, len(values), WIDTH), first_seq):
+        yield Event(seq, *values[offset : offset + WIDTH])
+
+
+def _try_encode(values: list[Any]) -> bytes | None:
+    """Encode values losslessly, or return None if that is impossible.
+
+    It is impossible for huge integers, and for dicts with keys other than strings, which the
+    encoder cannot sort.
+    """
+    try:
+        return _encode(values)
+    except (TypeError, OverflowError):
+        return None
+
+
+def _encode_for_hash(values: list[Any]) -> bytes:
+    """Encode any values deterministically, even if the encoding loses information."""
+    encoded = _try_encode(values)
+    if encoded is None:
+        return _encode([plain(value) for value in values])
+    return encoded

@@ -1,0 +1,21 @@
+"""Keeps the last counterexample that was reported to the user, which `debug()` opens."""
+
+from __future__ import annotations
+
+from labkit.explore.counterexamples.counterexample import Counterexample
+
+_last_counterexample: Counterexample | None = None
+
+
+def remember(counterexample: Counterexample | None) -> None:
+    """Make a `counterexample` the last failure. None, for a pass, leaves the last one in place."""
+    global _last_counterexample
+    if counterexample is not None:
+        _last_counterexample = counterexample
+        if counterexample.run is not None and counterexample.run.trace.origin is not None:
+            counterexample.run.trace.origin.keep_definitions()
+
+
+def recall() -> Counterexample | None:
+    """Return the last failure, or None if nothing has failed in this process."""
+    return _last_counterexample

@@ -1,0 +1,361 @@
+"""The document of a counterexample's replay: the events to draw, and the debugger's steps.
+
+It is saved with the notebook, so it has a size budget. The listed steps come first, then the steps
+that they link to, and then as many others as fit, from the violation backwards. docs/trace.md
+describes the format.
+"""
+
+from __future__ import annotations
+
+import json
+import zlib
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator, Sequence
+from enum import Enum, auto
+from typing import Any
+
+import msgspec
+from msgspec.structs import replace
+
+from labkit.check.runs.invariants import Violation
+from labkit.engine.data.kinds import CLIENT_KINDS, MESSAGE_KINDS, EventKind
+from labkit.engine.data.values import likely_key, plain
+from labkit.engine.trace.state import Event
+from labkit.engine.trace.trace import COLUMNS, Trace
+from labkit.explore.counterexamples.explanation import Explanation
+from labkit.tracing import Line, RecordedStep, Recording
+
+Document = dict[str, Any]
+
+# The size of the compressed document up to which steps are added. In base64 it takes a third more,
+# and with the player and the rest of the report a failure then adds under 200 kB to a notebook.
+TARGET_COMPRESSED_BYTES = 25_000
+# The listed steps and their source may take this much before values are left out of the picture.
+MAX_COMPRESSED_BYTES = 26_000
+# No more steps than this have ever fitted, and encoding a longer run to find that out takes time.
+MAX_SHOWN_STEPS = 1_500
+# A step that reads a large collection depends on every step that added to it.
+MAX_NEEDS = 8
+# Sizes are not quite proportional to steps. Aiming a little lower saves further attempts.
+_SIZE_MARGIN = 0.9
+# If not even the listed steps fit, a value or a message with more characters is not drawn.
+_MAX_VALUE_CHARACTERS = 1_000
+# What is drawn in its place. Null would say that the value is None, or that it was deleted.
+TOO_LARGE = "<too large to show>"
+
+_VALUE_EVENTS: tuple[EventKind, ...] = ("state", "disk")
+# A replay draws no pending timers, and a note belongs to its step.
+_STEP_EVENTS = frozenset[EventKind]({"timer", "note"})
+_UNDRAWN_EVENTS = frozenset[EventKind]({"set", "cancel"})
+_STEP_FIELDS = ("cause", "printed", "reads", "changes", "sent", "timers", "error")
+
+
+class _Detail(Enum):
+    """How much a document says about the values of the nodes."""
+
+    ALL_CHANGES = auto()
+    VALUES_AT_SHOWN_STEPS = auto()
+    SMALL_VALUES_AT_SHOWN_STEPS = auto()
+
+
+def picture_of_events(trace: Trace, violation: Violation, events: Sequence[Event]) -> Document:
+    """Return the trace document that has some of a run's events, and ends at its violation."""
+    columns = {name: [getattr(event, name) for event in events] for name in COLUMNS}
+    columns["data"] = [plain(data) for data in columns["data"]]
+    mark = {
+        "seq": len(events) - 1,
+        "time": violation.time,
+        "label": violation.message,
+        "kind": "violation",
+        "nodes": list(violation.nodes),
+    }
+    return trace.header() | {"now": violation.time, "events": columns, "marks": [mark]}
+
+
+def debugger_picture(
+    recording: Recording, trace: Trace, violation: Violation, explanation: Explanation
+) -> Document:
+    """Return the trace document of a failing run with as many of its steps as fit.
+
+    Args:
+        recording: The steps of the run.
+        trace: Its trace.
+        violation: Its violation.
+        explanation: The listed steps, which are always shown.
+    """
+    writer = _Writer(recording, trace, violation, explanation)
+    listed = [step.number for step in explanation.steps]
+    essential = list(dict.fromkeys([*listed, *_linked_steps(recording, explanation)]))
+    others = range(explanation.total, max(0, explanation.total - MAX_SHOWN_STEPS), -1)
+    ranked = list(dict.fromkeys([*essential, *others]))
+
+    attempts = (
+        (_Detail.ALL_CHANGES, len(essential)),
+        (_Detail.VALUES_AT_SHOWN_STEPS, len(listed)),
+        (_Detail.SMALL_VALUES_AT_SHOWN_STEPS, len(listed)),
+    )
+    for detail, least_count in attempts:
+        document = writer.document(ranked[:least_count], detail)
+        if _size(document) <= MAX_COMPRESSED_BYTES:
+            return _largest_document(writer, ranked, detail, document)
+    return document
+
+
+def _largest_document(
+    writer: _Writer, ranked: list[int], detail: _Detail, smallest: Document
+) -> Document:
+    """Return a document with about as many of the ranked steps as fit."""
+    least_count = len(smallest["debugger"]["steps"])
+    least_size = _size(smallest)
+    target = min(TARGET_COMPRESSED_BYTES, MAX_COMPRESSED_BYTES)
+    count = len(ranked)
+    while count > least_count and least_size < target:
+        document = writer.document(ranked[:count], detail)
+        size = _size(document)
+        if size <= target:
+            return document
+        share = (target - least_size) / (size - least_size)
+        count = least_count + int((count - least_count) * share * _SIZE_MARGIN)
+    return smallest
+
+
+def _size(document: Document) -> int:
+    # A replay rounds times in the same way, and their last digits would not compress.
+    events = document["events"]
+    times = [round(time, 9) for time in events["time"]]
+    due_times = [due and round(due, 6) for due in events["due"]]
+    rounded = document | {"events": events | {"time": times, "due": due_times}}
+    return len(zlib.compress(json.dumps(rounded, separators=(",", ":")).encode()))
+
+
+def _linked_steps(recording: Recording, explanation: Explanation) -> Iterator[int]:
+    """Yield the steps to which one click leads from a listed step."""
+    steps = [recording.steps[step.number - 1] for step in explanation.steps]
+    numbers: list[int | None] = [*sorted(explanation.mentioned), *(step.cause for step in steps)]
+    for step in steps:
+        numbers += [read.writer for read in step.reads]
+        numbers += [change.previous for change in step.changes]
+        numbers += [sent.received for sent in step.sent]
+        numbers += _nearest_needs(step)
+    return (number for number in numbers if number is not None and number <= explanation.total)
+
+
+def _nearest_needs(step: RecordedStep) -> list[int]:
+    return sorted(step.needs, key=lambda number: (step.needs[number], -number))[:MAX_NEEDS]
+
+
+class _Writer:
+    """Writes the documents of one run, for any selection of its steps."""
+
+    def __init__(
+        self, recording: Recording, trace: Trace, violation: Violation, explanation: Explanation
+    ):
+        self._recording = recording
+        self._trace = trace
+        self._violation = violation
+        self._explanation = explanation
+        steps = recording.steps[: explanation.total]
+        end_seq = max([violation.seq + 1, *(step.end_seq for step in steps)])
+        self._events = [event for event in trace[:end_seq] if event.kind not in _UNDRAWN_EVENTS]
+        # A trace has every key of a dict as a string. Only the recording tells 36 from "36".
+        self._changed_keys = {
+            (change.attribute, change.key)
+            for step in steps
+            for change in step.changes
+            if change.key
+        }
+        self._quoted_attributes = sorted(
+            {attribute for attribute, key in self._changed_keys if _is_quoted_number(key)}
+        )
+
+    def document(self, numbers: Iterable[int], detail: _Detail) -> Document:
+        steps = [self._recording.steps[number - 1] for number in sorted(numbers)]
+        events = self._drawn_events(steps, detail)
+        document = picture_of_events(self._trace, self._violation, events)
+        document["debugger"] = self._debugger(steps, [event.seq for event in events], detail)
+
+        # Where nodes play the clients, their operations are messages, and there is no history.
+        verdict = self._violation.verdict
+        has_history = detail is not _Detail.SMALL_VALUES_AT_SHOWN_STEPS
+        if verdict is not None and has_history and "invoke" in document["events"]["kind"]:
+            from labkit.view.verdicts import verdict_document
+
+            document["verdict"] = verdict_document(verdict, document)
+            document["views"] = ["cluster", "history", "spacetime"]
+        return document
+
+    # --- The events
+
+    def _drawn_events(self, steps: list[RecordedStep], detail: _Detail) -> list[Event]:
+        """Return the events of these steps, and those without which they would be drawn wrongly."""
+        own_seqs = {seq for step in steps for seq in range(step.first_seq, step.end_seq)}
+        message_ids = self._drawn_messages(own_seqs)
+        operations = self._drawn_operations(own_seqs, detail)
+
+        def is_drawn(event: Event) -> bool:
+            if event.kind in MESSAGE_KINDS:
+                return event.id in message_ids
+            if event.kind in CLIENT_KINDS:
+                return (event.node, event.id) in operations
+            return event.kind not in _STEP_EVENTS or event.seq in own_seqs
+
+        events = list(filter(is_drawn, self._events))
+        if detail is not _Detail.ALL_CHANGES:
+            events = _without_overwritten_values(events, own_seqs)
+        if detail is _Detail.SMALL_VALUES_AT_SHOWN_STEPS:
+            events = list(map(_without_large_values, events))
+        return events
+
+    def _drawn_messages(self, own_seqs: set[int]) -> set[int | None]:
+        """Return the messages that arrive or are lost in a shown step, or that a listed one sends.
+
+        Any other message would only hang in the picture, or fly between steps that are not shown.
+        """
+        listed_seqs: set[int] = set()
+        for listed_step in self._explanation.steps:
+            step = self._recording.steps[listed_step.number - 1]
+            listed_seqs.update(range(step.first_seq, step.end_seq))
+        return {
+            event.id
+            for event in self._events
+            if (event.kind in ("deliver", "drop") and event.seq in own_seqs)
+            or (event.kind == "send" and event.seq in listed_seqs)
+        }
+
+    def _drawn_operations(self, own_seqs: set[int], detail: _Detail) -> set[tuple[Any, Any]]:
+        """Return the clients' calls to draw. A history checker's verdict refers to all of them."""
+        needs_history = self._violation.verdict is not None
+        draws_all = needs_history and detail is not _Detail.SMALL_VALUES_AT_SHOWN_STEPS
+        return {
+            (event.node, event.id)
+            for event in self._events
+            if event.kind in CLIENT_KINDS and (draws_all or event.seq in own_seqs)
+        }
+
+    # --- The debugger
+
+    def _debugger(self, steps: list[RecordedStep], seqs: list[int], detail: _Detail) -> Document:
+        distinct_paths = dict.fromkeys(step.lines for step in steps if step.lines)
+        paths = {lines: index for index, lines in enumerate(distinct_paths)}
+        used_sources = {line.source for lines in paths for line in lines}
+        sources = [
+            {
+                "label": source.label,
+                "lines": list(source.lines) if index in used_sources else [],
+                "is_given": source.is_given,
+            }
+            for index, source in enumerate(self._recording.sources)
+        ]
+        return {
+            "sources": sources,
+            "paths": [[[line.source, line.number] for line in lines] for lines in paths],
+            "steps": [_step_document(self._until_violation(step), seqs, paths) for step in steps],
+            "total": self._explanation.total,
+            "opening": self._explanation.opening,
+            "listed": [
+                {"number": step.number, "reason": step.reason} for step in self._explanation.steps
+            ],
+            "evidence": list(self._evidence()),
+            "attributes": list(self._violation.attributes),
+            "quoted": self._quoted_attributes,
+            "notices": [*self._recording.notices, *self._notices(len(steps), detail)],
+        }
+
+    def _until_violation(self, step: RecordedStep) -> RecordedStep:
+        """Return a step without the arrivals of its messages that come after the violation."""
+        total = self._explanation.total
+        messages = tuple(
+            replace(sent, received=None) if (sent.received or 0) > total else sent
+            for sent in step.sent
+        )
+        return replace(step, sent=messages)
+
+    def _evidence(self) -> Iterator[Document]:
+        for evidence in self._violation.evidence:
+            step = self._recording.step_at(evidence.seq)
+            is_shown = step is not None and step.number <= self._explanation.total
+            key = evidence.key
+            if isinstance(key, str) and (evidence.attribute, key) in self._changed_keys:
+                key = likely_key(key)
+            yield {
+                "text": evidence.text,
+                "step": step.number if step and is_shown else None,
+                "node": evidence.node,
+                "attribute": evidence.attribute,
+                "key": key,
+            }
+
+    def _notices(self, step_count: int, detail: _Detail) -> Iterator[str]:
+        total = self._explanation.total
+        first, last = self._recording.detailed or (1, total)
+        if first > 1 or last < total:
+            yield f"The run is long, so only steps {first:,} to {min(last, total):,} have details."
+        if step_count < total:
+            yield f"This replay has room for {step_count:,} of the run's {total:,} steps."
+        if detail is _Detail.SMALL_VALUES_AT_SHOWN_STEPS:
+            yield "Very large values and messages are not drawn."
+
+
+def _is_quoted_number(key_text: str) -> bool:
+    return key_text.startswith("'") and isinstance(likely_key(key_text[1:-1]), int)
+
+
+def _step_document(
+    step: RecordedStep, drawn_seqs: list[int], paths: dict[tuple[Line, ...], int]
+) -> Document:
+    document: Document = {
+        "number": step.number,
+        "kind": step.kind,
+        "node": step.node,
+        "time": round(step.time, 9),
+        "text": step.text,
+        "count": bisect_left(drawn_seqs, step.end_seq),
+    }
+    if step.lines:
+        document["path"] = paths[step.lines]
+    for name in _STEP_FIELDS:
+        if value := getattr(step, name):
+            is_list = isinstance(value, tuple)
+            document[name] = msgspec.to_builtins(list(value) if is_list else value)
+    if step.needs:
+        document["needs"] = _nearest_needs(step)
+    return document
+
+
+def _without_overwritten_values(events: list[Event], own_seqs: set[int]) -> list[Event]:
+    """Leave out each value that is replaced before the next of the shown steps."""
+    kept = []
+    replaced: set[tuple[str, str | None, str]] = set()
+    for event in reversed(events):
+        if event.seq in own_seqs:
+            replaced.clear()
+        if event.kind not in _VALUE_EVENTS:
+            kept.append(event)
+            continue
+        values = {
+            name: value
+            for name, value in event.data.items()
+            if (event.kind, event.node, name) not in replaced
+        }
+        if values:
+            kept.append(event._replace(data=values))
+        if event.seq not in own_seqs:
+            replaced.update((event.kind, event.node, name) for name in values)
+    return kept[::-1]
+
+
+def _without_large_values(event: Event) -> Event:
+    """Replace the large attributes or fields of an event by `TOO_LARGE`."""
+    data = plain(event.data)
+    if event.kind == "damage":
+        return event._replace(data=data | {"disk": _small_values(data["disk"])})
+    if event.kind == "error" or not isinstance(data, dict):
+        return event
+    return event._replace(data=_small_values(data))
+
+
+def _small_values(values: dict[str, Any]) -> dict[str, Any]:
+    return {
+        name: value if len(json.dumps(value)) <= _MAX_VALUE_CHARACTERS else TOO_LARGE
+        for name, value in values.items()
+    }

@@ -1,0 +1,538 @@
+"""How one run is made and judged, for `explore`, for the parts of a lab, and for the grader."""
+
+from __future__ import annotations
+
+import inspect
+import math
+from bdb import BdbQuit
+from collections.abc import Callable, Sequence
+from contextlib import (
+    AbstractContextManager,
+    nullcontext,
+    suppress,
+)
+from dataclasses import KW_ONLY, dataclass, replace
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from labkit.check.runs.invariants import Violation, no_errors
+from labkit.check.runs.rules import Rule
+from labkit.cluster import Cluster
+from labkit.engine.faults.faults import Faults
+from labkit.engine.network.timetable import Timetable
+from labkit.engine.stdlib.quiet import quietly
+from labkit.engine.trace.trace import Trace
+from labkit.errors import BudgetExceeded, LabkitError, NodeDown, RemoteError, Undecided
+from labkit.explore.runs import workloads
+from labkit.explore.runs.programs import Program, build_cluster, cluster_options, fit_model
+from labkit.explore.runs.properties import (
+    Invariant,
+    Property,
+    as_properties,
+    describe_error,
+    earliest_violation,
+    is_safety,
+    judge,
+    name_of,
+)
+from labkit.explore.runs.runaway import (
+    ENDLESS,
+    MAX_CPU_SECONDS_PER_STEP,
+    MAX_STEPS_PER_INSTANT,
+    runaway,
+    safety_violation,
+)
+from labkit.explore.runs.schedule import Schedule
+from labkit.explore.runs.workloads import Rehearsal, Workload
+from labkit.explore.scenarios.expectations import UnmetExpectation, cite_last_call
+from labkit.explore.scenarios.nemeses import (
+    Crashes,
+    Delays,
+    Duplicates,
+    MessageLoss,
+    Partitions,
+    Pauses,
+    SlowDisks,
+)
+from labkit.explore.scenarios.scenario import Scenario
+from labkit.explore.scenarios.script import Script
+from labkit.explore.scenarios.system_model import SystemModel
+
+# The asynchronous crash-recovery model, which Paxos and Raft are designed for.
+DEFAULT_MODEL = SystemModel(
+    faults=(
+        Crashes(),
+        Partitions(),
+        MessageLoss(),
+        Duplicates(),
+        Delays(clients=True),
+        Pauses(),
+        SlowDisks(),
+    ),
+    asynchronous=True,
+)
+# A lab knows how much work a correct answer does, but `explore` does not. So its budget for a run
+# is ten times a lab's, which an endless run still uses up within seconds.
+DEFAULT_STEPS = 500_000
+
+# The distance between the clusters' seeds in consecutive variations of a run. Scenarios choose
+# their variants by `seed % k`, so it is a multiple of every small k. It is large, so that a
+# variation shares no random numbers with an ordinary run.
+VARIATION_STRIDE = 840 * 10**6
+
+Watch = Callable[[Cluster], AbstractContextManager[Any]]
+
+# What a workload may run into because of a fault. It then ends early, and the run is still judged.
+_ERRORS_FROM_FAULTS = (TimeoutError, RemoteError, NodeDown)
+# How a workload or a rule trips over a node that its own exception has crashed.
+_ERRORS_FROM_MISSING_STATE = (LookupError, TypeError, ValueError, AttributeError)
+
+
+class Plan(NamedTuple):
+    """The inputs that determine one run of an `Experiment`, as plain data.
+
+    Attributes:
+        seed: The seed. A search sets nothing else.
+        faults: Faults to inject, beside those of the workload and the attack.
+        schedule: A `Timetable` or a `Schedule` that decides when messages arrive.
+        scripted: Whether the faults of the workload and the attack are ignored.
+        script: Client requests that replace the workload and the attack.
+        until: The virtual time at which the run is cut short, if any.
+        variation: Any number but 0 gives the nodes and the links other random numbers. The
+            cluster's layout, the workload and the attack make the same choices as without it.
+
+    Example:
+        >>> from labkit import Fault, Faults, Node
+        >>> from labkit.explore import Experiment, Plan
+        >>> plan = Plan(seed=7, faults=Faults([Fault(0.5, "crash", "n2")]), scripted=True)
+        >>> [event.node for event in Experiment(Node).run(plan).trace.select("crash")]
+        ['n2']
+    """
+
+    seed: int
+    faults: Faults = Faults()
+    schedule: Any = None
+    scripted: bool = False
+    script: Script | None = None
+    until: float | None = None
+    variation: int = 0
+
+    @property
+    def withholds(self) -> bool:
+        """Whether most messages never arrive, so that no program can make progress."""
+        return _withholds(self.schedule)
+
+    @property
+    def is_partial(self) -> bool:
+        """Whether only safety is judged: it `withholds`, or it cuts a script short."""
+        return self.withholds or (self.script is not None and self.until is not None)
+
+
+@dataclass
+class Run:
+    """The result of a run.
+
+    Attributes:
+        plan: Its inputs.
+        trace: What happened.
+        faults: All faults that were injected.
+        seconds: Its length in virtual seconds.
+        violation: The earliest violation, if there is one.
+        ended: Why the workload ended early, if it did: the name of an exception, or `ENDLESS`.
+        undecided: Why a property could not be decided, if none was violated.
+    """
+
+    plan: Plan
+    trace: Trace
+    faults: Faults
+    seconds: float
+    violation: Violation | None
+    ended: str = ""
+    undecided: str = ""
+
+    def __repr__(self) -> str:
+        verdict = "no violation" if self.violation is None else str(self.violation)
+        extent = f"{len(self.trace):,} events, {self.seconds:g} s"
+        return f"<Run of seed {self.plan.seed}: {extent}; {verdict}>"
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        from labkit.explore.searches.report_view import run_html
+
+        return {"text/plain": repr(self), "text/html": run_html(self)}
+
+
+class _TimeLimitReached(BaseException):
+    """The run has gone on for as long as was wanted."""
+
+
+@dataclass(frozen=True, eq=False)
+class Experiment:
+    """Everything about a run except its `Plan`.
+
+    Attributes:
+        program: As for `explore`.
+        workload: As for `explore`.
+        rules: As for `explore`.
+        model: As for `explore`.
+        strategy: How attacks choose their faults, as for `Scenario`.
+        topology: As for `explore`.
+        steps: As for `explore`.
+        title: The title of the runs' animations. By default it is the first node's class.
+        as_written: Whether the workload is the whole run, so that no attack or calm is added.
+        strict: Whether exceptions in the workload and the rules propagate unchanged. A lab needs
+            that to tell its own bugs from the program's.
+
+    Raises:
+        LabkitError: An attribute is invalid, or the program does not fit the model.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import Experiment, Plan
+        >>> class Fragile(Node):
+        ...     def start(self):
+        ...         raise ValueError("no configuration")
+        >>> Experiment(Fragile).run(Plan(seed=0)).violation.property
+        'No exceptions'
+    """
+
+    program: Program
+    workload: Workload | None = None
+    rules: Sequence[Property] = ()
+    model: SystemModel = DEFAULT_MODEL
+    _: KW_ONLY
+    strategy: str = "auto"
+    topology: Any = None
+    steps: int = DEFAULT_STEPS
+    title: str = ""
+    as_written: bool = False
+    strict: bool = False
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.model, SystemModel):
+            raise LabkitError(
+                f"model={self.model!r}: pass a SystemModel, such as "
+                "SystemModel(clusters=3, faults=(Crashes(), Partitions()))"
+            )
+        if not (self.workload is None or callable(self.workload)):
+            raise LabkitError(
+                f"{self.workload!r} is not a workload: pass a function of a Scenario, a Script, or "
+                "None, as in explore(MyNode, workload=clients, rules=[my_rule])"
+            )
+        # The class is frozen, so plain assignments would fail.
+        object.__setattr__(self, "rules", as_properties(self.rules))
+        object.__setattr__(self, "model", fit_model(self.program, self.model, self.topology))
+
+    def run(self, plan: Plan, *, watch: Watch | None = None) -> Run:
+        """Make and judge one run.
+
+        Args:
+            plan: The run's inputs.
+            watch: Is called with the new cluster before it starts, and returns a context that is
+                held during the run. Without it, output is discarded and breakpoints are ignored.
+
+        Raises:
+            LabkitError: The program cannot be built, or the workload or a rule raised an exception.
+        """
+        if watch is not None:
+            return self._run(plan, watch)
+        with quietly(plan.seed):
+            return self._run(plan, nullcontext)
+
+    def _run(self, plan: Plan, watch: Watch) -> Run:
+        if isinstance(plan.schedule, Schedule):
+            clients = (plan.script or self.script).clients
+            cluster = self.make(plan.seed)
+            with watch(cluster):
+                trace = plan.schedule.follow(cluster, clients)
+            return self._judge(Run(plan, trace, Faults(), trace.now, violation=None))
+
+        # The rehearsal comes first, because in the grader a new cluster ends the previous one.
+        is_attacked = plan.script is None and self.adds_faults
+        cluster = self.make(plan.seed, plan.faults, plan.variation)
+        if isinstance(plan.schedule, Timetable):
+            cluster.follow(plan.schedule)
+        cluster.scripted = plan.scripted
+        if plan.until is not None:
+            cluster.loop.push_last(plan.until, _stop_run, None)
+        with watch(cluster):
+            return self._drive_and_judge(cluster, plan, is_attacked)
+
+    def make(self, seed: int, faults: Faults | None = None, variation: int = 0) -> Cluster:
+        """Build the cluster of a seed, with a run's budget. The arguments are as in `Plan`.
+
+        Raises:
+            LabkitError: The program is a factory, and it failed or ignored an argument.
+        """
+        options = cluster_options(self.model, seed)
+        options["seed"] = seed + variation * VARIATION_STRIDE
+        options["faults"] = faults or Faults()
+        if self.topology is not None:
+            options["topology"] = self.topology
+        if self.strict:
+            cluster = build_cluster(self.program, **options)
+        else:
+            cluster = _build_checked(self.program, options)
+
+        if self.title:
+            cluster.title = self.title
+            cluster.trace.title = self.title
+        cluster.limit(self.steps, MAX_CPU_SECONDS_PER_STEP, MAX_STEPS_PER_INSTANT)
+        return cluster
+
+    @cached_property
+    def script(self) -> Script:
+        """The workload as a script: the requests that its clients make with seed 0."""
+        if isinstance(self.workload, Script):
+            return self.workload
+        if self.workload is None:
+            return Script()
+        # A scripted plan without faults makes a fault-free run.
+        return Script.of(replace(self, rules=()).run(Plan(0, scripted=True)).trace)
+
+    def only(self, trace: Trace, violation: Violation) -> Experiment:
+        """Return a faster experiment, with only the rules that report this violation in a trace."""
+        if any(isinstance(check, Rule) for check in self.rules):
+            return self  # A `Rule` may rely on those before it.
+
+        def reports_it(check: Property) -> bool:
+            with suppress(Undecided):
+                reported = judge(check, trace)
+                return reported is not None and reported.property == violation.property
+            return False
+
+        return replace(self, rules=tuple(filter(reports_it, self.rules)))
+
+    # --- When faults happen
+
+    @property
+    def adds_faults(self) -> bool:
+        """Whether runs get an attack and a calm period that the workload does not ask for."""
+        return not self.as_written and not self.rehearsal.injects_faults
+
+    @cached_property
+    def rehearsal(self) -> Rehearsal:
+        """What the workload does if no faults are added."""
+        busy_seconds = 0.0
+        bypasses_scenario = False
+        for seed in workloads.REHEARSAL_SEEDS:
+            s = self.scenario_for(self.make(seed), workloads.RehearsedScenario)
+            try:
+                self._rehearse(s)
+            except workloads.AttackReached as attack:
+                return Rehearsal(attacks_with=attack.model, injects_faults=True)
+            except UnmetExpectation:
+                pass  # The run with this seed reports it.
+            except BudgetExceeded:
+                break  # The same, and further rehearsals would be slow.
+            if s.cluster.faults:
+                return Rehearsal(injects_faults=True)
+            busy_seconds = max(busy_seconds, workloads.busy_seconds(s.cluster.trace))
+            bypasses_scenario = bypasses_scenario or s.was_bypassed
+        return Rehearsal(busy_seconds=busy_seconds, bypasses_scenario=bypasses_scenario)
+
+    def _rehearse(self, s: workloads.RehearsedScenario) -> None:
+        cluster = s.cluster
+        with quietly(), cluster.loop.prepared():
+            s.spawn(s.heartbeat())
+            try:
+                self._call_workload(s, self._start_workload)
+                if not cluster.faults:
+                    self._call_workload(s, lambda s: s.wait(workloads.CALM))
+            except Exception as error:
+                if not _follows_from_node_error(error, cluster.trace):
+                    raise
+
+    def scenario_for(
+        self, cluster: Cluster, scenario_class: Any = Scenario, seed: int | None = None
+    ) -> Any:
+        """Return the scenario with which the workload drives a cluster. See `Scenario.seed`."""
+        name = "idle" if self.workload is None else name_of(self.workload)
+        # A scripted part of a lab has no faults in its model, so `s.attack` must be given one.
+        model = None if self.as_written and not self.model.faults else self.model
+        return scenario_class(cluster, name, strategy=self.strategy, model=model, seed=seed)
+
+    # --- Making a run
+
+    def _drive_and_judge(self, cluster: Cluster, plan: Plan, is_attacked: bool) -> Run:
+        def result(violation: Violation | None, ended: str) -> Run:
+            return Run(plan, cluster.trace, cluster.faults, cluster.now, violation, ended=ended)
+
+        try:
+            with cluster.loop.prepared():
+                ended = self._drive(cluster, plan, is_attacked)
+            return self._judge(result(None, ended))
+        except UnmetExpectation as unmet:
+            violation = unmet.earliest_violation(cluster.trace, self._rules_for(plan))
+            return result(self._broken_invariant(cluster.trace) or violation, ended="")
+        except BudgetExceeded:
+            violation = self._broken_invariant(cluster.trace) or safety_violation(
+                cluster, self.rules
+            )
+            return result(violation or runaway(cluster), ENDLESS)
+        except Exception as error:
+            if not _follows_from_node_error(error, cluster.trace):
+                raise
+            return result(no_errors(cluster.trace), type(error).__name__)
+
+    def _drive(self, cluster: Cluster, plan: Plan, is_attacked: bool) -> str:
+        """Run the cluster to the end, and return why the workload ended early, if it did."""
+        with suppress(_TimeLimitReached):
+            if plan.script is not None:
+                plan.script(cluster)
+            elif is_attacked:
+                return self._drive_under_attack(cluster, plan.seed)
+            else:
+                s = self.scenario_for(cluster, seed=plan.seed)
+                return self._call_workload(s, self._start_workload)
+        return ""
+
+    def _drive_under_attack(self, cluster: Cluster, seed: int) -> str:
+        s = self.scenario_for(cluster, workloads.AttackedScenario, seed)
+        seconds = workloads.attack_seconds(s, self.rehearsal)
+        attack = s.spawn(s.attacking(self.model, seconds)) if seconds and self.model.faults else []
+        if attack:
+            s.recovered_at = seconds + workloads.CALM
+        s.wait(0.0)  # The attack begins here, so that its errors are not blamed on the workload.
+
+        def settle(s: Scenario) -> None:
+            s.wait(max(0.0, seconds - s.now))
+            s.join(attack, math.inf, may_time_out="the attack always ends")
+            s.join(s.activities, workloads.CALM, may_time_out="a client may go on forever")
+
+        def fall_silent(s: Scenario) -> None:
+            s.stop(s.activities)
+            s.wait(workloads.calm_seconds(self.rules))
+
+        ended = self._call_workload(s, self._start_workload)
+        # An activity that raises is gone afterwards, so this loop ends.
+        while activity_ended := self._call_workload(s, settle):
+            ended = ended or activity_ended
+        self._call_workload(s, fall_silent)
+        return ended
+
+    def _start_workload(self, s: Scenario) -> None:
+        if isinstance(self.workload, Script):
+            self.workload.play(s)
+        elif self.workload is not None:
+            _check_result(self.workload, self.workload(s))
+
+    def _call_workload(self, s: Scenario, phase: Callable[[Any], None]) -> str:
+        """Call `phase(s)`, in which the workload's code runs, and interpret its exceptions.
+
+        Returns:
+            The name of the exception with which a fault ended the phase early, or "".
+        """
+        try:
+            phase(s)
+        except KeyboardInterrupt as interrupt:
+            moment = f"seed {s.cluster.seed}, at {s.now:g} virtual s"
+            interrupt.add_note(f"It was interrupted with {moment}: {describe_error(interrupt)}.")
+            raise
+        except (BudgetExceeded, UnmetExpectation, BdbQuit):
+            raise
+        except Exception as error:
+            if _withholds(s.cluster.schedule):  # It may rely on a reply that is still on its way.
+                return type(error).__name__
+            if self.strict:
+                raise
+            if isinstance(error, _ERRORS_FROM_FAULTS):
+                return type(error).__name__
+            if isinstance(error, AssertionError):
+                # It may rest on a fault of the workload's own, which a replay has omitted.
+                violation = None if s.cluster.ignored_faults else _failed_assertion(s, error)
+                raise UnmetExpectation(violation) from None
+            raise _workload_error(s, error) from error
+        return ""
+
+    def _rules_for(self, plan: Plan) -> Sequence[Property]:
+        if plan.is_partial:
+            return tuple(filter(is_safety, self.rules))
+        return self.rules
+
+    def _judge(self, run: Run) -> Run:
+        rules = self._rules_for(run.plan)
+        try:
+            run.violation = earliest_violation(
+                run.trace, rules, strict=self.strict, is_whole=not run.plan.is_partial
+            )
+        except Undecided as reason:
+            run.undecided = str(reason)
+        return run
+
+    def _broken_invariant(self, trace: Trace) -> Violation | None:
+        """Check the invariants of a run that was cut short, which a broken one may explain."""
+        violations = [check(trace) for check in self.rules if isinstance(check, Invariant)]
+        return min(filter(None, violations), key=lambda violation: violation.seq, default=None)
+
+
+def _withholds(schedule: Any) -> bool:
+    return isinstance(schedule, Timetable) and schedule.rest is None
+
+
+def _stop_run(_: None) -> None:
+    raise _TimeLimitReached
+
+
+def _follows_from_node_error(error: BaseException, trace: Trace) -> bool:
+    """Return whether the program, and not the workload or a rule, is to blame for an exception."""
+    original_error = error.__cause__ if isinstance(error, LabkitError) else error
+    return isinstance(original_error, _ERRORS_FROM_MISSING_STATE) and no_errors(trace) is not None
+
+
+def _check_result(workload: Any, result: Any) -> None:
+    """Refuse a workload whose body has not run, because it is a generator or a coroutine."""
+    if inspect.isgenerator(result) or inspect.iscoroutine(result):
+        result.close()
+        raise LabkitError(
+            f"{name_of(workload)} must be a plain function. To run generators as clients, spawn "
+            "them in it, as in `s.spawn(client(s))`"
+        )
+
+
+def _failed_assertion(s: Scenario, error: AssertionError) -> Violation:
+    return Violation(
+        f"an assertion in {s.name} failed: {describe_error(error)}",
+        evidence=cite_last_call(s.cluster.trace),
+        property="Assertion",
+        seq=max(0, len(s.cluster.trace) - 1),
+        time=s.now,
+    )
+
+
+def _workload_error(s: Scenario, error: Exception) -> LabkitError:
+    message = (
+        f"the workload {s.name} failed (seed {s.cluster.seed}, at {s.now:g} s): "
+        f"{describe_error(error)}"
+    )
+    if isinstance(error, AttributeError) and error.obj is s:
+        message += ". A workload gets a Scenario, with methods such as s.call and s.wait"
+    elif s.cluster.faults:
+        message += ". Faults had been injected, so a request may have got no reply"
+    return LabkitError(message)
+
+
+def _build_checked(program: Program, options: dict[str, Any]) -> Cluster:
+    """Build a cluster, and raise LabkitError unless it is the one that the options ask for."""
+    call = f"{name_of(program)}({', '.join(f'{name}=...' for name in options)})"
+    try:
+        cluster = build_cluster(program, **options)
+    except LabkitError:
+        raise
+    except Exception as error:
+        raise LabkitError(f"{call} failed to create a cluster: {describe_error(error)}") from error
+    if not isinstance(cluster, Cluster):
+        raise LabkitError(f"{call} returned {cluster!r}, which is not a Cluster")
+
+    ignored_names: list[str] = [
+        name
+        for name in ("seed", "latency", "bandwidth")
+        if name in options and cluster.arguments[name] != options[name]
+    ]
+    if options["faults"] and not (cluster.faults or cluster.has_scheduled_faults):
+        ignored_names.append("faults")
+    if ignored_names:
+        raise LabkitError(
+            f"{call} ignored its argument `{ignored_names[0]}`: pass all arguments on, as in "
+            "Cluster(MyNode, **options)"
+        )
+    return cluster

@@ -1,0 +1,245 @@
+"""What a search checks: rules, state invariants, and functions of a trace or of a history."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import math
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from labkit.check.histories.history import History
+from labkit.check.histories.verdict import Verdict
+from labkit.check.runs.client_properties import violation_of
+from labkit.check.runs.evidence import cite
+from labkit.check.runs.inferred_evidence import ReadWatcher, with_inferred_evidence
+from labkit.check.runs.invariants import Violation, no_errors
+from labkit.check.runs.past import Past
+from labkit.check.runs.rules import Rule, first_violation
+from labkit.check.runs.steps import Step, read_steps
+from labkit.engine.data.tracebacks import describe_error
+from labkit.engine.data.violation import Evidence
+from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState
+from labkit.engine.trace.trace import Trace
+from labkit.errors import LabkitError, Undecided
+
+# A `Rule`, an `Invariant`, or a function of a trace or of a parameter called `history` that returns
+# a `Violation`, a history checker's `Verdict`, or None.
+Property = Callable[..., Any]
+
+_INVARIANT_HINT = "If it is a condition on the nodes' states, decorate it with @invariant"
+
+
+class Invariant:
+    """A condition on the nodes' states that must hold after every step. `invariant` makes one."""
+
+    __name__: str
+
+    def __init__(self, condition: Callable[[ClusterState], Any]):
+        self.condition = condition
+        functools.update_wrapper(self, condition)
+        self.__name__ = name_of(condition)
+
+    def __repr__(self) -> str:
+        return f"<Invariant {self.__name__}>"
+
+    def __call__(self, trace: Trace) -> Violation | None:
+        """Check the condition after each change in a trace, once all nodes have booted."""
+        moment = ClusterState()
+        boots_awaited = len(trace.nodes)
+        for item in read_steps(trace):
+            if not isinstance(item, Step):
+                if item.kind not in STATE_CHANGING_KINDS:
+                    continue
+                moment.apply(item)
+            elif item.cause != "boot":
+                boots_awaited = 0  # The other nodes were crashed before the start.
+                if not item.changed:
+                    continue
+                moment.state[item.node] = dict(item.after)
+            else:
+                boots_awaited -= 1
+                if item.interrupted:
+                    continue  # The node crashed before it had set its attributes.
+                moment.state[item.node] = dict(item.after)
+
+            if boots_awaited <= 0 and (violation := self.check(moment)):
+                watcher = ReadWatcher()
+                moment.state = watcher.watch_all(moment.state)
+                watcher.call(self.condition, moment)
+                violation = replace(violation, seq=item.seq, time=item.time)
+                past = Past.of(trace, until=item.seq)
+                return with_inferred_evidence(violation, past, item, watcher.reads)
+        return None
+
+    def check(self, moment: ClusterState) -> Violation | None:
+        """Check the condition in one state.
+
+        Raises:
+            LabkitError: The condition raised an exception.
+        """
+        try:
+            result = self.condition(moment)
+        except Exception as error:
+            raise LabkitError(
+                f"the invariant {self.__name__} raised {describe_error(error)}. The state, which "
+                f"has only the running nodes, was {moment.state}"
+            ) from error
+
+        if result is None or result is True:
+            return None
+        if result is False:
+            return Violation(f"{self.__name__} does not hold", property=self.__name__)
+        if isinstance(result, str):
+            return Violation(result, property=self.__name__)
+        if isinstance(result, Violation):
+            return replace(result, nodes=tuple(result.nodes), property=self.__name__)
+        raise LabkitError(
+            f"the invariant {self.__name__} returned {result!r}: return True or None if it holds, "
+            "and otherwise False or a sentence"
+        )
+
+
+def invariant(condition: Callable[[ClusterState], Any]) -> Invariant:
+    """Turn a function of a `ClusterState` into a rule that must hold after every step.
+
+    Args:
+        condition: Gets the state, whose attribute `state` maps each running node to its public
+            attributes. It returns True or None if the invariant holds, and otherwise False, a
+            sentence that says what is wrong, or a `Violation`.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import explore, invariant
+        >>> class Usurper(Node):
+        ...     def start(self):
+        ...         self.role = "leader"
+        >>> @invariant
+        ... def one_leader(moment):
+        ...     return [node["role"] for node in moment.state.values()].count("leader") <= 1
+        >>> explore(Usurper, rules=[one_leader], progress=False).headline()
+        'Violated: one_leader'
+    """
+    return Invariant(condition)
+
+
+def as_properties(rules: Any) -> tuple[Property, ...]:
+    """Return one property or several as a tuple. Raise LabkitError for anything else."""
+    if callable(rules):
+        return (rules,)
+    if not isinstance(rules, Iterable):
+        raise LabkitError(f"rules={rules!r}: pass a list, such as [election_safety]")
+    properties = tuple(rules)
+    for check in properties:
+        if not callable(check):
+            raise LabkitError(
+                f"{check!r} is not a rule: pass a Rule, an @invariant, or a function of a trace"
+            )
+    return properties
+
+
+def earliest_violation(
+    trace: Trace, properties: Sequence[Property], *, strict: bool = False, is_whole: bool = True
+) -> Violation | None:
+    """Return the earliest violation of the properties. An exception in a node is always one.
+
+    Args:
+        trace: The run.
+        properties: What to check.
+        strict: Whether an exception in a property propagates, instead of becoming a LabkitError.
+        is_whole: Whether the run came to its end. If not, what rules check there is left out.
+
+    Raises:
+        Undecided: A property could not be decided, and none is violated.
+    """
+    violations: list[Violation] = []
+    undecided_errors: list[Undecided] = []
+
+    def apply(check: Property) -> None:
+        try:
+            if violation := judge(check, trace, strict=strict):
+                violations.append(violation)
+        except Undecided as error:
+            undecided_errors.append(error)
+
+    for check in (no_errors, *properties):
+        if not isinstance(check, Rule):
+            apply(check)
+    # All rules share one pass over the trace, which can stop at a violation that is known already.
+    if rules := [check for check in properties if isinstance(check, Rule)]:
+        end_seq = math.inf if is_whole else len(trace)
+        known_seq = min((violation.seq for violation in violations), default=end_seq)
+        apply(functools.partial(first_violation, rules=rules, before=known_seq))
+
+    if violations:
+        return min(violations, key=lambda violation: violation.seq)
+    if undecided_errors:
+        raise undecided_errors[0]
+    return None
+
+
+def judge(check: Property, trace: Trace, *, strict: bool = False) -> Violation | None:
+    """Check one property of a trace. The arguments are as for `earliest_violation`."""
+    try:
+        answer = check(History.of(trace) if _takes_history(check) else trace)
+    except Exception as error:
+        if strict or isinstance(error, LabkitError):  # `Undecided` is one too.
+            raise
+        is_pass_of_rules = getattr(check, "func", None) is first_violation
+        culprit = "a rule" if is_pass_of_rules else f"the rule {name_of(check)}"
+        hint = f". {_INVARIANT_HINT}" if getattr(error, "obj", None) is trace else ""
+        raise LabkitError(
+            f"{culprit} failed (seed {trace.seed}): {describe_error(error)}{hint}"
+        ) from error
+
+    if answer is None:
+        return None
+    if isinstance(answer, Violation):
+        evidence = answer.evidence or _cite_moment(trace, answer.seq)
+        return replace(answer, property=answer.property or name_of(check), evidence=evidence)
+    if isinstance(answer, Verdict):
+        return violation_of(trace, name_of(check), answer)
+    raise LabkitError(
+        f"the rule {name_of(check)} returned {answer!r}: a function of a trace must return None if "
+        f"it holds, and otherwise a Violation or a history checker's Verdict. {_INVARIANT_HINT}"
+    )
+
+
+def _cite_moment(trace: Trace, seq: int) -> list[Evidence]:
+    """Cite the event at which a function of a trace has placed its violation, if it has."""
+    if not 0 < seq < len(trace):
+        return []
+    event = trace[seq]
+    return [replace(cite(event, describe(event, trace)), is_inferred=True)]
+
+
+def is_safety(check: Property) -> bool:
+    """Return whether a property is taken to hold in every prefix of a run, with any delays."""
+    return not isinstance(check, Rule) or check.kind == "safety"
+
+
+def is_of_clients(check: Property) -> bool:
+    """Return whether a property depends only on the clients' history."""
+    return _takes_history(check) or bool(getattr(check, "of_clients", False))
+
+
+def _takes_history(check: Property) -> bool:
+    # Reading a signature is slow, so what is known to take a trace is answered first.
+    if check is no_errors or isinstance(check, Rule | Invariant):
+        return False
+    if getattr(check, "func", None) is first_violation:
+        return False
+    try:
+        parameters = inspect.signature(check).parameters
+    except (TypeError, ValueError):
+        return False
+    return next(iter(parameters), "") == "history"
+
+
+def name_of(function: Any) -> str:
+    """Return the name by which a report calls a function, a rule or a partial application."""
+    while hasattr(function, "func"):
+        function = function.func
+    return str(getattr(function, "__name__", None) or type(function).__name__)

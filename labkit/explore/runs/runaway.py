@@ -1,0 +1,201 @@
+"""Diagnoses runs that exceed their budget: endless loops, multiplying timers, message storms."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable
+
+from labkit.check import Envelope, Past, Rule, Violation, cite, first_violation
+from labkit.cluster import Cluster
+from labkit.engine.data.tracebacks import definition_of, enclosing_loop, label_of, stack_in
+from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.trace import Event, Trace
+
+PROPERTY = "Bounded work"  # the title of the rule that a run violates by exceeding its budget
+ENDLESS = "endless"  # the value of `Run.ended` for a run that was aborted
+
+# The budget of a run. The busiest correct answer takes about 5,000 steps.
+MAX_STEPS = 50_000
+MAX_STEPS_PER_INSTANT = 2_000
+MAX_CPU_SECONDS_PER_STEP = 0.5
+
+# A timer is blamed if this many copies of it are pending on one node, or fire at one instant.
+TIMER_THRESHOLD = 10
+# A message storm is reported at its 100th message, so that the replay need not show all of it.
+STORM_THRESHOLD = 100
+
+
+def safety_violation(
+    cluster: Cluster, properties: Iterable[Callable[[Trace], Violation | None]]
+) -> Violation | None:
+    """Return the earliest safety violation in an aborted run, which may be why it did not end."""
+    trace = cluster.trace
+    rules = [rule for rule in properties if isinstance(rule, Rule) and rule.kind == "safety"]
+    first_error = next(trace.select("error"), None)
+    end_seq = len(trace) if first_error is None else first_error.seq
+    return first_violation(trace, rules, before=end_seq)
+
+
+def runaway(cluster: Cluster) -> Violation:
+    """Return a violation that names the loop, timer or message that exhausted a run's budget."""
+    return (
+        _endless_loop(cluster)
+        or _multiplying_timer(cluster)
+        or _timer_without_delay(cluster)
+        or _message_storm(cluster.trace)
+    )
+
+
+def _endless_loop(cluster: Cluster) -> Violation | None:
+    """Detect a step that never ended."""
+    if not cluster.endless:
+        return None
+    event = list(cluster.trace.select("error"))[-1]
+    place = enclosing_loop(stack_in(event.data)) or event.data["where"]
+    message = (
+        f"{event.node} is stuck in an endless loop ({place}). While it runs, no "
+        "message arrives and no time passes, so whatever it is waiting for can never happen: "
+        "`await` something in the loop, or return and continue when a message arrives"
+    )
+    return Violation(
+        property=PROPERTY,
+        message=message,
+        seq=event.seq,
+        time=event.time,
+        nodes=(str(event.node),),
+        evidence=[cite(event, f"{event.node} never finishes this step")],
+    )
+
+
+def _multiplying_timer(cluster: Cluster) -> Violation | None:
+    """Detect a timer that is set again and again while its earlier copies are still pending."""
+    # For each node, the events that set its pending timers, by the timers' ids.
+    pending_timers: dict[str, dict[int | None, Event]] = defaultdict(dict)
+    for event in cluster.trace.select("set", "cancel", "timer", "start"):
+        node = str(event.node)
+        timers = pending_timers[node]
+        if event.kind == "start":
+            timers.clear()
+        elif event.kind in ("cancel", "timer"):
+            timers.pop(event.id, None)
+        else:
+            name = str(event.data)
+            timers[event.id] = event
+            copies = [setting for setting in timers.values() if setting.data == event.data]
+            if len(copies) >= TIMER_THRESHOLD:
+                timer = _describe_timer(cluster, node, name)
+                message = f"{node} has {len(copies)} timers {timer} running at once"
+                hint = (
+                    "Each `self.every` or `self.after` sets another timer, and the old ones keep "
+                    "running. Set it once, or cancel the old one first"
+                )
+                return Violation(
+                    property=PROPERTY,
+                    message=message,
+                    seq=event.seq,
+                    time=event.time,
+                    nodes=(node,),
+                    hint=hint,
+                    evidence=[
+                        cite(event, f"{node} sets the timer {name} once more"),
+                        cite(copies[0], f"{node} sets the timer {name}, which is still running"),
+                    ],
+                )
+    return None
+
+
+def _timer_without_delay(cluster: Cluster) -> Violation | None:
+    """Detect a timer that keeps setting itself with a delay of 0."""
+    firings = list(cluster.trace.select("timer"))
+    if not firings:
+        return None
+    last_firing = firings[-1]
+    recent_firings = [event for event in firings if event.node == last_firing.node][
+        -TIMER_THRESHOLD:
+    ]
+    repeats = [
+        event
+        for event in recent_firings
+        if event.time == last_firing.time and event.data == last_firing.data
+    ]
+    if len(repeats) < TIMER_THRESHOLD:
+        return None
+
+    node = str(last_firing.node)
+    message = (
+        f"{node} sets the timer {_describe_timer(cluster, node, str(last_firing.data))} repeatedly "
+        "with a delay of 0, so time never advances: use a positive delay"
+    )
+    return Violation(
+        property=PROPERTY,
+        message=message,
+        seq=last_firing.seq,
+        time=last_firing.time,
+        nodes=(node,),
+        evidence=[
+            cite(last_firing, f"{node}'s timer {last_firing.data} fires again at the same instant"),
+            cite(repeats[-2], f"{node}'s timer {last_firing.data} fires"),
+        ],
+    )
+
+
+def _describe_timer(cluster: Cluster, node: str, name: str) -> str:
+    """Return a timer's name, with the line of its method if that is known."""
+    definition = definition_of(getattr(cluster.programs[node], name, None))
+    if definition is None:
+        return f"`{name}`"
+    return f"`{name}` (line {definition.line} of {label_of(definition.file)})"
+
+
+def _message_storm(trace: Trace) -> Violation:
+    """Blame the class of message that one node has sent most often."""
+    send_counts = Counter(
+        (str(event.node), type(event.data).__name__) for event in trace.select("send")
+    )
+    if not send_counts:
+        message = "the cluster runs endlessly without sending any messages"
+        last_event = trace[len(trace) - 1]
+        return Violation(
+            property=PROPERTY,
+            message=message,
+            seq=last_event.seq,
+            time=trace.now,
+            evidence=[cite(last_event, describe(last_event, trace))],
+        )
+
+    (node, kind), send_count = send_counts.most_common(1)[0]
+    sends = [
+        event for event in trace.select("send", node=node) if type(event.data).__name__ == kind
+    ]
+    event = sends[:STORM_THRESHOLD][-1]
+    message = f"{node} sent {send_count:,} {kind} messages within {trace.now:.2f} s"
+    shown_sends = sends[:STORM_THRESHOLD]
+    evidence = [
+        cite(send, f"{node} sends its {kind} number {number}, to {send.peer}")
+        for number, send in enumerate(shown_sends, start=1)
+    ]
+    return Violation(
+        property=PROPERTY,
+        message=message,
+        seq=event.seq,
+        time=event.time,
+        nodes=(node,),
+        hint=_storm_hint(Past.of(trace, until=event.seq).sent(node, kind)),
+        evidence=evidence[::-1][:2],
+    )
+
+
+def _storm_hint(sends: list[Envelope]) -> str:
+    """Say what made a node send most of these messages, if it was one thing."""
+    # The sender's own earlier message led to the one that it was handling.
+    echoes = [
+        sent
+        for sent in sends
+        if sent.cause and sent.cause.cause and sent.cause.cause.sender == sent.sender
+    ]
+    if 2 * len(echoes) > len(sends):
+        return "Each reply triggers another message, which gets another reply"
+    step_count = len({sent.step for sent in sends})
+    if len(sends) >= STORM_THRESHOLD and step_count == 1:
+        return "One step sends them all. A loop that sends needs `await self.sleep(...)`"
+    return ""

@@ -1,0 +1,131 @@
+"""What a scenario knows of its run so far. It is read from the trace, never from the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from labkit.check import Envelope, Fields
+from labkit.check.runs.steps import kind_of
+from labkit.engine.data.kinds import EventKind
+from labkit.engine.trace.trace import COLUMNS, WIDTH, Trace
+
+# The offsets of an event's fields in the flat lists of `Trace.raw`.
+_TIME, _KIND, _NODE, _PEER, _ID, _DATA = map(
+    COLUMNS.index, ("time", "kind", "node", "peer", "id", "data")
+)
+
+
+class _CheckedFields(Fields):
+    """A node's attributes. A missing one reads as None, unless `check_attribute` refuses it."""
+
+    __slots__ = ("check_attribute",)
+    check_attribute: Callable[[str], None]
+
+    def __missing__(self, name: str) -> None:
+        self.check_attribute(name)
+
+
+class RunLog:
+    """Follows a growing trace. Call `update` before reading an attribute.
+
+    Args:
+        trace: The trace.
+        check_attribute: Called with each name that is looked up in a node's state and is not there.
+
+    Attributes:
+        states: The public attributes of each running node.
+        crash_times: When each node last crashed.
+        sends: The sender and the id of each message.
+        changes: The node and the changed attributes, for each step that changed some.
+        writes: The node and the written keys and values, for each durable write.
+    """
+
+    def __init__(self, trace: Trace, check_attribute: Callable[[str], None]):
+        self.states: dict[str, Fields] = {}
+        self.crash_times: dict[str, float] = {}
+        self.sends: list[tuple[str, int]] = []
+        self.changes: list[tuple[str, dict[str, Any]]] = []
+        self.writes: list[tuple[str, dict[str, Any]]] = []
+        self._trace = trace
+        self._check_attribute = check_attribute
+        self._events_read = 0
+        # For each message and duplicate, by id, the number and the raw values of its first event.
+        self._origins: dict[int, tuple[int, list[Any]]] = {}
+
+    def update(self) -> None:
+        """Read the events that were recorded since the last call."""
+        start = self._events_read
+        self._events_read = len(self._trace)
+        if start >= self._events_read:
+            return
+
+        # Conditions call this after every step, so it scans raw values and builds no `Event`s.
+        for first_seq, values in self._trace.raw(start):
+            first_unread = max(0, start - first_seq)
+            for offset in range(first_unread * WIDTH, len(values), WIDTH):
+                kind: EventKind = values[offset + _KIND]
+                if kind in ("send", "duplicate"):
+                    id = values[offset + _ID]
+                    seq = first_seq + offset // WIDTH
+                    self._origins[id] = (seq, values[offset : offset + WIDTH])
+                    if kind == "send":
+                        self.sends.append((values[offset + _NODE], id))
+                elif kind == "state":
+                    node = values[offset + _NODE]
+                    changed_attributes = values[offset + _DATA]
+                    state = _CheckedFields(self.states.get(node, ()))
+                    state.update(changed_attributes)
+                    state.check_attribute = self._check_attribute
+                    self.states[node] = state
+                    self.changes.append((node, changed_attributes))
+                elif kind == "disk":
+                    self.writes.append((values[offset + _NODE], values[offset + _DATA]))
+                elif kind == "crash":
+                    node = values[offset + _NODE]
+                    self.states.pop(node, None)
+                    self.crash_times[node] = values[offset + _TIME]
+
+    def kind(self, id: int) -> str:
+        """Return the class name of the message with this id."""
+        _, event = self._origins[id]
+        return kind_of(event[_DATA])
+
+    def envelope(self, id: int) -> Envelope:
+        """Return the envelope of the message or duplicate with this id. It has no `step`."""
+        seq, event = self._origins[id]
+        return Envelope(
+            kind=kind_of(event[_DATA]),
+            sender=event[_NODE],
+            receiver=event[_PEER],
+            time=event[_TIME],
+            seq=seq,
+            message=event[_DATA],
+            id=id,
+        )
+
+    def newest_envelope(self) -> Envelope:
+        """Return the envelope of the latest message or duplicate."""
+        self.update()
+        return self.envelope(next(reversed(self._origins)))
+
+    def first_match(self, entries: list[Any], match: Callable[..., Any]) -> Callable[[], Any]:
+        """Make a condition whose value is the first true `match(*entry)` of a future entry.
+
+        Args:
+            entries: One of this log's lists.
+            match: The test of an entry.
+        """
+        self.update()
+        position = len(entries)
+        result = None
+
+        def condition() -> Any:
+            nonlocal position, result
+            self.update()
+            while not result and position < len(entries):
+                result = match(*entries[position])
+                position += 1
+            return result
+
+        return condition

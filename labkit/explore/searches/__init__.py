@@ -1,0 +1,1 @@
+"""Which runs to make, in which processes, and what to report about all of them."""

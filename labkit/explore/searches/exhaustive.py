@@ -1,0 +1,492 @@
+"""Exhaustive search: every order of messages and timers, with a bounded number of faults.
+
+The model is asynchronous. Any message in flight may be delivered next, so indefinite delay is
+always covered, and `losses=` matters only where the absence of a message does. A timer may fire at
+any time, except that an earlier timer of the same node goes first if it is certain to be due first
+(Michael et al., "Teaching Rigorous Distributed Systems With Efficient Model Checking", EuroSys
+2019). A client sends each request at any time after the previous reply. A node may crash between
+steps, or within one just after a send or a disk write.
+
+The search is breadth-first, so a counterexample is a shortest one. Schedules that reach the same
+state are merged, except for properties of whole traces: then every schedule is searched separately,
+which limits the depth. Liveness rules are not checked, because no schedule has a stable period.
+"""
+
+from __future__ import annotations
+
+import gc
+import math
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from labkit.check.histories.verdict import HOLDS, UNKNOWN, VIOLATED
+from labkit.check.runs.rules import Rule, first_violation
+from labkit.engine.stdlib.quiet import quietly
+from labkit.engine.trace.state import ClusterState
+from labkit.engine.trace.trace import Trace
+from labkit.errors import LabkitError, Undecided
+from labkit.explore.counterexamples.counterexample import Counterexample, counterexample_of
+from labkit.explore.runs.experiment import Experiment, Plan
+from labkit.explore.runs.observer import CheckedHistory, Observer
+from labkit.explore.runs.properties import (
+    Invariant,
+    Property,
+    is_of_clients,
+    is_safety,
+    judge,
+    name_of,
+)
+from labkit.explore.runs.random_choices import Unsearchable
+from labkit.explore.runs.repeatability import repeatability_warning
+from labkit.explore.runs.schedule import Choice, Schedule, node_specs
+from labkit.explore.scenarios.script import Script
+from labkit.explore.searches.bounds import describe_limits, limits_within, unsearched_faults
+from labkit.explore.searches.cluster_states import Limits, State, StateSpace, Transition
+from labkit.explore.searches.progress import Progress
+from labkit.explore.searches.report import Report
+
+Predicate = Callable[[ClusterState], bool]
+Goal = Predicate | tuple[Predicate, dict[str, int | None]]
+
+DEFAULT_MAX_STATES = 2_000_000  # The search keeps every state in memory, so it needs a bound.
+DEFAULT_MAX_ORDERS = 30_000  # With properties of whole traces, each state costs a replay.
+# The bounds on time and states are checked after this many states, or this many replays.
+BOUNDS_CHECK_INTERVAL = 1_000
+BOUNDS_CHECK_INTERVAL_WITH_REPLAYS = 10
+# A program that is meant for a bounded search may send messages without end in a random run. The
+# run that tests its dependence on the process is therefore given up after this many steps.
+MAX_STEPS_OF_REPEATED_RUN = 2_000
+
+NO_FAULTS = Limits()
+# The keyword arguments that `explore` passes on to `exhaustive`.
+OPTIONS = ("goals", "within", "depth", *vars(NO_FAULTS))
+
+
+def exhaustive(
+    experiment: Experiment,
+    *,
+    states: int | None,
+    seconds: float,
+    progress: Progress,
+    goals: Sequence[Goal] = (),
+    within: Predicate | None = None,
+    depth: int | None = None,
+    **requested_limits: int | None,
+) -> Report:
+    """Search all reachable states of a cluster whose clients send the workload's requests.
+
+    Args:
+        experiment: What to search. Only the first of its model's clusters is searched.
+        states: The maximum number of states.
+        seconds: The maximum real time.
+        progress: Shows how far the search has come.
+        goals: Predicates to reach one after the other. The full search starts from the state that
+            reaches the last one. `(predicate, {"crashes": 1})` gives one stage its own limits.
+        within: Only the states that satisfy this predicate are expanded.
+        depth: The maximum number of steps on a path.
+        **requested_limits: The maximum number of `timers`, `losses`, `duplicates`, `crashes` and
+            `restarts` on a path, each None for no limit.
+
+    Raises:
+        LabkitError: An argument is invalid, the search would leave the model, or the nodes are not
+            deterministic.
+    """
+    model = replace(experiment.model, clusters=experiment.model.clusters[:1])
+    omissions = _omissions(experiment)
+    experiment = replace(experiment, model=model, rules=tuple(filter(is_safety, experiment.rules)))
+    experiment = replace(experiment, workload=experiment.script)
+    node_ids = experiment.make(seed=0).ids
+    experiment.script.check(node_ids)
+
+    limits = limits_within(model, len(node_ids), requested_limits)
+    for goal in goals:
+        if isinstance(goal, tuple):
+            limits_within(model, len(node_ids), vars(limits) | goal[1])
+
+    # The first attempt abstracts from clocks and continuous random numbers. If a node turns out to
+    # depend on them, the search starts again with exact ones.
+    reason_for_exact = ""
+    counterexample = None
+    while True:
+        search = StateSearch(
+            experiment,
+            exact=bool(reason_for_exact),
+            limits=limits,
+            within=within,
+            max_depth=math.inf if depth is None else depth,
+            max_states=states,
+            max_seconds=seconds,
+            progress=progress,
+        )
+        try:
+            with quietly():
+                schedule = search.run(goals)
+            if schedule is not None:
+                counterexample = _confirm_violation(experiment, schedule, search.exact)
+            break
+        except Unsearchable as reason:
+            reason_for_exact = str(reason)
+        except Undecided as reason:
+            search.stopped = f"one could not be decided ({reason})"
+            break
+
+    goal_remarks = [
+        f"Goal {number}, {name}: reached after {steps} steps."
+        for number, (name, steps) in enumerate(search.reached, 1)
+    ]
+    remarks = [*_describe_search(experiment.script, reason_for_exact), *goal_remarks, *omissions]
+    search_seconds = time.monotonic() - search.start_time
+    if not search.interrupted and (warning := _repeatability_warning(experiment, counterexample)):
+        remarks.insert(0, warning)
+    return Report(
+        outcome=_outcome(search, counterexample),
+        counterexample=counterexample,
+        rules=tuple(map(name_of, experiment.rules)),
+        model=model,
+        strategy="exhaustive",
+        runs=search.states,
+        unit="orders" if search.trace_properties else "states",
+        events=search.steps,
+        seconds=search_seconds,
+        bounds=_describe_bounds(search),
+        stopped=search.stopped,
+        interrupted=search.interrupted,
+        remarks=tuple(remarks),
+        reached=tuple(search.reached),
+    )
+
+
+def _repeatability_warning(
+    experiment: Experiment, counterexample: Counterexample | None
+) -> str | None:
+    """Test the counterexample, or else one random run. The search tries only one order of a set."""
+    if counterexample is not None:
+        return repeatability_warning([counterexample.replay])
+    short_experiment = replace(experiment, rules=(), steps=MAX_STEPS_OF_REPEATED_RUN)
+    return repeatability_warning([partial(short_experiment.run, Plan(seed=0))])
+
+
+def _outcome(search: StateSearch, counterexample: Counterexample | None) -> str:
+    if counterexample is not None:
+        return VIOLATED
+    return UNKNOWN if search.stopped else HOLDS
+
+
+def _omissions(experiment: Experiment) -> list[str]:
+    """Return a sentence for each part of the question that this search cannot answer."""
+    sentences = []
+    if unchecked_rules := [name_of(rule) for rule in experiment.rules if not is_safety(rule)]:
+        sentences.append(
+            f"Not checked, because this search checks only safety: {', '.join(unchecked_rules)}."
+        )
+    if unsearched_names := unsearched_faults(experiment.model):
+        sentences.append(f"Not searched: {', '.join(unsearched_names)}.")
+    first_layout, *other_layouts = experiment.model.clusters
+    if any(layout != first_layout for layout in other_layouts):
+        sentences.append("Only the first of the model's clusters was searched.")
+    return sentences
+
+
+def _describe_bounds(search: StateSearch) -> str:
+    """Return the bounds within which a complete search is a proof."""
+    bounds = describe_limits(search.limits)
+    if search.reached_max_depth:
+        bounds.append(f"to depth {search.max_depth}")
+    if search.reached:
+        bounds.append("from the last goal on")
+    if search.within is not None:
+        bounds.append(f"within {name_of(search.within)}")
+    if search.exact:
+        bounds.append("with one choice of clock readings and random numbers")
+    return ", ".join(bounds)
+
+
+def _describe_search(script: Script, reason_for_exact: str) -> list[str]:
+    """Return the sentences that say what was searched."""
+    sentences = ["The search tries every order of deliveries and timers."]
+    if reason_for_exact:
+        sentences.append(
+            "Each node has its own clock and the random numbers of a single seed, because "
+            f"{reason_for_exact}."
+        )
+
+    client_descriptions = []
+    for client, requests in script.clients.items():
+        requests_text = ", then ".join(f"{message!r} of {to}" for to, message in requests)
+        client_descriptions.append(f"{client} asks {requests_text}")
+    if client_descriptions:
+        sentences.append(
+            f"Client requests, at every possible time: {'; '.join(client_descriptions)}."
+        )
+    else:
+        sentences.append("There are no client requests.")
+    return sentences
+
+
+def _confirm_violation(experiment: Experiment, schedule: Schedule, exact: bool) -> Counterexample:
+    """Replay a schedule that the search has found, and return the violation in its trace."""
+    run = experiment.run(Plan(seed=0, schedule=schedule))
+    if run.violation is None and not exact:
+        raise Unsearchable("it behaves differently without them")
+    if run.violation is None:
+        raise LabkitError(
+            "a violation was found, but not when the same schedule was run again. Does a node "
+            "use state from outside the node, such as a global variable or a class attribute?"
+        )
+    return counterexample_of(experiment, run, model=experiment.model)
+
+
+# --- the search
+
+
+class _Stopped(Exception):
+    """The search cannot go on. The text says why."""
+
+
+class _StateFound(Exception):
+    """Ends a breadth-first search at a state."""
+
+    def __init__(self, state: State):
+        self.state = state
+
+
+class _ViolationFound(_StateFound):
+    """A property or an invariant does not hold in the state, or a node has raised an error."""
+
+
+class _GoalReached(_StateFound):
+    """The state satisfies the current goal."""
+
+
+@dataclass
+class StateSearch:
+    """A breadth-first search of all states.
+
+    Attributes:
+        exact: Whether nodes have clocks and the random numbers of one seed.
+        observer: Judges the clients' history. By default it is built from the properties.
+        stopped: After `run`, why the search is incomplete, or "" if it is complete.
+        steps: The number of transitions that were taken.
+        reached: The name of each goal that was reached, with the length of the path to it.
+    """
+
+    experiment: Experiment
+    exact: bool = False
+    limits: Limits = NO_FAULTS
+    within: Predicate | None = None
+    max_depth: float = math.inf
+    max_states: int | None = None
+    max_seconds: float = math.inf
+    observer: Observer | None = None
+    progress: Progress | None = None
+
+    def __post_init__(self) -> None:
+        self.observer = self.observer or _history_observer(self.experiment)
+        self.trace_properties = _trace_properties(self.experiment)
+        self.invariants = [rule for rule in self.experiment.rules if isinstance(rule, Invariant)]
+        default_max_states = DEFAULT_MAX_ORDERS if self.trace_properties else DEFAULT_MAX_STATES
+        self._max_states = self.max_states or default_max_states
+        self.start_time = time.monotonic()
+        self.stopped = ""
+        self.interrupted = False
+        self.reached_max_depth = False
+        self.steps = 0
+        self.reached: list[tuple[str, int]] = []
+
+        self._cluster = self.experiment.make(seed=0)
+        self._visited_count = 0
+        # The initial states of the current stage, each with the choices that lead to it.
+        self._start_paths: dict[State, list[Choice]] = {}
+        # Maps each known state to the state and the transition by which it was first reached.
+        self._parents: dict[State, tuple[State, Transition] | None] = {}
+        # Many states differ only in their messages in flight, so the verdicts on the observer's
+        # value and on the nodes' local states are cached.
+        self._judged_observer_values: set[int] = set()
+        self._within_verdicts: dict[tuple[int, ...], bool] = {}  # by the local states of the nodes
+
+    @property
+    def states(self) -> int:
+        """The number of states that the current stage has found."""
+        return len(self._parents)
+
+    def run(self, goals: Sequence[Goal] = ()) -> Schedule | None:
+        """Search from goal to goal, and then everywhere.
+
+        Returns:
+            A schedule that leads to a violation, or None.
+        """
+        stages = [*map(self._parse_goal, goals), (None, self.limits)]
+        self._space = StateSpace(
+            node_specs(self._cluster),
+            self.experiment.script.clients,
+            self.observer,
+            may_crash=any(limits.crashes != 0 for _, limits in stages),
+            exact=self.exact,
+        )
+
+        gc_was_enabled = gc.isenabled()
+        gc.disable()  # The collector would scan all states again and again, but find no cycles.
+        try:
+            for goal, limits in stages:
+                self._run_stage(goal, limits)
+        except _ViolationFound as violation:
+            return Schedule(self._path_to(violation.state))
+        except _Stopped as reason:
+            self.stopped = str(reason)
+        except KeyboardInterrupt:
+            self.stopped = "it was interrupted"
+            self.interrupted = True
+        finally:
+            if gc_was_enabled:
+                gc.enable()
+        return None
+
+    def _parse_goal(self, goal: Goal) -> tuple[Predicate | None, Limits]:
+        """Return a goal's predicate, and the limits of the search for it."""
+        if not isinstance(goal, tuple):
+            return goal, self.limits
+        predicate, overrides = goal
+        return predicate, replace(self.limits, **overrides)
+
+    def _run_stage(self, goal: Predicate | None, limits: Limits) -> None:
+        """Search until the goal is reached, and make that state the start of the next stage."""
+        self._space.set_limits(limits)
+        start_paths = self._start_paths or self._space.initial_states()
+        self._start_paths = {
+            self._space.with_full_budget(state): path for state, path in start_paths.items()
+        }
+        try:
+            self._search_breadth_first(goal)
+        except _GoalReached as goal_reached:
+            path = self._path_to(goal_reached.state)
+            self._start_paths = {goal_reached.state: path}
+            self.reached.append((name_of(goal), len(path)))
+        else:
+            if goal is not None:
+                when = (
+                    f"not reached in {self.max_depth} steps"
+                    if self.reached_max_depth
+                    else "never reached"
+                )
+                raise _Stopped(f"the goal {name_of(goal)} is {when}")
+
+    def _search_breadth_first(self, goal: Predicate | None) -> None:
+        """Visit all states, level by level. Raise `_StateFound` at a violation or at the goal."""
+        level = list(self._start_paths)
+        self._parents = dict.fromkeys(level)
+        self._judged_observer_values = set()
+        self._within_verdicts = {}
+        for state in level:
+            if self._space.has_error(state):
+                raise _ViolationFound(state)
+
+        depth = 0
+        while level:
+            next_level: list[State] = []
+            for state in level:
+                self._check_bounds(depth)
+                should_expand = self._judge(state, goal)
+                if should_expand and depth != self.max_depth:
+                    self._expand(state, next_level)
+            if depth == self.max_depth:
+                self.reached_max_depth = True
+            level = next_level
+            depth += 1
+
+    def _expand(self, state: State, next_level: list[State]) -> None:
+        """Append the unknown successors of a state to `next_level`."""
+        parents = self._parents
+        for transition, successor in self._space.successors(state):
+            self.steps += 1
+            if self.trace_properties:
+                # Different paths must not be merged, so tag each state with a unique number.
+                successor = (*successor[: self._space.width], len(parents))
+            if successor not in parents:
+                parents[successor] = (state, transition)
+                next_level.append(successor)
+                if transition.error:
+                    raise _ViolationFound(successor)
+
+    def _judge(self, state: State, goal: Predicate | None) -> bool:
+        """Raise `_StateFound` at a violation or at the goal. Return whether to expand the state."""
+        if self.observer is not None:
+            value_id = state[self._space.observer_index]
+            if value_id not in self._judged_observer_values:
+                self._judged_observer_values.add(value_id)
+                if self.observer.judge(self._space.observer_values[value_id]):
+                    raise _ViolationFound(state)
+
+        if self.trace_properties:
+            schedule = Schedule(self._path_to(state))
+            trace = schedule.trace(self._cluster, self.experiment.script.clients)
+            if any(judge(check, trace) for check in self.trace_properties):
+                raise _ViolationFound(state)
+
+        if not (self.invariants or goal or self.within):
+            return True
+        local_states = self._space.local_states(state)
+        if local_states not in self._within_verdicts:
+            cluster_state = self._space.cluster_state(local_states)
+            if any(invariant.check(cluster_state) for invariant in self.invariants):
+                raise _ViolationFound(state)
+            if goal is not None and goal(cluster_state):
+                raise _GoalReached(state)
+            self._within_verdicts[local_states] = self.within is None or bool(
+                self.within(cluster_state)
+            )
+        return self._within_verdicts[local_states]
+
+    def _check_bounds(self, depth: int) -> None:
+        """Count a visited state. Periodically show the progress, and stop at a bound."""
+        self._visited_count += 1
+        interval = (
+            BOUNDS_CHECK_INTERVAL_WITH_REPLAYS if self.trace_properties else BOUNDS_CHECK_INTERVAL
+        )
+        if self._visited_count % interval != 0:
+            return
+
+        seconds = time.monotonic() - self.start_time
+        if self.progress is not None:
+            status = f"{self.states:,} states, {self.steps:,} steps, depth {depth}, {seconds:.0f} s"
+            self.progress.update(lambda: status)
+        if self.states >= self._max_states:
+            raise _Stopped("there are more")
+        if seconds > self.max_seconds:
+            raise _Stopped(f"it stopped after {self.max_seconds:g} s, at depth {depth}")
+
+    def _path_to(self, state: State) -> list[Choice]:
+        """Return the choices that lead to a state, including those of earlier stages."""
+        reversed_path = []
+        while (parent := self._parents[state]) is not None:
+            state, transition = parent
+            reversed_path.append(self._space.choice(state, transition))
+        return self._start_paths[state] + reversed_path[::-1]
+
+
+def _trace_properties(experiment: Experiment) -> list[Property]:
+    """Return the properties that need a whole trace, with all rules combined into one."""
+    checks = [check for check in experiment.rules if not is_of_clients(check)]
+    functions = [check for check in checks if not isinstance(check, Rule | Invariant)]
+    rules = [check for check in checks if isinstance(check, Rule)]
+    if rules:  # They are checked in one pass over the trace, in their order.
+        functions.append(partial(first_violation, rules=rules))
+    return functions
+
+
+def _history_observer(experiment: Experiment) -> Observer | None:
+    """Return an observer that applies the properties of histories, or None if there are none."""
+    checks = [check for check in experiment.rules if is_of_clients(check)]
+    if not checks:
+        return None
+    if not experiment.script.clients:
+        raise LabkitError(
+            f"{name_of(checks[0])} checks the clients' results, but there are no client requests: "
+            "send some in the workload, or pass Script(c1=[...])"
+        )
+
+    def is_violated(trace: Trace) -> bool:
+        return any(judge(check, trace) for check in checks)
+
+    return CheckedHistory(experiment.script.clients, is_violated)

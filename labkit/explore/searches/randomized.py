@@ -1,0 +1,218 @@
+"""The randomized strategies of `explore`: the search loop, fed by workers, with its report."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+from contextlib import closing
+from functools import partial
+
+from labkit.check.histories.verdict import HOLDS, UNKNOWN, VIOLATED
+from labkit.check.runs.names import Usage, recording_usage
+from labkit.check.runs.rules import Rule
+from labkit.errors import LabkitError
+from labkit.explore.counterexamples.counterexample import Counterexample, counterexample_of
+from labkit.explore.runs.experiment import Experiment, Plan
+from labkit.explore.runs.properties import Property, is_of_clients, name_of
+from labkit.explore.runs.repeatability import repeatability_warning
+from labkit.explore.runs.runaway import ENDLESS
+from labkit.explore.searches.coverage import Coverage
+from labkit.explore.searches.progress import Progress
+from labkit.explore.searches.report import Report
+from labkit.explore.searches.search import Search
+from labkit.explore.searches.workers import WorkerReport, results_in_order
+
+# Unless `runs` is given, a search ends at whichever of these comes first. The bound on events gives
+# programs of any size about the same processor time, a minute or two.
+DEFAULT_MAX_RUNS = 10_000
+DEFAULT_MAX_EVENTS = 2_500_000
+# This many of a search's runs are tested for their dependence on the process. Each seed has other
+# faults, so a few reach most of a program's code.
+REPEATED_RUNS = 3
+# Up to this many runs are made again, to find out whether every rule had something to check.
+MAX_RUNS_FOR_IDLE_RULES = 10
+
+
+def randomized(
+    experiment: Experiment,
+    *,
+    runs: int | None,
+    seconds: float,
+    progress: Progress,
+    seed: int,
+    workers: int,
+    scheduler: str | None,
+) -> Report:
+    """Make the runs of consecutive seeds, and shrink the first that violates a rule.
+
+    The arguments are as for `explore`.
+    """
+    search = Search(DEFAULT_MAX_RUNS, DEFAULT_MAX_EVENTS) if runs is None else Search(runs)
+    coverage = Coverage()
+    start_time = time.monotonic()
+    deadline = start_time + seconds
+    stopped = ""
+    interrupted = False
+    try:
+        progress.update(lambda: "The first run …", force=True)
+        _check_rehearsal(experiment)
+        with closing(results_in_order(experiment, seed, workers, scheduler, deadline)) as results:
+            while not search.is_over and not stopped:
+                result = next(results)
+                search.add(result.summary)
+                coverage.merge(result.coverage)
+                progress.update(lambda: _status(search, coverage, time.monotonic() - start_time))
+                if time.monotonic() > deadline and not search.is_over:
+                    stopped = f"the time limit of {seconds:g} s was reached"
+    except KeyboardInterrupt as interrupt:
+        if not search.runs:
+            notes = " ".join(getattr(interrupt, "__notes__", ["It was interrupted."]))
+            raise LabkitError(f"the first run had not finished. {notes}") from None
+        stopped = "the search was interrupted"
+        interrupted = True
+    search_seconds = time.monotonic() - start_time
+
+    counterexample = None
+    outcome = HOLDS
+    if search.failed is not None:
+        counterexample = _counterexample(experiment, result, progress)
+        outcome = VIOLATED
+    elif search.undecided:
+        stopped = f"{len(search.undecided):,} of them could not be decided ({search.undecided[0]})"
+        outcome = UNKNOWN
+
+    remarks = _remarks(experiment, search)
+    if outcome == HOLDS and not interrupted:
+        first_seeds = range(seed, seed + min(search.runs, MAX_RUNS_FOR_IDLE_RULES))
+        remarks = (*_idle_rule_warnings(experiment, first_seeds), *remarks)
+    # A counterexample that could not be repeated says so itself.
+    is_reported = counterexample is not None and bool(counterexample.nondeterminism)
+    if not (interrupted or is_reported):
+        newest_first = range(seed, seed + search.runs)[::-1]  # A failing run is the newest.
+        if warning := _repeatability_warning(experiment, newest_first[:REPEATED_RUNS]):
+            remarks = (warning, *remarks)
+    return Report(
+        outcome=outcome,
+        counterexample=counterexample,
+        rules=tuple(map(name_of, experiment.rules)),
+        model=experiment.model,
+        strategy=experiment.strategy,
+        runs=search.runs,
+        events=search.events,
+        seconds=search_seconds,
+        coverage=coverage,
+        bounds="with only the workload's own faults" if _skips_model(experiment) else "",
+        stopped=stopped,
+        interrupted=interrupted,
+        remarks=remarks,
+    )
+
+
+def _repeatability_warning(experiment: Experiment, seeds: Iterable[int]) -> str | None:
+    return repeatability_warning(partial(experiment.run, Plan(seed)) for seed in seeds)
+
+
+def _idle_rule_warnings(experiment: Experiment, seeds: range) -> list[str]:
+    """Return a sentence for each rule that may have held only because it never applied."""
+    idle_rules = [
+        rule for rule in experiment.rules if isinstance(rule, Rule) or is_of_clients(rule)
+    ]
+    with recording_usage() as usage:
+        for seed in seeds:
+            if not idle_rules:
+                break
+            trace = experiment.run(Plan(seed)).trace
+            has_replies = next(trace.select("ok"), None) is not None
+            idle_rules = [rule for rule in idle_rules if not _has_applied(rule, usage, has_replies)]
+
+    warnings = []
+    for rule in idle_rules:
+        reason = "a handler of it never ran" if isinstance(rule, Rule) else "no client got a reply"
+        warnings.append(
+            f"The rule {name_of(rule)} may have checked nothing: with seeds {seeds[0]} to "
+            f"{seeds[-1]}, {reason}."
+        )
+    return warnings
+
+
+def _has_applied(rule: Property, usage: Usage, has_replies: bool) -> bool:
+    if not isinstance(rule, Rule):
+        return has_replies
+    have_run = [has_run for (title, _), has_run in usage.handlers.items() if title == rule.title]
+    # A liveness rule often has one handler that takes notes, and another that judges them at last.
+    return all(have_run) if rule.kind == "liveness" else any(have_run)
+
+
+def _check_rehearsal(experiment: Experiment) -> None:
+    """Raise LabkitError if the runs would not get the faults that the report's model states."""
+    rehearsal = experiment.rehearsal
+    if rehearsal.bypasses_scenario and experiment.model.faults:
+        raise LabkitError(
+            f"the workload {name_of(experiment.workload)} runs the cluster directly, so no fault "
+            "could be injected meanwhile. Write s.wait(...) for s.cluster.run(...), and "
+            "s.call(...) for s.cluster.client(...).call(...)"
+        )
+    own_model = rehearsal.attacks_with
+    if own_model is not None and own_model.faults != experiment.model.faults:
+        raise LabkitError(
+            f"the workload {name_of(experiment.workload)} attacks with other faults than those of "
+            "the search's model. Pass its model as explore(..., model=...), or write "
+            "s.attack(seconds=...) to use the search's"
+        )
+
+
+def _status(search: Search, coverage: Coverage, seconds: float) -> str:
+    return (
+        f"{search.runs:,} runs, {search.events:,} events, {coverage.faults.total():,} faults, "
+        f"{len(coverage.states):,} node states, {seconds:.0f} s"
+    )
+
+
+def _counterexample(
+    experiment: Experiment, result: WorkerReport, progress: Progress
+) -> Counterexample:
+    seed = result.summary.seed
+    violation = result.summary.violation
+    assert violation is not None
+    progress.update(lambda: f"Seed {seed} violates {violation.property}. Shrinking …", force=True)
+
+    run = result.run or experiment.run(Plan(seed))
+    if run.violation is None:
+        cause = _repeatability_warning(experiment, [seed]) or (
+            "Does a node use a global variable or a class attribute? explore(..., workers=1) shows "
+            "where the runs differ"
+        )
+        raise LabkitError(
+            f"this code is not deterministic: seed {seed} violated {violation.property} in a "
+            f"worker process, but not when it was repeated. {cause}"
+        )
+    return counterexample_of(experiment, run, model=experiment.model)
+
+
+def _skips_model(experiment: Experiment) -> bool:
+    """Return whether the model has faults that no run gets."""
+    rehearsal = experiment.rehearsal
+    has_only_own_faults = rehearsal.injects_faults and rehearsal.attacks_with is None
+    return has_only_own_faults and bool(experiment.model.faults)
+
+
+def _remarks(experiment: Experiment, search: Search) -> tuple[str, ...]:
+    remarks = []
+    if experiment.rehearsal.attacks_with is not None:
+        remarks.append("Faults occur where the workload calls s.attack.")
+    elif _skips_model(experiment):
+        remarks.append(
+            "The workload injects its own faults, so the model's faults were not searched. Call "
+            "s.attack(seconds=...) in it to add them."
+        )
+    elif experiment.model.faults:
+        remarks.append("Faults occur from the start of a run. A repair and a calm period follow.")
+
+    if search.failed is not None and search.failed.ended == ENDLESS:
+        remarks.append(
+            f"The run was cut short. If a correct run takes over {experiment.steps:,} steps, raise "
+            "steps=."
+        )
+    for cause, count in sorted(search.ended.items()):
+        remarks.append(f"In {count:,} of the runs the workload ended early, with {cause}.")
+    return tuple(remarks)

@@ -1,0 +1,133 @@
+"""`Report`: the verdict of a search, with what was searched."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from labkit.check.histories.verdict import HOLDS, UNKNOWN
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.scenarios.system_model import SystemModel
+from labkit.explore.searches.coverage import Coverage
+from labkit.explore.searches.report_view import report_html
+
+# The attributes that are JSON data as they are.
+_PLAIN_ATTRIBUTES = (
+    "outcome", "rules", "strategy", "runs", "unit", "events", "seconds", "bounds", "stopped",
+    "interrupted", "remarks",
+)  # fmt: skip
+
+
+@dataclass(frozen=True, kw_only=True, repr=False)
+class Report:
+    """The verdict of a search.
+
+    It is true if every rule held in every run. That is a proof only for the "exhaustive" strategy,
+    and only within its `bounds`.
+
+    Attributes:
+        outcome: "holds", "violated", or "unknown" if a run could not be decided, or if an
+            exhaustive search was cut short.
+        counterexample: The run that violates a rule, or None.
+        rules: The names of the rules that were checked.
+        model: The system model that was searched.
+        strategy: The name of the strategy.
+        runs: How many runs, states or orders were checked.
+        unit: What `runs` counts: "runs", "states" or "orders".
+        events: The number of events in all runs, or of steps in an exhaustive search.
+        seconds: The real time that the search took.
+        coverage: Which faults, steps and states the runs of a randomized search contained.
+        bounds: What limits the verdict beyond the model, such as "at most 1 crash, to depth 8".
+        stopped: Why the search did less than it was asked to, if it did.
+        interrupted: Whether the user interrupted the search.
+        remarks: Sentences that say how the runs were made, and that qualify the verdict.
+        reached: The name of each goal that was reached, with its number of steps.
+
+    Example:
+        >>> from labkit import Node
+        >>> from labkit.explore import explore
+        >>> report = explore(Node, runs=10, workers=1, progress=False)
+        >>> report.outcome, report.runs, bool(report)
+        ('holds', 10, True)
+    """
+
+    outcome: str
+    counterexample: Counterexample | None
+    rules: tuple[str, ...]
+    model: SystemModel
+    strategy: str
+    runs: int
+    unit: str = "runs"
+    events: int
+    seconds: float
+    coverage: Coverage = field(default_factory=Coverage)
+    bounds: str = ""
+    stopped: str = ""
+    interrupted: bool = False
+    remarks: tuple[str, ...] = ()
+    reached: tuple[tuple[str, int], ...] = ()
+
+    def __bool__(self) -> bool:
+        return self.outcome == HOLDS
+
+    def headline(self) -> str:
+        """Return the verdict in one line."""
+        if self.counterexample is not None:
+            return f"Violated: {self.counterexample.violation.property}"
+
+        names = ", ".join(self.rules) or "No exceptions"
+        if self.outcome == UNKNOWN:
+            return f"Unknown: {names}. No violation in {self._extent}, but {self.stopped}"
+        extent = f"{self._extent} ({self.bounds})" if self.bounds else self._extent
+        if self.strategy == "exhaustive":
+            return f"Held in all {extent}: {names}"
+        if self.stopped:
+            return f"Held in {extent}, until {self.stopped}: {names}"
+        return f"Held in {extent}: {names}"
+
+    def details(self) -> list[str]:
+        """Return the paragraphs that follow the verdict: what was searched, and how."""
+        paragraphs = [f"System model: {' '.join(self.model.describe())}", self._effort()]
+        paragraphs += self.remarks
+        if self.outcome == HOLDS and self.strategy != "exhaustive":
+            paragraphs.append("This is not a proof: another run may still violate a rule.")
+        return paragraphs
+
+    def text(self) -> str:
+        """Return the report for a terminal."""
+        lines = [self.headline()]
+        if self.counterexample is not None:
+            lines += ["", self.counterexample.text(), ""]
+        return "\n".join([*lines, *self.details()])
+
+    def document(self) -> dict[str, Any]:
+        """Return the report as JSON data."""
+        document = {name: getattr(self, name) for name in _PLAIN_ATTRIBUTES}
+        document["model"] = self.model.describe()
+        document["faults"] = dict(self.coverage.faults)
+        document["counterexample"] = None
+        if self.counterexample is not None:
+            document["counterexample"] = self.counterexample.document()
+        return document
+
+    @property
+    def _extent(self) -> str:
+        unit = self.unit.removesuffix("s") if self.runs == 1 else self.unit
+        return f"{self.runs:,} {unit}"
+
+    def _effort(self) -> str:
+        summary = f"Strategy {self.strategy}: {self._extent} in {self.seconds:.1f} s"
+        if self.strategy == "exhaustive":
+            return f"{summary}, with {self.events:,} steps."
+        fault_counts = sorted(self.coverage.faults.items())
+        faults = ", ".join(f"{count:,} {kind}" for kind, count in fault_counts)
+        return (
+            f"{summary}, with {self.events:,} events and at least {len(self.coverage.states):,} "
+            f"node states. Faults injected: {faults or 'none'}."
+        )
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        return {"text/plain": self.text(), "text/html": report_html(self)}
+
+    def __repr__(self) -> str:
+        return self.text()

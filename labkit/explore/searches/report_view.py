@@ -1,0 +1,64 @@
+"""Renders reports and single runs as HTML. All text from a program is escaped."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from html import escape
+from typing import TYPE_CHECKING
+
+from labkit.check.histories.verdict import HOLDS, SIGNS, UNKNOWN, VIOLATED
+from labkit.display import markup
+from labkit.explore.counterexamples.counterexample_view import story_html, verdict_html, with_code
+from labkit.explore.counterexamples.presentation import presentation_of
+
+if TYPE_CHECKING:
+    from labkit.explore.runs.experiment import Run
+    from labkit.explore.searches.report import Report
+
+_TEMPLATE = """
+<div class="labkit-report">
+  <div class="said {{ outcome }}">{{ sign }} <strong>{{ headline }}</strong></div>
+  {{ body|safe }}
+  {% for paragraph in details %}<div class="more">{{ paragraph|safe }}</div>{% endfor %}
+</div>
+"""
+_SEARCH_TEMPLATE = """
+<details>
+  <summary>What was searched</summary>
+  {% for paragraph in details %}<div class="why">{{ paragraph|safe }}</div>{% endfor %}
+</details>
+"""
+
+
+def report_html(report: Report) -> str:
+    """Return the verdict of a search, its counterexample, and what was searched."""
+    if report.counterexample is None:
+        return _outcome_html(report.outcome, report.headline(), "", report.details())
+    search = markup(_SEARCH_TEMPLATE, details=[with_code(text) for text in report.details()])
+    story = story_html(report.counterexample, footer=search)
+    return verdict_html(f"<h4>{SIGNS[VIOLATED]} {escape(report.headline())}</h4>{story}")
+
+
+def run_html(run: Run) -> str:
+    """Return a run's verdict and its replay, which stops at the violation if there is one."""
+    from labkit.view.replay import Replay
+
+    if run.violation is not None:
+        picture = presentation_of(run, run.violation).picture
+        return _outcome_html(VIOLATED, run.violation.property, Replay(picture).fragment())
+    replay = Replay(run.trace).fragment()
+    if run.undecided:
+        return _outcome_html(UNKNOWN, f"Undecided: {run.undecided}", replay)
+    return _outcome_html(HOLDS, f"No violation in {run.seconds:g} s", replay)
+
+
+def _outcome_html(outcome: str, headline: str, body: str, details: Sequence[str] = ()) -> str:
+    html = markup(
+        _TEMPLATE,
+        outcome=outcome,
+        sign=SIGNS[outcome],
+        headline=headline,
+        body=body,
+        details=[with_code(paragraph) for paragraph in details],
+    )
+    return verdict_html(html)

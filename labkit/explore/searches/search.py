@@ -1,0 +1,120 @@
+"""The search loop: make the run of one seed after another, until one violates a rule.
+
+`explore` and a lab's adversary both count their runs in a `Search`. It takes them in the order of
+their seeds, so its result does not depend on where they were made.
+"""
+
+from __future__ import annotations
+
+import gc
+import math
+from collections import Counter
+from collections.abc import Generator, Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from labkit.check.histories.runner import collector_paused
+from labkit.check.runs.invariants import Violation
+from labkit.explore.runs.experiment import Experiment, Plan, Run
+
+Item = TypeVar("Item")
+
+# The number of runs between two garbage collections, while automatic collection is paused.
+RUNS_PER_COLLECTION = 8
+# A search gives up if a larger share of its runs is undecided.
+MAX_UNDECIDED_SHARE = 0.1
+
+
+def make_runs(experiment: Experiment, seeds: Iterable[int]) -> Generator[Run]:
+    """Yield the run of each seed, with the garbage collector paused for speed."""
+    with collector_paused():
+        for seed in collecting_garbage(seeds):
+            yield experiment.run(Plan(seed))
+
+
+def collecting_garbage(items: Iterable[Item]) -> Iterator[Item]:
+    """Yield one item for each run, and collect the garbage of the earlier runs now and then."""
+    for run_count, item in enumerate(items, 1):
+        yield item
+        if run_count % RUNS_PER_COLLECTION**2 == 0:
+            gc.collect()  # Only a full collection frees runs that survived an earlier one.
+        elif run_count % RUNS_PER_COLLECTION == 0:
+            gc.collect(generation=1)
+
+
+@dataclass(frozen=True)
+class RunSummary:
+    """What a search needs to know of a run. Unlike a trace, it is cheap to send to another process.
+
+    Attributes:
+        seed: The run's seed.
+        events: The length of its trace.
+        violation: As in `Run`.
+        ended: As in `Run`.
+        undecided: As in `Run`.
+    """
+
+    seed: int
+    events: int
+    violation: Violation | None
+    ended: str
+    undecided: str
+
+    @classmethod
+    def of(cls, run: Run) -> RunSummary:
+        """Summarize a run."""
+        return cls(run.plan.seed, len(run.trace), run.violation, run.ended, run.undecided)
+
+
+@dataclass
+class Search:
+    """The tally of a search, which says when to stop. An undecided run does not count as passed.
+
+    Attributes:
+        max_runs: The search ends when this many runs have passed.
+        max_events: It also ends when its runs have this many events in all.
+        passed: The number of runs in which all rules held.
+        undecided: For each undecided run, the reason.
+        failed: The run that violated a rule, if one did.
+        events: The number of events in all runs.
+        ended: How many workloads ended early, by cause.
+    """
+
+    max_runs: int
+    max_events: float = math.inf
+    passed: int = 0
+    undecided: list[str] = field(default_factory=list)
+    failed: RunSummary | None = None
+    events: int = 0
+    ended: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def runs(self) -> int:
+        """The number of runs so far."""
+        failed_count = 0 if self.failed is None else 1
+        return self.passed + len(self.undecided) + failed_count
+
+    @property
+    def gave_up(self) -> bool:
+        """Whether too many runs are undecided for a verdict."""
+        return len(self.undecided) > MAX_UNDECIDED_SHARE * self.max_runs
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the search needs no further run."""
+        if self.failed is not None or self.gave_up:
+            return True
+        return self.passed >= self.max_runs or self.events >= self.max_events
+
+    def add(self, run: RunSummary) -> None:
+        """Count the next run."""
+        self.events += run.events
+        if run.violation is not None:
+            self.failed = run
+            return
+        if run.ended:
+            self.ended[run.ended] += 1
+        if run.undecided:
+            self.undecided.append(run.undecided)
+        else:
+            self.passed += 1

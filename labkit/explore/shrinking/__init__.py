@@ -1,0 +1,1 @@
+"""Makes a failing run smaller, without leaving its system model."""

@@ -1,0 +1,181 @@
+"""Inside the sandbox: compiles and loads a submission's cells, and interrupts endless loops."""
+
+import importlib
+import io
+import marshal
+import signal
+import sys
+import traceback
+import types
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from labkit.engine.data.tracebacks import compile_cell
+from labkit.engine.runtime.watchdog import EndlessLoop
+from labkit.engine.stdlib.quiet import ignore_breakpoints_for_good
+from labkit.grade.confined import wire
+from labkit.message import Message
+from labkit.node import Node, as_node, undefined_node
+
+# Seconds of processor time between two checks for an endless loop. A step that is still running at
+# two successive checks is interrupted.
+LOOP_CHECK_INTERVAL = 0.5
+# After the first endless loop more are likely, and each would use up the submission's budget.
+HURRIED_LOOP_CHECK_INTERVAL = 0.05
+
+EARLIER = "earlier lab "  # the prefix of the name of a cell that holds an earlier lab's answer
+
+Code = list[types.CodeType]
+
+
+def compiled(program: wire.Program) -> Code:
+    """Compile the cells.
+
+    This runs no code but may take arbitrarily long, so try it in a confined process first.
+    """
+    earlier_labs = [marshal.loads(code) for code in program.earlier]
+    return earlier_labs + [compile_cell(name, source) for name, source in program.cells]
+
+
+def load(program: wire.Program, names: Sequence[str], code: Code) -> list[type[Node]]:
+    """Run the cells in one namespace, as a notebook does, and return the classes with these names.
+
+    If none of the names is the student's, the student's cells are skipped, so that they cannot
+    tamper with a given class. An earlier lab that the program builds on runs first, as a module of
+    its own.
+    """
+    ignore_breakpoints_for_good()
+    earlier_labs: dict[str, types.ModuleType] = {}
+
+    def earlier(lab: str, *names: str) -> Any:
+        if lab not in earlier_labs:
+            raise ImportError(f"this lab doesn't build on {lab!r}")
+        values = tuple(vars(earlier_labs[lab])[name] for name in names)
+        return values[0] if len(values) == 1 else values
+
+    course = importlib.import_module("labkit.course")
+    vars(course).update(earlier=earlier, continue_from=lambda lab, name: None)
+
+    main_module = types.ModuleType("__main__")
+    sys.modules["__main__"] = main_module
+    namespace = vars(main_module)
+    namespace["display"] = lambda *_, **__: None
+
+    needs_student_cells = any(name in program.nodes for name in names)
+    for cell in code:
+        if cell.co_filename.startswith(EARLIER):
+            lab_module = types.ModuleType(cell.co_filename)
+            sys.modules[cell.co_filename] = lab_module
+            earlier_labs[cell.co_filename.removeprefix(EARLIER)] = lab_module
+            exec(cell, vars(lab_module))
+        elif needs_student_cells or cell.co_filename in program.given:
+            exec(cell, namespace)
+    return _node_classes(namespace, names, program)
+
+
+def _node_classes(
+    namespace: dict[str, Any], names: Sequence[str], program: wire.Program
+) -> list[type[Node]]:
+    """Look up the node classes with these names. Raises `NameError` if one is not a node class."""
+    # If only some classes are missing, placeholders let the parts that don't need them pass.
+    if any(name in namespace for name in program.nodes):
+        for name in program.nodes:
+            if name not in namespace:
+                namespace[name] = undefined_node(name)
+
+    nodes = [as_node(name, namespace.get(name)) for name in names]
+    for name, node in zip(names, nodes, strict=True):
+        if not (isinstance(node, type) and issubclass(node, Node)):
+            raise NameError(f"the cells define no class {name} that derives from Node")
+    return nodes  # type: ignore[return-value]
+
+
+def declared_messages() -> dict[str, wire.Declaration]:
+    """Describe the message classes of the program that was loaded, by name."""
+    return {
+        name: _declaration(value)
+        for name, value in vars(sys.modules["__main__"]).items()
+        if isinstance(value, type) and issubclass(value, Message) and value is not Message
+    }
+
+
+def _declaration(message_class: type[Message]) -> wire.Declaration:
+    fields = message_class.__struct_fields__
+    defaults = {}
+    # msgspec aligns the defaults with the last fields.
+    for field, default in zip(
+        reversed(fields), reversed(message_class.__struct_defaults__), strict=False
+    ):
+        with suppress(TypeError):  # The field has no default, or one that cannot be sent.
+            value = default.factory() if hasattr(default, "factory") else default
+            defaults[field] = msgspec.to_builtins(value)
+    return wire.Declaration(list(fields), defaults)
+
+
+def load_failure(error: BaseException, program: wire.Program) -> wire.Loaded:
+    """Describe an error in loading the cells: one line, and a traceback restricted to the cells."""
+    message = "".join(traceback.format_exception_only(error))
+    cell_names = {name for name, _ in program.cells}
+    frames = traceback.extract_tb(error.__traceback__)
+    cell_frames = [frame for frame in frames if frame.filename in cell_names]
+    text = "".join(traceback.format_list(cell_frames)) + message
+    return wire.Loaded(
+        ok=False,
+        reason=message.strip().splitlines()[-1][: wire.REASON_LIMIT],
+        traceback=text[-wire.TRACEBACK_LIMIT :],
+        messages={},
+    )
+
+
+def stop_endless_loops(current_step: Callable[[], object], hurry: bool = False) -> None:
+    """From now on, raise `EndlessLoop` in any step that computes for too long.
+
+    A notebook uses a thread for this (`labkit.engine.runtime.watchdog`), but a confined process
+    cannot start one, so this uses a signal.
+
+    Args:
+        current_step: Returns a value that identifies the running step, or None between steps.
+        hurry: Whether the submission has had an endless loop before.
+    """
+    last_step: object = None
+
+    def check_progress(signal_number: int, frame: object) -> None:
+        nonlocal last_step
+        step = current_step()
+        if step is not None and step == last_step:
+            last_step = None
+            _set_check_interval(HURRIED_LOOP_CHECK_INTERVAL)
+            raise EndlessLoop
+        last_step = step
+
+    signal.signal(signal.SIGPROF, check_progress)
+    _set_check_interval(HURRIED_LOOP_CHECK_INTERVAL if hurry else LOOP_CHECK_INTERVAL)
+
+
+def _set_check_interval(seconds: float) -> None:
+    signal.setitimer(signal.ITIMER_PROF, seconds, seconds)
+
+
+class Printed(io.TextIOBase):
+    """A stream that captures printed text, up to `wire.PRINT_LIMIT` characters."""
+
+    def __init__(self) -> None:
+        self.text = ""
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, text: str) -> int:
+        characters_left = wire.PRINT_LIMIT - len(self.text)
+        if characters_left > 0:
+            self.text += text[:characters_left]
+        return len(text)
+
+    def take(self) -> str:
+        """Return the captured text and clear it."""
+        text = self.text
+        self.text = ""
+        return text.encode("utf-8", "replace").decode()

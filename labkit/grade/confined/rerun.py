@@ -1,0 +1,53 @@
+"""Inside the sandbox: makes a failing strict run again with tracing, for its feedback page.
+
+The whole cluster runs in one process, which can read no more than a node's. So it has neither the
+lab's scenario nor its rules, and repeats the inputs of the strict run as a fork does. The student's
+code controls the result, and `labkit.grade.judging.recordings` treats it accordingly.
+"""
+
+import pickle
+
+import msgspec
+
+from labkit.cluster import Cluster
+from labkit.cluster.forking import Input, repeat_input, run_with_inputs
+from labkit.grade.confined import wire
+from labkit.grade.confined.program import compiled, load
+from labkit.tracing import Recorder, Recording, detailed_events
+
+
+class Traced(msgspec.Struct, forbid_unknown_fields=True):
+    """The reply to a `wire.Rerun`.
+
+    Attributes:
+        digest: The digest of the run's trace.
+        recording: Its recording. The sources have labels, but no lines.
+    """
+
+    digest: str
+    recording: Recording
+
+
+def trace_run(rerun: wire.Rerun, program: wire.Program, makers: wire.Makers) -> Traced:
+    """Load the program, and repeat a run. `makers` gives the requests the program's own classes."""
+    classes = load(program, list(rerun.nodes.values()), compiled(program))
+    options, inputs = pickle.loads(rerun.setup)  # The referee wrote this.
+    inputs = [_with_own_request(entry, makers) for entry in inputs]
+    cluster = Cluster(nodes=dict(zip(rerun.nodes, classes, strict=True)), **options)
+
+    recorder = Recorder(detailed_events(rerun.events, rerun.focus))
+    with recorder.watch(cluster), cluster.loop.prepared():
+        for entry in inputs:
+            if not entry.started:
+                repeat_input(cluster, entry)
+        run_with_inputs(cluster, inputs, rerun.seconds, rerun.events)
+    recording = recorder.recording()
+    recording.sources = [msgspec.structs.replace(source, lines=()) for source in recording.sources]
+    return Traced(cluster.trace.digest(), recording)
+
+
+def _with_own_request(entry: Input, makers: wire.Makers) -> Input:
+    if entry.action != "invoke":
+        return entry
+    client, to, packed_request, timeout = entry.args
+    return entry._replace(args=(client, to, wire.unpack(packed_request, makers), timeout))

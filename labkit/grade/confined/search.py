@@ -1,0 +1,90 @@
+"""Inside the sandbox: runs whole clusters in one process, as a notebook does.
+
+This is much faster than a process per node, but the student's code can forge the result, so it only
+proposes seeds (`labkit.grade.judging.referee`).
+"""
+
+import gc
+import socket
+import sys
+import types
+from asyncio import events
+from contextlib import suppress
+from functools import cache
+
+import labkit.course
+import labkit.protocols
+from labkit.authoring.exercise import Exercise, builder
+from labkit.authoring.measure import Measure
+from labkit.catalog import current_course
+from labkit.catalog.plugins import PROTOCOLS
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.engine.stdlib.isolation import intercept_standard_library
+from labkit.errors import LabkitError
+from labkit.explore.runs.experiment import Experiment, Plan
+from labkit.explore.searches.search import collecting_garbage
+from labkit.grade.confined import wire
+from labkit.grade.confined.program import Code, Printed, compiled, load, stop_endless_loops
+
+_exercises: dict[str, Exercise] = {}
+
+
+def prepare() -> None:
+    """Load the labs' checks, once for all submissions."""
+    intercept_standard_library()
+
+    # The sandbox holds the protocols' invariants, but neither their nodes nor their __init__.py,
+    # so an empty package stands in for each protocol.
+    for folder in PROTOCOLS.iterdir():
+        package = types.ModuleType(f"labkit.protocols.{folder.name}")
+        package.__path__ = [str(folder)]
+        sys.modules[package.__name__] = vars(labkit.protocols)[folder.name] = package
+    for lab in current_course().labs:
+        # A lab that cannot be loaded here is judged by strict runs alone.
+        with suppress(LabkitError):
+            _exercises[lab.name] = labkit.course.load(lab.name)
+    labkit.course.check = lambda *_, **__: None  # type: ignore[assignment]  # a cell may call it
+
+
+def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None:
+    """Load the program, then answer the referee's `Search` requests."""
+    sys.stdout = sys.stderr = Printed()
+    load(program, program.nodes, code or compiled(program))
+    build = builder(vars(sys.modules["__main__"]).__getitem__, program.nodes[0])
+    stop_endless_loops(_current_step)
+
+    @cache
+    def experiment_of(exercise: str, part: str) -> Experiment:
+        return _exercises[exercise].part(part).experiment(build)  # type: ignore[no-any-return]
+
+    gc.disable()  # `collecting_garbage` is faster.
+    with link.makefile("rb") as lines:
+        for line in collecting_garbage(lines):
+            request = wire.decode_search(line)
+            measure = _exercises[request.exercise].part(request.part).measure
+            answer = _try_seed(experiment_of(request.exercise, request.part), measure, request.seed)
+            link.sendall(wire.encode(answer) + b"\n")
+
+
+def _try_seed(experiment: Experiment, measure: Measure | None, seed: int) -> wire.Searched:
+    measurement = None
+    try:
+        run = experiment.run(Plan(seed))
+        if measure is not None:
+            measurement = float(measure.of(run.trace))
+    except Exception:  # The strict run will show whether the lab or the submission is at fault.
+        return wire.Searched(failed=True, events=0)
+    return wire.Searched(
+        failed=run.violation is not None,
+        events=len(run.trace),
+        undecided=bool(run.undecided),
+        measurement=measurement,
+    )
+
+
+def _current_step() -> object:
+    """Identify the running step by its loop and virtual time. Returns None between steps."""
+    loop = events._get_running_loop()
+    if isinstance(loop, VirtualLoop) and loop.current is not None:
+        return (id(loop), loop.now)
+    return None

@@ -1,0 +1,454 @@
+"""The protocol between the referee and a sandboxed node: one typed JSON object per line.
+
+The referee sends `Boot` and `Event`; the node replies with the event's effects, in order
+(`Answer`). A line that is too long, mistyped or out of sequence fails the current part. Values are
+type-preserving JSON (`pack`), never pickles.
+"""
+
+import base64
+import enum
+import functools
+import keyword
+import math
+import re
+from collections.abc import Callable, Iterable
+from typing import Annotated, Any, Literal
+
+import msgspec
+
+from labkit.engine.data import records
+from labkit.engine.data.tracebacks import MAX_FRAMES, MissingCode, SourceLocation
+from labkit.engine.data.values import member_name
+from labkit.message import Message
+
+# These limits keep a node from exhausting the referee's memory or time.
+LINE_LIMIT = 4 << 20  # bytes in one line
+EFFECT_LIMIT = 50_000  # effects of one event
+FIELD_LIMIT = 1_000  # fields of one message
+NAME_LIMIT = 100  # characters in the name of a class or a field
+
+# These limits keep the text in a student's feedback short.
+PRINT_LIMIT = 2_000  # characters that a node may print in one event; the rest is dropped
+REASON_LIMIT = 1_000  # characters in the one-line summary of an error
+TRACEBACK_LIMIT = 10_000  # characters in a traceback; the beginning of a longer one is dropped
+
+MEMORY_EXIT = 77  # the exit status of a node that ran out of memory
+
+
+class WireError(Exception):
+    """A line that the protocol does not allow."""
+
+
+# -- from the referee
+
+
+class Program(msgspec.Struct, forbid_unknown_fields=True):
+    """The first line to a zygote: the submission's code."""
+
+    earlier: list[bytes]  # the marshalled code of the answers to earlier labs, which run first
+    cells: list[tuple[str, str]]  # the name and the source of each other cell, in running order
+    given: list[str]  # the names of the cells that the exercise provides
+    nodes: list[str]  # the names of the classes that the student must define
+    cpu: int  # seconds of processor time for each process
+
+
+class Command(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
+    """Tells the zygote to start a process, kill one, report on one, or compile the cells.
+
+    The socket of a process that is to start is attached to the command.
+    """
+
+    do: Literal["start", "kill", "ask", "compile"]
+    number: int = 0  # the referee's number for the process
+    memory: int = 0  # bytes of address space for a process that is to start
+
+
+class ExitStatus(msgspec.Struct, forbid_unknown_fields=True):
+    """The zygote's reply to every command: the state of a process and the resources it used."""
+
+    number: int
+    status: int | None  # as `os.waitpid` returns it, or None while the process runs
+    cpu: float
+    peak: int = 0  # its peak memory use, in bytes
+    spent: float = 0.0  # processor time of all processes of the submission so far
+
+
+class Rerun(msgspec.Struct, forbid_unknown_fields=True, tag=True):
+    """The first line to a process that is to trace a whole run (`labkit.grade.confined.rerun`)."""
+
+    nodes: dict[str, str]  # the name of each node's class, by id
+    setup: bytes  # the options and the inputs of the run's cluster, pickled
+    seconds: float  # the run's length in virtual seconds
+    events: int  # the length of its trace
+    focus: int  # the event of its violation
+
+
+class Boot(msgspec.Struct, forbid_unknown_fields=True, tag=True):
+    """The first line to a process, which says what node it runs.
+
+    If `id` is empty, the process only loads the program and replies with `Loaded`.
+    """
+
+    id: str
+    program: str  # the name of the node's class
+    peers: list[str]
+    nodes: list[str]
+    reach: list[str] | None  # the nodes that it may send to, or None for all
+    seed: str
+    stored: Any  # the contents of its disk, converted by `pack`
+    traced: bool
+    hurry: bool = False  # whether there was an endless loop before: the next one is stopped sooner
+    broken: Any = None  # the disk keys that cannot be read, converted by `pack`
+
+
+class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
+    """An event at a node: it boots, a message arrives, or a requested wake-up is due."""
+
+    seq: int
+    now: float
+    wake: int | None = None  # the `number` of the `Wake` that is due
+    message: Any = None  # converted by `pack`
+    sender: str | None = None
+    call: int | None = None  # the call's id, if the message is a request
+    reply: int | None = None  # the call's id, if the message is a reply
+    # The clock's `offset`, `rate` and `jumped`, if they have changed.
+    clock: tuple[float, float, float] | None = None
+    full: bool | None = None  # whether the disk is full, if that has changed
+    # The nodes and clients that were added since the last event, as (id, whether it is a client).
+    machines: list[tuple[str, bool]] | None = None
+
+
+class Search(msgspec.Struct, forbid_unknown_fields=True):
+    """Tells the search process to make a part's run with this seed."""
+
+    exercise: str
+    part: str
+    seed: int
+
+
+# -- from the node
+
+
+class _Effect(msgspec.Struct, array_like=True, forbid_unknown_fields=True, gc=False):
+    """Something that a node did while it handled an event."""
+
+
+class Send(_Effect, tag="send"):
+    """The node sent a message."""
+
+    to: str
+    message: Any  # converted by `pack`
+    call: int | None
+    reply: int | None
+
+
+class Wake(_Effect, tag="wake"):
+    """A request to be woken at `due`.
+
+    The timer or call id lets the referee drop a wake-up that is obsolete.
+    """
+
+    due: float
+    number: int
+    timer: int | None
+    call: int | None
+
+
+class State(_Effect, tag="state"):
+    """Public attributes of the node changed."""
+
+    data: dict[str, Any]
+
+
+class Set(_Effect, tag="set"):
+    """The node set a timer."""
+
+    id: int
+    due: float
+    name: str
+
+
+class Cancel(_Effect, tag="cancel"):
+    """The node cancelled a timer."""
+
+    id: int
+
+
+class Fired(_Effect, tag="timer"):
+    """A timer fired."""
+
+    id: int
+    name: str
+
+
+class Note(_Effect, tag="note"):
+    """The node added a note to the trace."""
+
+    text: str
+
+
+class Error(_Effect, tag="error"):
+    """The node's code raised an exception, which is to be recorded in the trace."""
+
+    error: str
+    where: str
+    stack: Annotated[list[SourceLocation], msgspec.Meta(max_length=MAX_FRAMES)] = []
+    missing_code: MissingCode | None = None
+    is_endless_loop: bool = False
+
+
+class Store(_Effect, tag="store"):
+    """The node wrote or deleted a key on its disk."""
+
+    key: Any  # converted by `pack`
+    value: Any  # converted by `pack`
+    deleted: bool
+    # For a list: how many leading items are unchanged since the last write. `value` holds the rest.
+    kept: int = 0
+
+
+class Sync(_Effect, tag="sync"):
+    """The node made its disk writes durable."""
+
+
+class Failed(_Effect, tag="failed"):
+    """The node stopped because of an exception. No effect may follow."""
+
+    traceback: str
+
+
+Effect = Send | Wake | State | Set | Cancel | Fired | Note | Error | Store | Sync | Failed
+
+
+class Question(msgspec.Struct, forbid_unknown_fields=True, array_like=True):
+    """Asks the referee to sign a digest for this node, or to verify a signature on it.
+
+    The referee does both, so that a node cannot forge another's signature. To verify, `claim` holds
+    the signer and the signature. The reply is one line: a signature or a boolean.
+    """
+
+    digest: str
+    claim: tuple[str, str] | None = None
+
+
+class Answer(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
+    """The effects of event `seq`, in the order in which the node's code caused them.
+
+    An answer with a `question` is provisional: the node waits for the reply in the middle of its
+    step.
+    """
+
+    seq: int
+    effects: list[Effect]
+    printed: str = ""
+    question: Question | None = None
+
+
+class Declaration(msgspec.Struct, forbid_unknown_fields=True):
+    """The fields of a message class, and their defaults as JSON data."""
+
+    fields: list[str]
+    defaults: dict[str, Any]
+
+
+class Loaded(msgspec.Struct, forbid_unknown_fields=True):
+    """Reports whether the program loads.
+
+    If it does, `messages` holds its message classes by name, and `traceback` what it printed. If
+    not, `reason` and `traceback` say why.
+    """
+
+    ok: bool
+    reason: str
+    traceback: str
+    messages: dict[str, Declaration]
+
+
+class Searched(msgspec.Struct, forbid_unknown_fields=True):
+    """The reply to a `Search`: whether the run failed or is undecided, and its length.
+
+    It may be forged, so it carries no text.
+    """
+
+    failed: bool
+    events: Annotated[int, msgspec.Meta(ge=0, le=1 << 53)]
+    undecided: bool = False
+    # the value of the part's measure, if it is finite; the bounds keep a sum from overflowing
+    measurement: Annotated[float, msgspec.Meta(ge=-1e100, le=1e100)] | None = None
+
+
+encode: Callable[[Any], bytes] = msgspec.json.Encoder().encode
+decode_program = msgspec.json.Decoder(Program).decode
+decode_command = msgspec.json.Decoder(Command).decode
+decode_exit_status = msgspec.json.Decoder(ExitStatus).decode
+decode_first_line = msgspec.json.Decoder(Boot | Rerun).decode
+decode_event = msgspec.json.Decoder(Event).decode
+decode_search = msgspec.json.Decoder(Search).decode
+decode_searched = msgspec.json.Decoder(Searched).decode
+decode_answer = msgspec.json.Decoder(Answer).decode
+decode_loaded = msgspec.json.Decoder(Loaded).decode
+
+
+# -- values
+#
+# Lists and finite scalars are packed as themselves, and everything else as a JSON object. A message
+# has its class's name under "$", beside its fields. Any other object has a type tag under "#" and
+# its contents under "v"; "k" holds a dict's keys, "n" a class's name and "m" an enum's member.
+#
+# Every message passes through here, so the loops below test for scalars inline to save a call.
+
+_JSON_SAFE_TYPES = frozenset({str, int, bool, type(None)})
+_SCALARS = _JSON_SAFE_TYPES | {float}
+
+
+def pack(value: Any) -> Any:
+    """Convert a value to JSON data from which `unpack` makes an equal one, of the same types."""
+    kind = type(value)
+    if kind in _JSON_SAFE_TYPES:
+        return value
+    if kind is float:
+        return value if math.isfinite(value) else {"#": "float", "v": repr(value)}
+    if kind is list:
+        return _pack_items(value)
+    if kind is tuple:
+        return {"#": "tuple", "v": _pack_items(value)}
+    if kind is dict:
+        return {"#": "dict", "k": _pack_items(value), "v": _pack_items(value.values())}
+    if isinstance(value, Message):
+        fields = msgspec.structs.asdict(value)
+        if not _JSON_SAFE_TYPES.issuperset(map(type, fields.values())):
+            fields = {
+                name: item if type(item) in _JSON_SAFE_TYPES else pack(item)
+                for name, item in fields.items()
+            }
+        return {"$": kind.__name__, **fields}
+    return _pack_uncommon(value)
+
+
+def _pack_uncommon(value: Any) -> Any:
+    kind = type(value)
+    if isinstance(value, enum.Enum):
+        return {"#": "enum", "n": kind.__name__, "m": member_name(value), "v": pack(value.value)}
+    if kind is set or kind is frozenset:
+        return {"#": kind.__name__, "v": _pack_items(value)}
+    if kind is bytes or kind is bytearray:
+        return {"#": kind.__name__, "v": base64.b64encode(value).decode()}
+    if kind in records.TEXT_TYPES:
+        return {"#": kind.__name__, "v": records.to_text(value)}
+    if (fields := records.fields_of(value)) is not None:
+        tag = "named tuple" if isinstance(value, tuple) else "data"
+        packed_fields = {name: pack(item) for name, item in fields.items()}
+        return {"#": tag, "n": kind.__name__, "v": packed_fields}
+    if isinstance(value, dict):  # A subclass, such as `Counter`, arrives as a plain dict.
+        return pack(dict(value))
+    # The receiver restores anything else from the field's declared type.
+    return msgspec.to_builtins(value)
+
+
+def _pack_items(items: Iterable[Any]) -> list[Any]:
+    return [item if type(item) in _JSON_SAFE_TYPES else pack(item) for item in items]
+
+
+class Makers:
+    """Constructs the instances of classes for `unpack`.
+
+    A node looks each class up in its program. The referee must not run that program, so it
+    generates classes with the same names and fields.
+    """
+
+    def message(self, name: str, fields: dict[str, Any]) -> Any:
+        raise NotImplementedError
+
+    def enum(self, name: str, member: str, value: Any) -> Any:
+        raise NotImplementedError
+
+    def data(self, name: str, fields: dict[str, Any]) -> Any:
+        raise NotImplementedError
+
+    def named_tuple(self, name: str, fields: dict[str, Any]) -> Any:
+        return self.data(name, fields)
+
+
+def unpack(data: Any, makers: Makers) -> Any:
+    """The inverse of `pack`. Raises `WireError` if `data` is not a packed value."""
+    kind = type(data)
+    if kind in _SCALARS:
+        return data
+    if kind is list:
+        return [item if type(item) in _SCALARS else unpack(item, makers) for item in data]
+    if kind is not dict:
+        raise WireError(f"a {kind.__name__} in a value")
+    name = data.pop("$", None)
+    try:
+        if name is not None:
+            check_names(name, *data)
+            fields = {
+                key: item if type(item) in _SCALARS else unpack(item, makers)
+                for key, item in data.items()
+            }
+            return makers.message(name, fields)
+        return _unpack_tagged(data, makers)
+    # `namedtuple` raises SyntaxError for two fields that Python reads as the same name.
+    except (AttributeError, KeyError, SyntaxError, TypeError, ValueError) as error:
+        raise WireError(f"a value that nothing packs to: {error}") from None
+
+
+def _unpack_tagged(data: dict[str, Any], makers: Makers) -> Any:
+    tag = data["#"]
+    value = data["v"]
+    if tag == "float":
+        return {"nan": math.nan, "inf": math.inf, "-inf": -math.inf}[value]
+    if tag == "bytes":
+        return base64.b64decode(value, validate=True)
+    if tag == "bytearray":
+        return bytearray(base64.b64decode(value, validate=True))
+    if tag in records.TEXT_TYPES_BY_NAME:
+        return records.from_text(tag, value)
+    if tag == "enum":
+        member = _check_member_name(data["m"])
+        return makers.enum(_check_identifier(data["n"]), member, unpack(value, makers))
+    if tag in ("data", "named tuple"):
+        class_name = _check_identifier(data["n"])
+        fields = {_check_identifier(key): unpack(item, makers) for key, item in value.items()}
+        make = makers.data if tag == "data" else makers.named_tuple
+        return make(class_name, fields)
+
+    if type(value) is not list:
+        raise WireError(f"a {tag!r} of a {type(value).__name__}")
+    items = unpack(value, makers)
+    if tag == "dict":
+        return dict(zip(unpack(data["k"], makers), items, strict=True))
+    collection_type = {"tuple": tuple, "set": set, "frozenset": frozenset}[tag]
+    return collection_type(items)
+
+
+@functools.lru_cache(maxsize=256)
+def check_names(message: Any, *fields: str) -> None:
+    """Raise `WireError` unless these are valid names for a message and its fields.
+
+    A message is named "Vote", or "log.Vote" if it is for a part. The referee generates a class from
+    these names, so a field such as `__init__` could otherwise replace one of its methods.
+    """
+    if not (type(message) is str and len(message) <= NAME_LIMIT):
+        raise WireError(f"{message!r:.50} is not the name of a message")
+    if len(fields) > FIELD_LIMIT:
+        raise WireError(f"a message with {len(fields):,} fields")
+    for name in (*message.split("."), *fields):
+        _check_identifier(name)
+    for field in fields:
+        if keyword.iskeyword(field) or field.startswith("__"):
+            raise WireError(f"a field named {field!r}")
+
+
+def _check_member_name(text: Any) -> str:
+    """Like `_check_identifier`, but also allow the names of flags, such as "READ|WRITE" and "0"."""
+    if type(text) is str and len(text) <= NAME_LIMIT and re.fullmatch(r"\w+(\|\w+)*", text):
+        return text
+    raise WireError(f"{text!r:.50} is not a name")
+
+
+def _check_identifier(text: Any) -> str:
+    """Return `text` if it is a short Python identifier, and otherwise raise `WireError`."""
+    if type(text) is str and text.isidentifier() and len(text) <= NAME_LIMIT:
+        return text
+    raise WireError(f"{text!r:.50} is not a name")

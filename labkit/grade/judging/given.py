@@ -1,0 +1,122 @@
+"""Runs a lab's given nodes, such as the servers behind a balancer.
+
+They are trusted, so they run in the referee.
+"""
+
+from __future__ import annotations
+
+import functools
+import sys
+import types
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import msgspec
+
+from labkit.cluster import Cluster
+from labkit.engine.data.part_messages import kind_for
+from labkit.engine.network.network import Machine
+from labkit.engine.runtime.process import Process
+from labkit.message import Message, another, is_flat
+from labkit.node import Node
+
+Cells = tuple[tuple[str, str], ...]  # the name and the source of each cell
+
+
+@functools.lru_cache(maxsize=16)
+def given_namespace(cells: Cells) -> dict[str, Any]:
+    """Run the given cells of an exercise, and return their namespace."""
+    module = types.ModuleType("given")
+    namespace = vars(module)
+    namespace["display"] = lambda *_, **__: None
+    sys.modules["given"] = module  # The annotations of messages are resolved in this module.
+    try:
+        for name, source in cells:
+            exec(compile(source, name, "exec", dont_inherit=True), namespace)
+        for value in namespace.values():
+            if isinstance(value, type) and value.__module__ == "given":
+                if issubclass(value, Message):
+                    is_flat[value]  # This resolves the annotations while the module is there.
+                # Exported tests mention the module, and must read as they do in the notebook.
+                value.__module__ = "__main__"
+    finally:
+        del sys.modules["given"]
+    return namespace
+
+
+def programs(cells: Sequence[tuple[str, str]], names: Sequence[str]) -> dict[str, type[Node]]:
+    """Return the node classes among `names` that the given cells define."""
+    node_classes = {}
+    for name in names:
+        value = given_namespace(tuple(cells)).get(name)
+        if isinstance(value, type) and issubclass(value, Node):
+            node_classes[name] = value
+    return node_classes
+
+
+class GivenProcess(Process):
+    """One boot of a given node.
+
+    It runs outside the sandbox, so every incoming message is validated and converted to the
+    course's own class. `refuse` makes the exception for a message that does not fit.
+    """
+
+    def __init__(
+        self,
+        cells: Sequence[tuple[str, str]],
+        refuse: Callable[[str], Exception],
+        cluster: Cluster,
+        machine: Machine,
+        seed: str,
+    ):
+        self._namespace = given_namespace(tuple(cells))
+        self._refuse = refuse
+        super().__init__(
+            cluster.programs[machine.id],
+            machine.id,
+            machine.peers,
+            loop=cluster.loop,
+            world=cluster.network,
+            seed=seed,
+            boot=machine.boots,
+            clock=machine.clock,
+            stored=machine.store.durable,
+            traced=cluster.network.traced,
+            broken=machine.store.broken,
+            identity=machine.identity,
+        )
+
+    def deliver(
+        self, message: Any, sender: str | None, call: int | None = None, reply: int | None = None
+    ) -> None:
+        if sender is not None:
+            try:
+                message = _as_given_class(message, self._namespace)
+            except msgspec.ValidationError as error:
+                raise self._refuse(
+                    f"{sender} sent {self.id} what no {type(message).__name__} can be: {error}"
+                ) from None
+        super().deliver(message, sender, call, reply)
+
+
+def _as_given_class(message: Any, namespace: dict[str, Any]) -> Any:
+    """Convert a message to the class of the same name in `namespace`, if there is one.
+
+    Raises:
+        msgspec.ValidationError: The message's fields do not fit that class.
+    """
+    part, _, class_name = type(message).__name__.rpartition(".")
+    given_class: Any = namespace.get(class_name)
+    if not (isinstance(given_class, type) and issubclass(given_class, Message)):
+        return message  # The student added this message.
+    if part:
+        given_class = kind_for(given_class, part)
+    if given_class is type(message):
+        return another(message)
+
+    fields = msgspec.structs.asdict(message)
+    if set(fields) == set(given_class.__struct_fields__):
+        converted_message = given_class(**fields)
+        if is_flat[given_class](converted_message):  # Flat fields need no slow conversion.
+            return converted_message
+    return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), given_class)

@@ -1,0 +1,346 @@
+"""Grades one submission: assembles its program, has the referee run it, and builds the result."""
+
+import os
+import sys
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+
+from labkit.authoring.exercise import Exercise
+from labkit.authoring.labs import load, reference_source
+from labkit.authoring.parts import RUNS_VARIABLE, Adversary
+from labkit.authoring.result import ExerciseResult, PartResult
+from labkit.catalog import CourseError, Lab, current_course
+from labkit.course.files.versions import mark_version
+from labkit.course.program.assembly import Program, python_of, saved_program
+from labkit.engine.data.tracebacks import MissingCode
+from labkit.grade.confined.program import EARLIER
+from labkit.grade.grades import (
+    DOES_NOT_LOAD,
+    UNSCORED,
+    FeedbackDetails,
+    Grade,
+    GradingResult,
+    Job,
+    PartGrade,
+)
+from labkit.grade.judging.recordings import with_recording
+from labkit.grade.judging.referee import Referee
+from labkit.grade.review import similarity
+from labkit.grade.review.internals import internals_used
+from labkit.grade.sandboxing.budget import BudgetSpent, ResourceBudget, SubmissionLimits
+from labkit.grade.sandboxing.processes import Child, LoadError, SubmissionError
+from labkit.grade.sandboxing.sandbox import Sandbox
+
+SOURCE_LIMIT = 500_000  # the maximum length of a student's code, in characters
+PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+
+
+@dataclass
+class JudgingSummary:
+    """The status and the statistics of judging a program, from which its `Grade` is built."""
+
+    status: str
+    message: str
+    result: ExerciseResult | None = None
+    traceback: str = ""
+    printed: Sequence[str] = ()
+    events: int = 0
+    notes: Sequence[str] = ()
+    cpu: float = 0.0  # seconds of processor time
+    seeds: Sequence[int] = ()
+    strict_runs: int = 0
+    search_runs: int = 0
+    search_failed: bool = False
+    missing_code: dict[MissingCode, str] = field(default_factory=dict)
+
+
+def lowered_runs(runs: int | None) -> str:
+    """Return a warning if `--seeds` or the environment limits the number of runs, or else ""."""
+    causes = []
+    if runs is not None:
+        causes.append(f"--seeds {runs}")
+    if environment_limit := os.environ.get(RUNS_VARIABLE):
+        causes.append(f"{RUNS_VARIABLE}={environment_limit}")
+    if not causes:
+        return ""
+    return f"the runs were limited by {' and '.join(causes)}, so this grade is provisional"
+
+
+def earlier_answers(lab: Lab) -> list[tuple[str, str]]:
+    """The course's answers to the labs that this one builds on, as cells.
+
+    Raises `CourseError` if one is missing.
+    """
+    cells = []
+    for earlier_lab in current_course().prerequisites(lab):
+        if not earlier_lab.solved.is_file():
+            raise CourseError(
+                f"{earlier_lab.solved} is missing, and {lab.name} is graded on the course's answer "
+                f"to {earlier_lab.name}. Grade in the instructor's copy of the course, or name it "
+                "with --course."
+            )
+        cells.append((f"{EARLIER}{earlier_lab.name}", reference_source(earlier_lab)))
+    return cells
+
+
+def graded_program(exercise: Exercise, notebook: dict[str, object]) -> Program:
+    """Return the program in a saved notebook, preceded by the course's answers to earlier labs.
+
+    Raises `CourseError` if a file of the course is missing or invalid.
+    """
+    lab = current_course().lab(exercise.name)
+    program = saved_program(lab, exercise.nodes, notebook)
+    earlier_cells = earlier_answers(lab)
+    program.cells[:0] = earlier_cells
+    program.given += [name for name, _ in earlier_cells]
+    return program
+
+
+def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) -> GradingResult:
+    """Grade a submission.
+
+    Errors of the submission and of the lab become a status. Errors of the machine are raised.
+    """
+    started_at = time.monotonic()
+    try:
+        exercise = load(job.lab)
+        if job.runs is not None:
+            exercise = exercise.limited(job.runs)
+        program = graded_program(exercise, job.notebook)
+    except CourseError as error:
+        return GradingResult(Grade(status="lab error", message=str(error).rstrip(".")))
+    except RecursionError:
+        return GradingResult(Grade(status=DOES_NOT_LOAD, message="its code is nested too deeply"))
+
+    outcome = _reject_without_running(exercise, program)
+    if outcome is None:
+        outcome = run(exercise, program, sandbox, job.secret, limits)
+    outcome = _with_load_problem(outcome, program, python_of(job.notebook) or PYTHON)
+
+    verdict = Grade(
+        status=outcome.status,
+        message=outcome.message,
+        max=exercise.max,
+        score=_score(outcome),
+        notes=_notes(job, program, outcome),
+        ambiguous=program.ambiguous or bool(program.objections),
+        ran=outcome.result is not None,
+        parts=_part_grades(exercise, outcome.result),
+        internals=internals_used(program.cells, program.given),
+        events=outcome.events,
+        seconds=round(time.monotonic() - started_at, 3),
+        cpu=round(outcome.cpu, 3),
+        sandbox=sandbox.name,
+        secret=job.secret,
+        seeds=list(outcome.seeds),
+        strict_runs=outcome.strict_runs,
+        search_runs=outcome.search_runs,
+        search_failed=outcome.search_failed,
+        provisional=bool(lowered_runs(job.runs)),
+        version=mark_version(job.lab),
+    )
+    evidence = _evidence(exercise, program, outcome)
+    return GradingResult(
+        verdict, evidence, similarity.tokens(source for _, source in evidence.code)
+    )
+
+
+def _reject_without_running(exercise: Exercise, program: Program) -> JudgingSummary | None:
+    """Return the outcome of a program that is empty or too long, and otherwise None."""
+    if len(program.missing) == len(exercise.nodes):
+        if program.compile_errors:
+            return JudgingSummary(DOES_NOT_LOAD, program.compile_errors[0])
+        message = f"the notebook does not define {' or '.join(program.missing)}"
+        return JudgingSummary("unreadable", message)
+    if sum(map(len, program.own)) > SOURCE_LIMIT:
+        return JudgingSummary(
+            "unreadable", f"the answer is longer than {SOURCE_LIMIT:,} characters"
+        )
+    return None
+
+
+def _with_load_problem(
+    outcome: JudgingSummary, program: Program, student_python: str
+) -> JudgingSummary:
+    """Withhold the score of a program that has lost points while some of its code was missing.
+
+    It may be correct on the student's machine, so a person must decide. The parts keep their
+    results, for that person to see.
+    """
+    if outcome.result is not None and outcome.status not in ("ok", *UNSCORED):
+        problems = [*program.compile_errors, *_failed_imports(outcome, student_python)]
+        if problems:
+            outcome = replace(outcome, status=DOES_NOT_LOAD, message=problems[0])
+
+    if outcome.status != DOES_NOT_LOAD or student_python == PYTHON:
+        return outcome
+    versions = f"The notebook was run with Python {student_python}, but graded with Python {PYTHON}"
+    return replace(outcome, message=f"{outcome.message}. {versions}")
+
+
+def _failed_imports(outcome: JudgingSummary, student_python: str) -> list[str]:
+    """Describe the errors of nodes that needed code which the grader lacks."""
+    errors = dict(outcome.missing_code)
+    if student_python == PYTHON:
+        errors.pop("module attribute", None)  # With the same Python, that is just a typo.
+    return list(errors.values())
+
+
+def _score(outcome: JudgingSummary) -> float | None:
+    if outcome.status in UNSCORED:
+        return None
+    return 0.0 if outcome.result is None else outcome.result.score
+
+
+def _notes(job: Job, program: Program, outcome: JudgingSummary) -> list[str]:
+    notes = []
+    if warning := lowered_runs(job.runs):
+        notes.append(warning)  # `Mark.review` relies on this being the first note.
+    if outcome.result is not None:
+        notes += [f"the notebook does not define {name}" for name in program.missing]
+    return [*notes, *program.objections, *program.notes, *outcome.notes]
+
+
+def _part_grades(exercise: Exercise, result: ExerciseResult | None) -> list[PartGrade]:
+    if result is not None:
+        return [_part_grade(part) for part in result.parts]
+    return [
+        PartGrade(
+            part.name, part.title, points=0, max=part.points, passed=False, message="not reached"
+        )
+        for part in exercise.parts
+    ]
+
+
+def _part_grade(part: PartResult) -> PartGrade:
+    return PartGrade(
+        name=part.name,
+        title=part.title,
+        points=None if part.status in UNSCORED else part.points,
+        max=part.max,
+        passed=part.passed,
+        message=part.message,
+        seed=part.seed,
+        status=part.status,
+        cause=part.cause,
+    )
+
+
+def _evidence(exercise: Exercise, program: Program, outcome: JudgingSummary) -> FeedbackDetails:
+    student_cells = [
+        (name, source[:SOURCE_LIMIT]) for name, source in program.cells if name not in program.given
+    ]
+    evidence = FeedbackDetails(
+        title=exercise.title,
+        code=student_cells,
+        traceback=outcome.traceback,
+        printed=list(outcome.printed),
+    )
+    if result := outcome.result:
+        evidence.slip = result.slip
+        evidence.counterexamples = _stored_counterexamples(result)
+    return evidence
+
+
+def _stored_counterexamples(result: ExerciseResult) -> dict[str, str]:
+    """Return the JSON text of each part's counterexample, by the part's name."""
+    texts = {}
+    for part in result.parts:
+        if part.counterexample is not None:
+            # Only now is the run explained and drawn. If that fails, the mark must stand, and the
+            # feedback page shows the part's message alone.
+            with suppress(Exception):
+                texts[part.name] = part.counterexample.to_json()
+    return texts
+
+
+def run(
+    exercise: Exercise,
+    program: Program,
+    sandbox: Sandbox,
+    secret: str,
+    limits: SubmissionLimits | None = None,
+) -> JudgingSummary:
+    """Judge the program in the sandbox, in bounded time and memory.
+
+    Points earned before a limit is hit are kept.
+    """
+    budget = ResourceBudget(limits or SubmissionLimits(cpu=exercise.budget))
+    try:
+        with budget.enforced(), Referee(exercise, program, sandbox, secret, budget) as referee:
+            referee.judge()
+    except LoadError as error:
+        if lab_error := _find_given_code_error(program, sandbox):
+            return lab_error
+        return JudgingSummary(
+            DOES_NOT_LOAD, f"its cells do not run: {error}", traceback=error.traceback
+        )
+    except (SubmissionError, BudgetSpent) as error:
+        return JudgingSummary(error.status, f"while its cells ran, {error.detail}")
+
+    status, message = _status_and_message(referee)
+    cpu = budget.cpu + budget.uncharged
+    results = with_recording(referee.results, program, exercise.nodes, sandbox, budget.limits)
+    result = exercise.result(results, program.own)
+    return JudgingSummary(
+        status,
+        message,
+        result,
+        printed=referee.printed,
+        events=referee.events,
+        notes=referee.notes,
+        cpu=cpu,
+        seeds=referee.seeds,
+        strict_runs=referee.results[-1].runs if isinstance(exercise.parts[-1], Adversary) else 0,
+        search_runs=referee.searched,
+        search_failed=referee.search_failed,
+        missing_code=referee.missing_code,
+    )
+
+
+def _find_given_code_error(program: Program, sandbox: Sandbox) -> JudgingSummary | None:
+    """Return a "lab error" outcome if the given cells fail even without the student's."""
+    given = [(name, source) for name, source in program.cells if name in program.given]
+    try:
+        with Child(given, (), sandbox, given=program.given) as child:
+            child.load()
+    except LoadError as error:
+        return JudgingSummary(
+            "lab error", f"the lab's given code does not run: {error}", traceback=error.traceback
+        )
+    return None
+
+
+def _status_and_message(referee: Referee) -> tuple[str, str]:
+    """Return the status and the message of a grade.
+
+    A problem that leaves a part without a score decides the status. If there is none, the first
+    problem does.
+    """
+    results = referee.results
+    remarks = []
+    failed_titles = [part.title for part in results if not (part.passed or part.status)]
+    if failed_titles:
+        remarks.append(
+            f"{len(failed_titles)} of {len(results)} parts fail: {'; '.join(failed_titles)}"
+        )
+    for part in results:
+        if part.status == "skipped":
+            remarks.append(f"the part {part.name!r} was skipped")
+
+    if referee.problems:
+        status, reason = _decisive_problem(referee.problems)
+        return status, "; ".join([reason, *remarks])
+    if remarks:
+        return "wrong", "; ".join(remarks)
+    return "ok", "every part passes"
+
+
+def _decisive_problem(problems: list[tuple[str, str]]) -> tuple[str, str]:
+    for unscored_status in UNSCORED:
+        for status, reason in problems:
+            if status == unscored_status:
+                return status, reason
+    return problems[0]

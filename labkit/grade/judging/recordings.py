@@ -1,0 +1,214 @@
+"""Gives the first failure of a submission the debugger, with the lines of the student's code.
+
+This happens after all parts have been judged, on a budget of its own, and whatever goes wrong only
+leaves the plain report. So it cannot affect a mark.
+
+The recording comes from a process that runs the student's code (`labkit.grade.confined.rerun`). It
+is used only if it has the steps of the strict run and all its references are valid. Its texts
+remain the student's own claims, which the player escapes. The source is never taken from that
+process.
+"""
+
+import pickle
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from itertools import pairwise
+
+import msgspec
+
+from labkit.authoring.result import PartResult
+from labkit.cluster.forking import Input
+from labkit.course.program.assembly import Program
+from labkit.engine.trace.trace import Trace
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.runs.experiment import Run
+from labkit.explore.runs.runaway import ENDLESS
+from labkit.grade.confined import wire
+from labkit.grade.confined.program import EARLIER
+from labkit.grade.confined.rerun import Traced
+from labkit.grade.sandboxing.budget import BudgetSpent, ResourceBudget, SubmissionLimits
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import Sandbox
+from labkit.tracing import HIDDEN_CODE_NOTICE, Line, RecordedStep, Recording, Source, recording_of
+
+# The processor time for tracing, as a multiple of the time for one event of a node. Tracing takes
+# about as long as the strict run did, and a few seconds at most.
+TRACING_CPU_FACTOR = 3
+# Checking the recording and choosing the steps to show may take as long again.
+TOTAL_CPU_FACTOR = 2 * TRACING_CPU_FACTOR
+# The recording of a run with `MAX_DETAILED_EVENTS` takes about half of this many bytes.
+MAX_RECORDING_BYTES = 16 << 20
+# An honest recording has no longer text, and no more notices.
+MAX_TEXT_LENGTH = 4_000
+MAX_NOTICES = 20
+# An honest counterexample has a few hundred thousand characters at most. Each is stored in the
+# gradebook and embedded in a page.
+MAX_COUNTEREXAMPLE_LENGTH = 2_000_000
+MAX_SLEEP = 2.0  # Seconds of real time. A recording is not worth waiting for a program that sleeps.
+
+_decode_traced = msgspec.json.Decoder(Traced).decode
+
+
+def with_recording(
+    results: list[PartResult],
+    program: Program,
+    nodes: Sequence[str],
+    sandbox: Sandbox,
+    limits: SubmissionLimits,
+) -> list[PartResult]:
+    """Return the results of a program's parts, with the first counterexample traced if possible.
+
+    Args:
+        results: The results of the strict runs.
+        program: The submission's program.
+        nodes: The names of the classes that the student must define.
+        sandbox: The sandbox in which to trace.
+        limits: The submission's limits, from which those of tracing are derived.
+    """
+    for index, result in enumerate(results):
+        counterexample = result.counterexample
+        if counterexample is not None and isinstance(counterexample.run, Run):
+            traced = _traced(counterexample, program, nodes, sandbox, limits)
+            return [*results[:index], replace(result, counterexample=traced), *results[index + 1 :]]
+    return results
+
+
+def _traced(
+    counterexample: Counterexample,
+    program: Program,
+    nodes: Sequence[str],
+    sandbox: Sandbox,
+    limits: SubmissionLimits,
+) -> Counterexample:
+    run: Run = counterexample.run
+    if run.ended == ENDLESS:  # Repeating it would use up the budget.
+        return counterexample
+
+    budget = ResourceBudget(
+        replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR, sleep=MAX_SLEEP)
+    )
+    try:
+        with budget.enforced():
+            with Child(program.cells, nodes, sandbox, budget, program.given) as child:
+                reply = _decode_traced(_ask(child, run, counterexample.violation.seq))
+            if reply.digest != run.trace.digest() or not is_valid(reply.recording, run.trace):
+                return counterexample
+            traced = replace(counterexample, recording=with_sources(reply.recording, program))
+            # This works out the picture now, while a failure does no harm.
+            if len(traced.to_json()) > MAX_COUNTEREXAMPLE_LENGTH:
+                return counterexample
+            return traced
+    except (Exception, BudgetSpent):
+        return counterexample
+
+
+def _ask(child: Child, run: Run, focus: int) -> bytes:
+    """Have a new process repeat a run, and return its reply."""
+    origin = run.trace.origin
+    first_nodes = [id for id in run.trace.nodes if id not in run.trace.joined]
+    classes = origin.arguments["nodes"] or dict.fromkeys(first_nodes, origin.arguments["node"])
+    options = {name: origin.arguments[name] for name in ("seed", "latency", "bandwidth")}
+    rerun = wire.Rerun(
+        nodes={id: node_class.__name__ for id, node_class in classes.items()},
+        setup=pickle.dumps((options, [_with_packed_request(entry) for entry in origin.inputs])),
+        seconds=run.seconds,
+        events=len(run.trace),
+        focus=focus,
+    )
+    channel = child.start()
+    channel.cpu *= TRACING_CPU_FACTOR
+    channel.size = MAX_RECORDING_BYTES
+    return channel.exchange(wire.encode(rerun) + b"\n")
+
+
+def _with_packed_request(entry: Input) -> Input:
+    if entry.action != "invoke":
+        return entry
+    client, to, request, timeout = entry.args
+    return entry._replace(args=(client, to, wire.pack(request), timeout))
+
+
+# --- Checking a recording
+
+
+def is_valid(recording: Recording, trace: Trace) -> bool:
+    """Return whether an untrusted recording has a trace's steps, and refers only to its own."""
+    steps = recording.steps
+    if [step.number for step in steps] != list(range(1, len(steps) + 1)):
+        return False
+    if _outline(steps) != _outline(recording_of(trace).steps):
+        return False
+    if any(
+        later.first_seq < earlier.first_seq or later.time < earlier.time
+        for earlier, later in pairwise(steps)
+    ):
+        return False
+    if len(recording.notices) > MAX_NOTICES or not _are_short(recording.notices):
+        return False
+    if not all(0 < number <= len(steps) for number in recording.late_events.values()):
+        return False
+    return all(_is_valid_step(step, recording, trace) for step in steps)
+
+
+def _outline(steps: Iterable[RecordedStep]) -> list[tuple[str, str, float, int]]:
+    """Return what a trace alone says about the steps. It does not show every wakeup."""
+    return [
+        (step.kind, step.node, step.time, step.first_seq) for step in steps if step.kind != "wakeup"
+    ]
+
+
+def _is_valid_step(step: RecordedStep, recording: Recording, trace: Trace) -> bool:
+    earlier_steps = [
+        step.cause,
+        *step.needs,
+        *(read.writer for read in step.reads),
+        *(change.previous for change in step.changes),
+    ]
+    later_steps = [sent.received for sent in step.sent]
+    return (
+        0 <= step.first_seq <= step.end_seq <= len(trace)
+        and (step.kind != "wakeup" or step.node in trace.nodes)
+        and all(number is None or 0 < number <= step.number for number in earlier_steps)
+        and all(
+            number is None or step.number < number <= len(recording.steps) for number in later_steps
+        )
+        and all(distance > 0 for distance in step.needs.values())
+        and all(0 <= line.source < len(recording.sources) for line in step.lines)
+        and _are_short(_texts_of(step))
+    )
+
+
+def _texts_of(step: RecordedStep) -> Iterator[str]:
+    yield from (step.text, step.printed, step.error, *step.timers)
+    for record in (*step.reads, *step.changes, *step.sent):
+        yield from (value for value in msgspec.structs.astuple(record) if isinstance(value, str))
+
+
+def _are_short(texts: Iterable[str]) -> bool:
+    return all(len(text) <= MAX_TEXT_LENGTH for text in texts)
+
+
+def with_sources(recording: Recording, program: Program) -> Recording:
+    """Return a recording that shows the student's cells and the given code, and no other lines."""
+    shown_cells = [(label, code) for label, code in program.cells if not label.startswith(EARLIER)]
+    sources = [
+        Source(label=label, lines=tuple(code.split("\n")), is_given=label in program.given)
+        for label, code in shown_cells
+    ]
+    indices_by_label = {source.label: index for index, source in enumerate(sources)}
+
+    def shown_lines(step: RecordedStep) -> Iterator[Line]:
+        for line in step.lines:
+            index = indices_by_label.get(recording.sources[line.source].label)
+            if index is not None and 0 < line.number <= len(sources[index].lines):
+                yield Line(index, line.number)
+
+    steps = [
+        msgspec.structs.replace(step, lines=tuple(shown_lines(step))) for step in recording.steps
+    ]
+    notices = list(recording.notices)
+    has_earlier_labs = len(shown_cells) < len(program.cells)
+    has_other_code = any(source.label not in indices_by_label for source in recording.sources)
+    if has_earlier_labs or has_other_code:
+        notices.append(HIDDEN_CODE_NOTICE)
+    return msgspec.structs.replace(recording, steps=steps, sources=sources, notices=notices)

@@ -1,0 +1,393 @@
+"""Decides what each part earns. Only strict runs award points.
+
+In a strict run, each of the student's nodes has its own process and the referee carries every
+message. Each part makes the standard runs, which are those of `check`, and further ones with secret
+seeds. The secret runs of scripted parts are strict, and so are `Adversary.strict_runs` adversarial
+ones. A faster search makes the others, with whole clusters in one process
+(`labkit.grade.confined.search`). The student's code controls that process, so all it can do is
+report a failure, which counts if a strict run confirms it.
+
+A search that crashes, stalls or makes a false proposal is replaced by strict runs: some secret
+ones, and the standard runs that it has not made. If they pass, the mark is listed for review. A
+search that stays silent about a failure cannot be detected: it hides a bug that all strict runs
+have missed.
+"""
+
+import gc
+import io
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, redirect_stderr
+from dataclasses import replace
+
+import msgspec
+
+from labkit.authoring.exercise import AnyPart, Exercise
+from labkit.authoring.labs import place_in_lab
+from labkit.authoring.parts import Adversary, Judge, Part
+from labkit.authoring.result import PartResult
+from labkit.authoring.seeds import seeds_from
+from labkit.course.program.assembly import Program
+from labkit.engine.data.tracebacks import MissingCode
+from labkit.errors import BudgetExceeded
+from labkit.explore.scenarios.requests import RequestMismatch
+from labkit.explore.searches.search import MAX_UNDECIDED_SHARE
+from labkit.grade.confined import wire
+from labkit.grade.grades import INFRASTRUCTURE, UNSCORED
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.budget import BudgetSpent, ResourceBudget
+from labkit.grade.sandboxing.processes import Child, SubmissionError
+from labkit.grade.sandboxing.sandbox import Sandbox, SandboxError
+
+# After a part with more events than this, its garbage is collected. Otherwise it would count
+# towards the next part's memory.
+COLLECT_AFTER_EVENTS = 3_000
+# How many events shrinking a failure may simulate. In a strict run each costs ten times as much.
+STRICT_SHRINKING_BUDGET = 8_000
+# How many more secret runs replace a broken search, as a multiple of `Adversary.strict_runs`.
+EXTRA_RUNS_FACTOR = 4
+# How many events the search may simulate with secret seeds, for each second of `Exercise.budget`.
+# A reference answer needs about half as many.
+SEARCH_EVENTS = 12_500
+# The processor time for one run of the search, as a multiple of the time for one event of a node.
+SEARCH_CPU_FACTOR = 5
+
+SEARCH_BROKEN_NOTE = (
+    "the search for rare bugs crashed, stalled or gave an invalid answer, so more strict runs "
+    "were made instead. Check whether the code changes labkit"
+)
+UNCONFIRMED_FAILURE_NOTE = (
+    "the search for rare bugs reported a failure that did not occur with each node in its own "
+    "process, so more strict runs were made instead. Usual causes: nodes that share a global "
+    "variable or an attribute of their class, a random generator that is created outside the "
+    "nodes, and the order of a set of objects"
+)
+SEARCH_CUT_SHORT_NOTE = (
+    "the search for rare bugs was cut short, because the program's runs are unusually long. This "
+    "costs no points"
+)
+
+
+TrySeed = Callable[[int], wire.Searched]  # has the search make the run with a seed
+
+
+class _SearchBroken(Exception):
+    """The search has crashed, stalled or given an invalid answer."""
+
+
+class Referee:
+    """Judges one submission.
+
+    It is a context manager that ends the submission's processes on exit.
+
+    Attributes:
+        results: The results of the parts that have been judged so far.
+        problems: The status and the description of each thing that went wrong, except violations.
+        notes: Remarks for the grade.
+        printed: What the nodes printed in strict runs.
+        events: The number of events in strict runs.
+        seeds: The secret seeds that were drawn for strict runs, and any that the search proposed.
+        searched: The number of adversarial runs that the search made.
+        search_failed: Whether the adversary's points were awarded although its search broke, or
+            reported a failure that no strict run confirmed.
+        missing_code: For each kind of code that a node lacked in a failed part, the first error.
+
+    Raises:
+        LoadError: The cells raise an exception.
+        SubmissionError: The process that loads them fails.
+    """
+
+    def __init__(
+        self,
+        exercise: Exercise,
+        program: Program,
+        sandbox: Sandbox,
+        secret: str,
+        budget: ResourceBudget,
+    ):
+        self.exercise = exercise
+        self.program = program
+        self.results: list[PartResult] = []
+        self.problems: list[tuple[str, str]] = []
+        self.notes: list[str] = []
+        self.printed: list[str] = []
+        self.seeds: list[int] = []
+        self.events = 0
+        self.searched = 0
+        self.search_failed = False
+        self.missing_code: dict[MissingCode, str] = {}
+        self._sandbox = sandbox
+        self._secret = secret
+        self._budget = budget
+        self._is_search_broken = False
+        self._reported_causes: set[tuple[str, str]] = set()
+        self._child: Child | None = self._load_child()
+
+    def __enter__(self) -> "Referee":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._child is not None:
+            self._child.close()
+
+    def _load_child(self) -> Child:
+        child = Child(
+            self.program.cells, self.exercise.nodes, self._sandbox, self._budget, self.program.given
+        )
+        try:
+            child.load()
+        except BaseException:
+            child.close()
+            raise
+        return child
+
+    def judge(self) -> None:
+        """Judge the parts in order.
+
+        An error fails only the part in which it occurs. An exhausted budget also fails all later
+        parts.
+        """
+        try:
+            for part in self.exercise.parts:
+                result = self.exercise.skipped(part, self.results) or self._judge_part(part)
+                self.results.append(result)
+        except BudgetSpent as budget_error:
+            reason = budget_error.detail
+            for part in self.exercise.parts[len(self.results) :]:
+                self.results.append(self._abandon_part(part, budget_error.status, reason))
+                reason = (
+                    "not reached: the parts before it used up the time or the memory for grading"
+                )
+
+    def _judge_part(self, part: AnyPart) -> PartResult:
+        """Judge a part, and turn errors of the submission or of the lab into its result."""
+        try:
+            result = self._run_part(part)
+        except SubmissionError as error:
+            return self._abandon_part(part, error.status, error.detail)
+        except BudgetExceeded as error:
+            return self._abandon_part(part, "timeout", str(error))
+        except RequestMismatch as error:
+            return self._abandon_part(part, "wrong", str(error))
+        except (SandboxError, OSError, MemoryError):
+            raise  # The machine is at fault, so the whole job is tried again.
+        except Exception as error:
+            summary = f"{type(error).__name__}: {error}"
+            place = place_in_lab(error)
+            reason = f"the lab's checks raised an exception at {place} ({summary:.200})"
+            return self._abandon_part(part, "lab error", reason)
+        if result.status == "undecided":
+            self.problems.append((result.status, f"“{part.title}” could not be decided"))
+        return result
+
+    def _abandon_part(self, part: AnyPart, status: str, reason: str) -> PartResult:
+        """Record why a part could not be completed, and return its result without points."""
+        self.problems.append((status, f"in “{part.title}”, {reason}"))
+        result = PartResult(
+            name=part.name, title=part.title, points=0, max=part.points, message=reason, runs=0
+        )
+        if status in UNSCORED:
+            return replace(result, status=status)
+        # A program that has to be stopped makes no progress.
+        return replace(result, cause=(status, ""), kind="liveness")
+
+    def _run_part(self, part: AnyPart) -> PartResult:
+        """Make the runs of a part.
+
+        Raises:
+            SubmissionError: A node's process has failed, even if the run went on.
+        """
+        if self._child is None:
+            self._child = self._load_child()
+        child = self._child
+        judge = self.exercise.judge(
+            builder(child), shrinking=STRICT_SHRINKING_BUDGET, reported_causes=self._reported_causes
+        )
+        try:
+            with redirect_stderr(io.StringIO()):  # A cluster prints the errors of its nodes.
+                if isinstance(part, Adversary):
+                    result = self._run_adversary(part, judge)
+                else:
+                    result = self._run_scripted(part, judge)
+            if child.error is not None and result.cause is None:
+                raise child.error
+            if not result.passed:
+                self.missing_code = child.missing_code | self.missing_code
+            return result
+        except Exception as error:
+            # If a process has failed, any other exception is only a consequence of that.
+            raise child.error or error  # noqa: B904
+        finally:
+            self._finish_part(child)
+
+    def _finish_part(self, child: Child) -> None:
+        """Collect the part's printed output and event count, and prepare for the next part."""
+        self.printed += child.printed
+        self.events += child.events
+        if child.events > COLLECT_AFTER_EVENTS:
+            gc.collect()
+        child.printed = []
+        child.missing_code = {}
+        child.events = 0
+        if child.error is not None:  # The next part gets new processes.
+            child.close()
+            self._child = None
+
+    def _draw_seeds(self, part: AnyPart, run_numbers: range) -> list[int]:
+        seeds = seeds_from(self._secret, f"strict/{part.name}", run_numbers)
+        self.seeds += seeds
+        return seeds
+
+    def _run_scripted(self, part: AnyPart, judge: Judge) -> PartResult:
+        """Make the standard runs and, unless one fails, those with secret seeds."""
+        standard_seeds = range(part.runs)
+        if not isinstance(part, Part):  # A model checker tries every run anyway.
+            return part.judge(judge, standard_seeds)
+        secret_seeds = self._draw_seeds(part, range(part.further_runs))
+        if self._passes_standard_runs_in_search(part):
+            return part.judge(judge, secret_seeds)
+        return part.judge_further(judge, secret_seeds, part.judge(judge, standard_seeds))
+
+    def _passes_standard_runs_in_search(self, part: Part) -> bool:
+        """Return whether the search reports that a part's standard runs earn all its points."""
+        # For a few scripted runs alone, starting the search would cost more than it saves.
+        if not isinstance(self.exercise.parts[-1], Adversary):
+            return False
+        measurements = []
+        try:
+            with self._search_process(part) as try_seed:
+                for seed in range(part.runs):
+                    answer = try_seed(seed)
+                    if answer.failed or answer.undecided:
+                        return False
+                    if answer.measurement is not None:
+                        measurements.append(answer.measurement)
+        except _SearchBroken:
+            return False
+        if part.measure is not None and len(measurements) < part.runs:
+            return False
+        return part.earns(measurements) == part.points
+
+    def _run_adversary(self, part: Adversary, judge: Judge) -> PartResult:
+        """Make the strict adversarial runs and, if they pass, search for rarer bugs."""
+        seeds_used = part.strict_runs
+        extra_runs = EXTRA_RUNS_FACTOR * part.strict_runs
+        result = part.judge(judge, self._draw_seeds(part, range(seeds_used)))
+
+        # A part is undecided if more than a tenth of its runs are. There are so few strict runs
+        # that a single undecided one may exceed that share, so let a larger sample decide.
+        if result.status == "undecided":
+            seeds = self._draw_seeds(part, range(seeds_used, seeds_used + extra_runs))
+            result = part.judge(judge, seeds)
+            seeds_used += extra_runs
+        if not result.passed:
+            return result
+
+        violations: list[object] = []
+        judge = replace(judge, alert=violations.append)
+        search_failed = False
+        try:
+            proposed_seed, note = self._search(part)
+            search_failed = proposed_seed is not None or self._is_search_broken
+            if proposed_seed is not None:
+                # The search is untrusted, so only a strict run can confirm the failure.
+                self.seeds.append(proposed_seed)
+                run = part.run(judge.build, proposed_seed)
+                if run.violation is not None:
+                    judge.alert(run.violation)
+                    return part.failed(judge, run, result.runs + 1)
+                note = UNCONFIRMED_FAILURE_NOTE
+            if note:
+                self.notes.append(note)
+            # A submission must not be able to escape testing by sabotaging the search.
+            if search_failed:
+                seeds = self._draw_seeds(part, range(seeds_used, seeds_used + extra_runs))
+                remaining_standard_seeds = _standard_seeds(part)[self.searched :]
+                extra_result = part.judge(judge, [*seeds, *remaining_standard_seeds])
+                result = replace(extra_result, runs=result.runs + extra_result.runs)
+        except BudgetSpent as budget_error:
+            # A submission must not escape a known violation by using up the budget afterwards.
+            if violations or budget_error.status == INFRASTRUCTURE:
+                raise
+            self.notes.append(SEARCH_CUT_SHORT_NOTE)  # The required strict runs have passed.
+
+        if not result.passed:
+            return result
+        self.search_failed = search_failed
+        return replace(result, message=part.passing_message(result.runs + self.searched))
+
+    def _search(self, part: Adversary) -> tuple[int | None, str]:
+        """Have the untrusted search make the adversary's runs.
+
+        Returns the first seed that it proposes, if any, and a note if it did not finish.
+        """
+        try:
+            with self._search_process(part) as try_seed:
+                return self._try_search_seeds(part, try_seed)
+        except _SearchBroken:
+            return None, SEARCH_BROKEN_NOTE
+
+    @contextmanager
+    def _search_process(self, part: Part) -> Iterator[TrySeed]:
+        """Provide a search process for a part's runs, on a budget of its own.
+
+        Raises:
+            _SearchBroken: This process, or that of an earlier part, has failed.
+        """
+        if self._is_search_broken:
+            raise _SearchBroken
+        cells = self.program.cells
+        given_cell_names = self.program.given
+        nodes = self.exercise.nodes
+        try:
+            with (
+                self._budget.separate() as budget,
+                Child(cells, nodes, self._sandbox, budget, given_cell_names, whole=True) as child,
+            ):
+                channel = child.start(share=2)
+                channel.cpu *= SEARCH_CPU_FACTOR
+
+                def try_seed(seed: int) -> wire.Searched:
+                    request = wire.Search(exercise=self.exercise.name, part=part.name, seed=seed)
+                    reply = channel.exchange(wire.encode(request) + b"\n")
+                    child.command(wire.Command("ask"))  # This charges the processor time.
+                    return wire.decode_searched(reply)
+
+                yield try_seed
+        except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError) as error:
+            if isinstance(error, SubmissionError) and error.status == INFRASTRUCTURE:
+                raise
+            self._is_search_broken = True
+            # The error's text is dropped, because the untrusted process may have chosen it.
+            raise _SearchBroken from None
+
+    def _try_search_seeds(self, part: Adversary, try_seed: TrySeed) -> tuple[int | None, str]:
+        """Have the search process run seeds until one fails. The result is as for `_search`."""
+        # No limit on events applies to the standard runs: a failure that `check` shows must count.
+        # As there, an undecided run is replaced by the next seed.
+        decided_runs = 0
+        for seed in _standard_seeds(part):
+            answer = try_seed(seed)
+            self.searched += 1
+            if answer.failed:
+                return seed, ""
+            if not answer.undecided:
+                decided_runs += 1
+            if decided_runs == part.runs:
+                break
+
+        events_left = SEARCH_EVENTS * self.exercise.budget
+        # The search has its own secret seeds, so that it learns nothing about the strict runs.
+        for seed in seeds_from(self._secret, "search", range(part.runs)):
+            if events_left <= 0:
+                return None, SEARCH_CUT_SHORT_NOTE
+            answer = try_seed(seed)
+            self.searched += 1
+            events_left -= answer.events
+            if answer.failed:
+                return seed, ""
+        return None, ""
+
+
+def _standard_seeds(part: Adversary) -> range:
+    """Return the seeds that `check` may run, including those that replace undecided runs."""
+    return range(part.runs + int(MAX_UNDECIDED_SHARE * part.runs))

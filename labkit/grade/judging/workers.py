@@ -1,0 +1,297 @@
+"""Grades jobs in worker processes, on this machine or on the workers of a Dask cluster.
+
+A worker runs this module as a program. It reads a `Job` from each line of its input, and
+writes a `GradingResult`. The referee needs a process's main thread for its timers, and a process
+that dies takes only its own job with it.
+"""
+
+import io
+import json
+import os
+import queue
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import zipfile
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import AbstractContextManager, contextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from labkit.catalog import Course
+from labkit.catalog.course import public_files
+from labkit.catalog.importer import VARIABLE
+from labkit.course.files.versions import labkit_version
+from labkit.errors import LabkitError
+from labkit.grade.confined import confine
+from labkit.grade.grades import INFRASTRUCTURE, Grade, GradingResult, Job
+from labkit.grade.judging.grader import grade
+from labkit.grade.sandboxing import sandbox
+
+MAX_TRIES = 3  # how often a job is tried if the infrastructure fails
+DASK_WORKER_TIMEOUT = 120.0  # seconds for which a Dask cluster may have no worker
+
+
+@dataclass(frozen=True)
+class SandboxSettings:
+    """What the instructor asks of a worker's sandbox.
+
+    Attributes:
+        only: The kind of sandbox to use, or None for the best.
+        unsafe: Whether to accept a sandbox that does not protect files.
+    """
+
+    only: str | None = None
+    unsafe: bool = False
+
+    def probe(self) -> sandbox.Sandbox:
+        """Return the sandbox to use on this machine.
+
+        Raises `SandboxError` if it does not protect files, unless `unsafe` is set.
+        """
+        chosen_sandbox = sandbox.probe(self.only)
+        if not chosen_sandbox.confined and not self.unsafe:
+            raise sandbox.SandboxError(
+                "no sandbox works on this machine, so a submission could read your files and the "
+                "other submissions. Run `labkit doctor` for advice, or accept the risk with "
+                "--unsafe"
+            )
+        return chosen_sandbox
+
+
+class Pool:
+    """Grades `size` jobs at once, by calling `grade` from that many threads."""
+
+    def __init__(self, size: int, grade: Callable[[Job], GradingResult]):
+        self.size = size
+        self._grade = grade
+        self._threads = ThreadPoolExecutor(size)
+
+    def submit(self, job: Job) -> Future[GradingResult]:
+        """Start grading a job. It is tried again if the infrastructure fails."""
+        return self._threads.submit(self._grade_with_retries, job)
+
+    def _grade_with_retries(self, job: Job) -> GradingResult:
+        for _ in range(MAX_TRIES):
+            result = self._grade(job)
+            if result.verdict.status != INFRASTRUCTURE:
+                break
+        return result
+
+
+def failure(reason: object) -> GradingResult:
+    """The result of a job that could not be graded."""
+    return GradingResult(Grade(status=INFRASTRUCTURE, message=f"{reason!s:.500}"))
+
+
+class Worker:
+    """A handle on a worker process, which is started on first use and restarted if it has died."""
+
+    def __init__(self, course: Path, isolation: SandboxSettings, core: int | None = None):
+        self._course = course
+        self._isolation = isolation
+        self._core = core
+        self._process: subprocess.Popen[bytes] | None = None
+        self._closed = False
+
+    def grade(self, job: Job) -> GradingResult:
+        """Grade a job. If the process dies, the result is an infrastructure error."""
+        process = self._process
+        line = b""
+        if self._closed:
+            return failure("grading was interrupted")
+        try:
+            if process is None or process.poll() is not None:
+                process = self._process = self._start_process()
+            assert process.stdin and process.stdout
+            with suppress(BrokenPipeError):
+                process.stdin.write(msgspec.json.encode(job) + b"\n")
+                process.stdin.flush()
+                line = process.stdout.readline()
+            if line.endswith(b"\n"):
+                return msgspec.json.decode(line, type=GradingResult)
+        except OSError as error:
+            return failure(f"the grader's worker process could not be run: {error}")
+        self._kill_process()
+        return failure(
+            f"the grader's worker process ended unexpectedly (exit status {process.returncode})"
+        )
+
+    def _start_process(self) -> subprocess.Popen[bytes]:
+        settings = msgspec.json.encode((self._isolation, self._core)).decode()
+        environment = os.environ | {VARIABLE: str(self._course), "OPENBLAS_NUM_THREADS": "1"}
+        import_root = sandbox.LABKIT.parent
+        if not import_root.name.endswith("-packages"):  # labkit runs from a source tree.
+            paths = [os.environ.get("PYTHONPATH"), str(import_root)]
+            environment["PYTHONPATH"] = os.pathsep.join(path for path in paths if path)
+        return subprocess.Popen(
+            [sys.executable, "-P", "-m", __spec__.name, settings],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            env=environment,
+        )
+
+    def _kill_process(self) -> None:
+        if self._process is not None:
+            self._process.kill()  # The kernel then ends its sandbox.
+            self._process.wait()
+
+    def close(self) -> None:
+        """End the process, and prevent it from being restarted."""
+        self._closed = True
+        self._kill_process()
+
+
+@contextmanager
+def local_pool(course: Course, isolation: SandboxSettings, jobs: int | None) -> Iterator[Pool]:
+    """Provide a pool of `jobs` worker processes on this machine, by default one for each core."""
+    cores = sorted(os.sched_getaffinity(0))
+    size = jobs or len(cores)
+    # The referee and its nodes take turns, so they are fastest on one core. Workers are pinned only
+    # if there is one for each core: with fewer, the chosen cores might be busy with other work.
+    is_pinned = size == len(cores)
+    workers = [Worker(course.root, isolation, cores[n] if is_pinned else None) for n in range(size)]
+    unassigned_workers: queue.SimpleQueue[Worker] = queue.SimpleQueue()
+    for worker in workers:
+        unassigned_workers.put(worker)
+    this_thread = threading.local()
+
+    def grade_locally(job: Job) -> GradingResult:
+        # A worker dies with the thread that has started it, so each thread keeps its own.
+        if not hasattr(this_thread, "worker"):
+            this_thread.worker = unassigned_workers.get()
+        return this_thread.worker.grade(job)  # type: ignore[no-any-return]
+
+    try:
+        yield Pool(size, grade_locally)
+    finally:
+        for worker in workers:
+            worker.close()
+
+
+# -- Dask
+
+
+@contextmanager
+def dask_pool(course: Course, isolation: SandboxSettings, address: str) -> Iterator[Pool]:
+    """Provide a pool of the workers of a Dask cluster.
+
+    They need the same version of labkit, and receive the course with each job.
+
+    Raises `LabkitError` if Dask is not installed, or the scheduler does not answer or has no
+    workers.
+    """
+    try:
+        from distributed import Client
+    except ImportError:
+        raise LabkitError("--scheduler needs Dask: pip install distributed") from None
+    try:
+        client = Client(address, timeout=10, set_as_default=False)
+    except (OSError, ValueError) as error:
+        raise LabkitError(f"no Dask scheduler answers at {address}: {error}") from None
+    archive = _zip_course(course)
+    version = labkit_version()
+
+    def grade_remotely(job: Job) -> GradingResult:
+        try:
+            future = client.submit(
+                grade_on_dask, msgspec.json.encode(job), archive, isolation, version, pure=False
+            )
+            while True:
+                with suppress(TimeoutError):
+                    return msgspec.json.decode(future.result(timeout=5), type=GradingResult)
+                client.wait_for_workers(1, timeout=DASK_WORKER_TIMEOUT)
+        except Exception as error:  # The task, its worker or the scheduler has failed.
+            return failure(f"Dask: {type(error).__name__}: {error}")
+
+    with client:
+        thread_count = sum(client.nthreads().values())
+        if not thread_count:
+            raise LabkitError(
+                f"the Dask scheduler at {address} has no workers. Start some with `dask worker "
+                f"{address}`"
+            )
+        yield Pool(thread_count, grade_remotely)
+
+
+def _zip_course(course: Course) -> bytes:
+    """Return a zip of the course's files that grading needs.
+
+    It holds no key, no gradebook, and only those answers that later labs build on.
+    """
+    files = [course.file]
+    for entry in course.entries:
+        files += [file for file in public_files(entry) if file.name != "sealed.json"]
+    files += [
+        lab.solved for lab in course.labs if course.is_prerequisite(lab) and lab.solved.is_file()
+    ]
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
+        for file in files:
+            archive.write(file, file.relative_to(course.root).as_posix())
+    return buffer.getvalue()
+
+
+def grade_on_dask(job: bytes, archive: bytes, isolation: SandboxSettings, version: str) -> bytes:
+    """On a Dask worker: unpack the course, and grade one job in a new worker process."""
+    if labkit_version() != version:
+        raise LabkitError(
+            f"a worker has labkit {labkit_version()}, not {version}. Install the same one "
+            "everywhere"
+        )
+    with tempfile.TemporaryDirectory(prefix="labkit-") as folder:
+        zipfile.ZipFile(io.BytesIO(archive)).extractall(folder)
+        worker = Worker(Path(folder), isolation)
+        try:
+            return msgspec.json.encode(worker.grade(msgspec.json.decode(job, type=Job)))
+        finally:
+            worker.close()
+
+
+def open_pool(
+    course: Course, isolation: SandboxSettings, jobs: int | None, scheduler: str | None
+) -> AbstractContextManager[Pool]:
+    """Return a pool on the Dask cluster at the address `scheduler`, or else a local one."""
+    if scheduler:
+        return dask_pool(course, isolation, scheduler)
+    return local_pool(course, isolation, jobs)
+
+
+# -- the worker process
+
+
+def _serve(settings: str) -> None:
+    # Ctrl-C is handled by the `labkit grade` process, which then ends its workers.
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    confine.die_with_parent()
+    isolation, core = msgspec.json.decode(settings, type=tuple[SandboxSettings, int | None])
+    if core is not None:
+        os.sched_setaffinity(0, {core})
+    with open(os.dup(1), "wb") as results:
+        os.dup2(2, 1)  # What a lab's checks print must not mix with the results.
+        for line in sys.stdin.buffer:
+            results.write(_grade_line(line, isolation) + b"\n")
+            results.flush()
+
+
+def _grade_line(line: bytes, isolation: SandboxSettings) -> bytes:
+    """Grade a job in JSON, and return its result in JSON."""
+    try:
+        job = msgspec.json.decode(line, type=Job)
+        result: Any = msgspec.to_builtins(grade(job, isolation.probe()))
+        # A node's text may contain lone surrogates, which msgspec refuses to encode.
+        return json.dumps(result, ensure_ascii=False).encode(errors="replace")
+    except LabkitError as error:
+        return msgspec.json.encode(failure(error))
+    except Exception as error:
+        return msgspec.json.encode(failure(f"{type(error).__name__}: {error}"))
+
+
+if __name__ == "__main__":
+    _serve(sys.argv[1])

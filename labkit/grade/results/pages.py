@@ -1,0 +1,257 @@
+"""Renders a student's feedback page and the instructor's `class.html`.
+
+Both are self-contained: all text from submissions is escaped, the security policy forbids network
+access, and replays run in sandboxed frames.
+"""
+
+import functools
+import hashlib
+import statistics
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import jinja2
+from markupsafe import Markup
+
+from labkit.catalog import Course
+from labkit.course.files.versions import labkit_version
+from labkit.explore.counterexamples.counterexample import Counterexample
+from labkit.explore.counterexamples.counterexample_view import (
+    evidence_html,
+    replay_html,
+    sentence,
+    verdict_html,
+    with_code,
+)
+from labkit.explore.counterexamples.help_link import folded_guide_html
+from labkit.grade.grades import FeedbackDetails, PartGrade
+from labkit.grade.results.gradebook import Gradebook
+from labkit.grade.results.marks import Mark, count_statuses
+from labkit.grade.review.internals import exposure_warning
+from labkit.grade.review.similarity import Similarity
+
+TEMPLATES = Path(__file__).with_name("templates")
+
+# How much `class.html` shows for each lab.
+MAX_FAILURES = 3  # common failures, each with a replay
+MAX_CLUSTERS_WITH_CODE = 10  # clusters of similar programs whose closest two are shown
+EXAMPLE_CANDIDATES = 5  # students whose counterexamples are compared, to show the shortest
+HISTOGRAM_BINS = 10  # Full marks get one more bin of their own.
+
+POINTS_KEPT = "The points that you earned in other parts count."
+STAFF_REVIEW = "The teaching staff will look at it."
+EXPLANATIONS = {
+    "ok": ("All parts pass", "No run violated a rule."),
+    "wrong": ("Some parts fail", "Each failing part below says what went wrong."),
+    "timeout": (
+        "Time limit exceeded",
+        f"Your code was stopped. Look for an endless loop, or a call that blocks. {POINTS_KEPT}",
+    ),
+    "out of memory": (
+        "Memory limit exceeded",
+        f"Look for state or messages that grow in every step. {POINTS_KEPT}",
+    ),
+    "crashed": (
+        "Your code ended its process",
+        f"A node must not call os._exit or crash the interpreter. {POINTS_KEPT}",
+    ),
+    "tampered": (
+        "Your code interfered with the grader",
+        f"It sent the grader data that no node can send. {STAFF_REVIEW}",
+    ),
+    "does not load": (
+        "No score yet: your code does not load on the grader",
+        f"The grader has only your notebook, and none of your other files. {STAFF_REVIEW}",
+    ),
+    "unreadable": (
+        "No answer could be read",
+        "Run submit(…) in your notebook, and hand in the file that it names.",
+    ),
+    "undecided": (
+        "No score yet",
+        f"The checks could not decide a part; that is not a mistake of yours. {STAFF_REVIEW}",
+    ),
+    "lab error": ("No score yet", f"The lab's own code failed. {STAFF_REVIEW}"),
+    "infrastructure error": ("No score yet", "Grading was interrupted, and will be repeated."),
+    "excused": ("You are excused from this lab", "You get no score for it."),
+    "pending": ("No score yet", "Your notebook has been received."),
+}
+
+
+@functools.cache
+def _environment() -> jinja2.Environment:
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(TEMPLATES),
+        autoescape=True,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        undefined=jinja2.StrictUndefined,
+    )
+    environment.filters |= {
+        "points": lambda value: "–" if value is None else f"{value:g}",
+        "percent": lambda share: f"{share:.0%}",
+        "sentence": lambda text: Markup(with_code(sentence(text))),
+        "numbered": lambda source: [
+            (n, line) for n, line in enumerate(source.split("\n"), 1) if line.strip()
+        ],
+        "replay": _render_replay,
+    }
+    return environment
+
+
+@functools.cache
+def version() -> str:
+    """Return a text that changes whenever a page may be rendered differently."""
+    templates = b"".join(file.read_bytes() for file in sorted(TEMPLATES.iterdir()))
+    return labkit_version() + hashlib.sha256(templates).hexdigest()[:8]
+
+
+def _render_replay(example: Counterexample) -> Markup:
+    try:
+        return Markup(verdict_html(evidence_html(example) + replay_html(example)))
+    except Exception:  # One student's malformed data must not stop the other pages.
+        return Markup("<p>This run cannot be shown here.</p>")
+
+
+def feedback_page(mark: Mark, evidence: FeedbackDetails) -> str:
+    """The page that a student gets back."""
+    verdict = mark.verdict
+    headline, explanation = EXPLANATIONS[mark.status]
+    counterexamples = {
+        name: Counterexample.from_json(text) for name, text in evidence.counterexamples.items()
+    }
+    template = _environment().get_template("feedback.html.j2")
+    return template.render(
+        mark=mark,
+        verdict=verdict,
+        evidence=evidence,
+        counterexamples=counterexamples,
+        guide=Markup(folded_guide_html()),
+        headline=headline,
+        explanation=explanation,
+    )
+
+
+def class_page(
+    book: Gradebook,
+    course: Course,
+    marks: Mapping[str, Sequence[Mark]],
+    similar: Mapping[str, Similarity],
+) -> str:
+    """Render the overview of a class. `marks` and `similar` are keyed by lab."""
+    labs = [
+        _lab_summary(book, lab, lab_marks, similar.get(lab, Similarity([], {})))
+        for lab, lab_marks in marks.items()
+    ]
+    warnings = {lab.name: exposure_warning(course, lab) for lab in course.labs}
+    template = _environment().get_template("class.html.j2")
+    return template.render(title=course.title, labs=labs, warnings=warnings)
+
+
+def _lab_summary(
+    book: Gradebook, lab: str, marks: Sequence[Mark], similar: Similarity
+) -> dict[str, Any]:
+    """Compute what the template of the overview shows for one lab."""
+    scores = [mark.score for mark in marks if mark.score is not None]
+    max_points = max(mark.verdict.max for mark in marks)
+
+    return {
+        "name": lab,
+        "marks": marks,
+        "total": max_points,
+        "scores": scores,
+        "bins": _histogram(scores, max_points),
+        "parts": _grades_by_part(marks),
+        "median": statistics.median(scores) if scores else None,
+        "statuses": count_statuses(marks),
+        "review": [mark for mark in marks if mark.review],
+        "missing": [mark for mark in marks if mark.status == "missing"],
+        "excused": [mark for mark in marks if mark.excused],
+        "extended": [mark for mark in marks if mark.extension],
+        "grouped": [mark for mark in marks if mark.group],
+        "late": [mark for mark in marks if mark.late],
+        "provisional": sum(mark.verdict.provisional for mark in marks),
+        "failures": _common_failures(book, marks),
+        "clusters": _cluster_summaries(book, marks, similar),
+    }
+
+
+def _cluster_summaries(
+    book: Gradebook, marks: Sequence[Mark], similar: Similarity
+) -> list[dict[str, Any]]:
+    mark_of = {mark.student: mark for mark in marks}
+    summaries = []
+    for number, cluster in enumerate(similar.clusters, 1):
+        closest_marks = []
+        if number <= MAX_CLUSTERS_WITH_CODE:
+            closest_marks = [mark_of[student] for student in cluster.students[:2]]
+        summary = {
+            "marks": [mark for mark in marks if mark.cluster == number],
+            "size": len(cluster.students),
+            "share": cluster.share,
+            "code": [(mark, book.evidence(mark.result).code) for mark in closest_marks],
+        }
+        summaries.append(summary)
+    return summaries
+
+
+def _histogram(scores: Sequence[float], max_points: float) -> list[int]:
+    bin_counts = [0] * (HISTOGRAM_BINS + 1)
+    for score in scores:
+        # The 1e-9 keeps rounding errors from moving a score on a boundary into the lower bin.
+        index = int(HISTOGRAM_BINS * score / max_points + 1e-9) if max_points else 0
+        bin_counts[min(index, HISTOGRAM_BINS)] += 1
+    return bin_counts
+
+
+def _grades_by_part(marks: Sequence[Mark]) -> dict[str, list[PartGrade]]:
+    grades: dict[str, list[PartGrade]] = defaultdict(list)
+    for mark in marks:
+        if mark.verdict.score is not None:
+            for part in mark.verdict.parts:
+                grades[part.name].append(part)
+    return grades
+
+
+def _common_failures(book: Gradebook, marks: Sequence[Mark]) -> list[dict[str, Any]]:
+    """Return the causes of failure that most students share, each with a short counterexample.
+
+    Exceptions are left out: they are Python mistakes, and their messages may identify a student.
+    """
+    # For each cause and student: the student's mark, and the first part that failed that way.
+    students_by_cause: dict[tuple[str, str], dict[str, tuple[Mark, str]]] = defaultdict(dict)
+    for mark in marks:
+        for part in mark.verdict.parts:
+            if part.cause and part.seed is not None and part.cause[0] != "No exceptions":
+                students_by_cause[part.cause].setdefault(mark.student, (mark, part.name))
+
+    failures = []
+    commonest_first = sorted(
+        students_by_cause, key=lambda cause: (-len(students_by_cause[cause]), cause)
+    )
+    for cause in commonest_first[:MAX_FAILURES]:
+        students = list(students_by_cause[cause].values())
+        examples = []
+        for mark, part_name in students[:EXAMPLE_CANDIDATES]:
+            if example := book.evidence(mark.result).counterexamples.get(part_name):
+                examples.append(example)
+        if examples:
+            _, diagnosis = cause
+            shortest_example = Counterexample.from_json(min(examples, key=len))
+            _remove_code(shortest_example)
+            failures.append(
+                {"students": len(students), "diagnosis": diagnosis, "example": shortest_example}
+            )
+    return failures
+
+
+def _remove_code(example: Counterexample) -> None:
+    """Take the source and the output out of an example, so that it can be shown to the class."""
+    if debugger := example.picture.get("debugger"):
+        debugger["sources"] = []
+        debugger["paths"] = []
+        for step in debugger["steps"]:
+            step.pop("path", None)
+            step.pop("printed", None)

@@ -1,0 +1,278 @@
+"""Generates files from the gradebook: tables, pages, and uploads for the LMS."""
+
+import hashlib
+import re
+import zipfile
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from labkit.catalog import Course
+from labkit.grade.results import pages
+from labkit.grade.results.gradebook import Gradebook
+from labkit.grade.results.marks import Mark, read_marks
+from labkit.grade.review import similarity
+from labkit.grade.submissions.policies import ADJUSTMENTS
+from labkit.grade.submissions.sheets import write_sheet
+
+COLUMNS = (
+    "student",
+    "exercise",
+    "status",
+    "score",
+    "max",
+    "name",
+    "autograded",
+    "late",
+    "submitted",
+    "attempts",
+    "defence",
+    "review",
+    "message",
+    "notes",
+    "submission",
+    "feedback",
+    "group",
+    "extension",
+)
+
+
+def write_reports(
+    book: Gradebook, course: Course, *, feedback: bool = True
+) -> tuple[list[Mark], list[str]]:
+    """Bring the generated files up to date.
+
+    Args:
+        book: The gradebook, into whose folder the files go.
+        course: The course that was graded.
+        feedback: Whether to write the feedback pages and their zips too.
+
+    Returns:
+        The marks, and warnings for the instructor.
+
+    Raises:
+        LabkitError: A file of the policies is not valid.
+    """
+    with book.publishing():
+        marks, warnings = read_marks(book, course)
+        _name_pages(marks)
+        course_labs = [lab.name for lab in course.labs]
+        marks_by_lab = _group_by_lab(marks, course_labs)
+        similar = {
+            lab: _compare_programs(book, course, lab, lab_marks)
+            for lab, lab_marks in marks_by_lab.items()
+            if lab in course_labs
+        }
+
+        backups = [
+            book.publish(name, content) for name, content in _tables(book, marks, marks_by_lab)
+        ]
+        overview = pages.class_page(book, course, marks_by_lab, similar)
+        backups.append(book.publish("class.html", overview.encode(errors="replace")))
+        if feedback:
+            for lab, lab_marks in marks_by_lab.items():
+                backups += _write_feedback(book, lab, lab_marks)
+
+    for backup in backups:
+        if backup is not None:
+            warnings.append(
+                "a file was edited by hand and has been generated again. Put changes of marks "
+                f"into {ADJUSTMENTS}; your version is now {backup}"
+            )
+    return marks, warnings
+
+
+def _group_by_lab(marks: Sequence[Mark], course_labs: list[str]) -> dict[str, list[Mark]]:
+    """Group marks by lab, in the course's order. Labs that have left the course come first."""
+    marks_by_lab: dict[str, list[Mark]] = defaultdict(list)
+    for mark in marks:
+        marks_by_lab[mark.lab].append(mark)
+    positions = {lab: position for position, lab in enumerate(course_labs)}
+    return {
+        lab: marks_by_lab[lab]
+        for lab in sorted(marks_by_lab, key=lambda lab: positions.get(lab, -1))
+    }
+
+
+def _name_pages(marks: Sequence[Mark]) -> None:
+    """Give each page a name that is valid and unique on every file system."""
+    safe_names = {mark.student: _safe_file_name(mark.student) for mark in marks}
+    name_counts = Counter(name.lower() for name in safe_names.values())
+    for mark in marks:
+        if mark.attempt is None and not mark.excused:
+            continue
+        name = safe_names[mark.student]
+        if name_counts[name.lower()] > 1:
+            name += "-" + hashlib.sha256(mark.student.encode()).hexdigest()[:6]
+        mark.page = f"feedback/{mark.lab}/{name}.html"
+
+
+def _safe_file_name(student: str) -> str:
+    name = re.sub(r"[^\w.@ -]", "_", student).strip(". ")
+    return name[:50] or "_"
+
+
+def _compare_programs(
+    book: Gradebook, course: Course, lab: str, marks: Sequence[Mark]
+) -> similarity.Similarity:
+    """Compare a lab's programs, and record on each mark what its code resembles."""
+    # A group's members share one result, which is compared once, under the first member's id.
+    authors: dict[int, list[Mark]] = defaultdict(list)
+    for mark in marks:
+        if mark.result is not None:
+            authors[mark.result].append(mark)
+    marks_of = {members[0].student: members for members in authors.values()}
+    programs = {student: book.tokens(members[0].result) for student, members in marks_of.items()}
+
+    similar = similarity.compare(course, course.lab(lab), programs)
+    for student, (share, reference) in similar.references.items():
+        for mark in marks_of[student]:
+            mark.findings.append(f"{share:.0%} of the code matches {reference}")
+    for number, cluster in enumerate(similar.clusters, 1):
+        for student in cluster.students:
+            for mark in marks_of[student]:
+                mark.cluster = number
+    return similar
+
+
+def _json_row(mark: Mark) -> dict[str, Any]:
+    """Return a mark's entry in `grades.json`."""
+    submission = mark.submission
+    verdict = mark.verdict
+    submitted_at = ""
+    if submission.time is not None:
+        submitted_at = datetime.fromtimestamp(submission.time, UTC).isoformat(" ", "seconds")
+    review = mark.review
+    if mark.cluster:
+        review.append(f"similar code, cluster {mark.cluster}")
+
+    return {
+        "student": mark.student,
+        "name": mark.name,
+        "exercise": mark.lab,
+        "submission": submission.file,
+        **msgspec.to_builtins(verdict),
+        "status": mark.status,
+        "score": mark.score,
+        "autograded": verdict.score,
+        "group": mark.group,
+        "extension": mark.extended_until,
+        "late": mark.late,
+        "submitted": submitted_at,
+        "attempts": mark.attempt.number if mark.attempt else 0,
+        "defence": mark.defence,
+        "adjustments": msgspec.to_builtins(mark.adjustments),
+        "review": review,
+        "feedback": mark.page,
+    }
+
+
+def _csv_row(json_row: dict[str, Any]) -> list[object]:
+    """Convert an entry of `grades.json` to a row of `grades.csv`."""
+    cells = json_row | {
+        "late": "late" if json_row["late"] else "",
+        "review": "; ".join(json_row["review"]),
+        "notes": "; ".join(json_row["notes"]),
+    }
+    return [cells[column] for column in COLUMNS]
+
+
+def _tables(
+    book: Gradebook, marks: Sequence[Mark], marks_by_lab: dict[str, list[Mark]]
+) -> Iterator[tuple[str, bytes]]:
+    """Yield the name and the content of each generated table."""
+    rows = [_json_row(mark) for mark in marks]
+    document = {"format": "labkit-grades", "version": 2, "grades": rows}
+    yield "grades.json", msgspec.json.format(msgspec.json.encode(document), indent=1)
+    yield "grades.csv", write_sheet([COLUMNS, *map(_csv_row, rows)])
+
+    defences = book.defences()
+    if defences:
+        defences.sort(key=lambda defence: (defence.lab, defence.word, defence.student))
+        header = list(vars(defences[0]))
+        defence_rows = [list(vars(defence).values()) for defence in defences]
+        yield "defences.csv", write_sheet([header, *defence_rows])
+
+    for lab, lab_marks in marks_by_lab.items():
+        if roster_and_column := book.roster(lab):
+            roster, column = roster_and_column
+            scores = {
+                mark.student: (mark.score, mark.verdict.max)
+                for mark in lab_marks
+                if mark.score is not None
+            }
+            excused = [mark.student for mark in lab_marks if mark.excused]
+            yield f"upload/{lab}-marks.csv", roster.filled(column, scores, excused)
+
+
+def _write_feedback(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[Path | None]:
+    """Write the feedback pages that have changed, and the lab's zip of them.
+
+    Returns the result of `Gradebook.publish` for each file: its backup, if it was edited by hand.
+    """
+    backups = []
+    members = {}  # each page's file and the digest of its inputs, by its path in the zip
+    lms_ids = {}
+    if roster_and_column := book.roster(lab):
+        roster, _ = roster_and_column
+        lms_ids = {student.id: student.lms_id for student in roster.students}
+    for mark in marks:
+        if not mark.page:
+            continue
+        page_inputs = (
+            mark.result,
+            mark.group,
+            mark.extended_until,
+            mark.name,
+            mark.submission,
+            mark.late,
+            mark.adjustments,
+            mark.defence,
+            pages.version(),
+        )
+        inputs_digest = _digest(page_inputs)
+        if not book.is_generated_from(mark.page, inputs_digest):
+            page = pages.feedback_page(mark, book.evidence(mark.result))
+            backups.append(book.publish(mark.page, page.encode(errors="replace"), inputs_digest))
+        if path := _path_in_upload(mark, lms_ids.get(mark.student, "")):
+            members[path] = (mark.page, inputs_digest)
+
+    name = f"upload/{lab}-feedback.zip"
+    inputs_digest = _digest(members)
+    if members and not book.is_generated_from(name, inputs_digest):
+        draft = book.draft(name)
+        with zipfile.ZipFile(draft, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
+            for member, (page, _) in members.items():
+                archive.write(book.folder / page, member)
+        backups.append(book.publish(name, draft, inputs_digest))
+    return backups
+
+
+def _path_in_upload(mark: Mark, lms_id: str) -> str:
+    """Return the path at which the LMS expects a student's page, or "" if that is unknown."""
+    submission = mark.submission
+    for handed_in in (submission, *(attempt.submission for attempt in mark.group_attempts)):
+        if handed_in.student == mark.student and handed_in.feedback:
+            return handed_in.feedback
+    if not submission.feedback:
+        return ""
+
+    # Another member has handed in for the group, so the path is modelled on that member's.
+    if submission.layout == "nbgrader":
+        _, _, inner_path = submission.feedback.partition("/")
+        return f"{_safe_file_name(mark.student)}/{inner_path}"
+    if submission.layout == "canvas" and mark.student.isdigit():
+        return f"member_{mark.student}_{submission.order:.0f}_feedback.html"
+    if submission.layout == "moodle" and lms_id:
+        name = re.sub(r"[_/\\]", " ", mark.name)
+        _, marker, ending = submission.feedback.rpartition("_assignsubmission_")
+        return f"{name}_{lms_id}{marker}{ending}"
+    return ""
+
+
+def _digest(value: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(value)).hexdigest()

@@ -1,0 +1,1 @@
+"""Finds reasons for a person to look at a submission. Nothing here changes a mark."""

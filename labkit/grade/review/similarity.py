@@ -1,0 +1,272 @@
+"""Finds similar programs with copydetect.
+
+It compares fingerprints of token sequences, and so ignores names, comments and the order of methods
+(Schleimer, Wilkerson and Aiken, "Winnowing: Local Algorithms for Document Fingerprinting", SIGMOD
+2003).
+
+Similarity is evidence for a person, and never changes a mark.
+"""
+
+import ast
+import functools
+import io
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from labkit.authoring.variants import read_variants
+from labkit.catalog import Course, CourseError, Lab, cells
+
+if TYPE_CHECKING:
+    from numpy import float32
+    from numpy.typing import NDArray
+
+PROTOCOLS = Path(__file__).parents[2] / "protocols"
+K = 25  # the length of a k-gram, in characters of tokenized code; copydetect's default
+# Two programs are listed if at least this share of fingerprints is common. The stock course's
+# correct programs have at most 0.4 of theirs in common with a reference protocol.
+MIN_SHARE = 0.5
+# Padding lowers a copy's own share, so containing most of the original counts too. But an honest
+# answer may contain most of a tiny one, so this many fingerprints (about 30 lines) must be common.
+MIN_PASTED_FINGERPRINTS = 400
+MIN_FINGERPRINTS = 60  # Programs with fewer are alike by chance, and are not compared.
+# The protocols contain every common idiom, so a program needs more to be compared with them.
+MIN_FINGERPRINTS_FOR_PROTOCOLS = 200
+MAX_LENGTH = 50_000  # how many characters of a program are compared
+MAX_STRING_LENGTH = 100  # how many of those one string may take
+BLOCK_SIZE = 2048  # fingerprints in one matrix product, which bounds the memory used
+
+
+@dataclass(frozen=True)
+class SimilarPrograms:
+    """A cluster of programs, each of which is similar to at least one other.
+
+    Attributes:
+        students: Their authors, beginning with the two whose programs are closest.
+        share: How much those two have in common.
+    """
+
+    students: list[str]
+    share: float
+
+
+@dataclass(frozen=True)
+class Similarity:
+    """The result of comparing the programs of one lab.
+
+    Attributes:
+        clusters: The clusters of similar programs, most similar first.
+        references: For each student whose program is close to one of the course's answers
+            or to a reference protocol, the share and the name of the closest.
+    """
+
+    clusters: list[SimilarPrograms]
+    references: dict[str, tuple[float, str]]
+
+
+def tokens(sources: Iterable[str]) -> str:
+    """Strip comments, docstrings and layout, and replace every name and string by one letter."""
+    from copydetect.utils import filter_code
+
+    code = "\n".join(map(_without_prose, sources))[:MAX_LENGTH]
+    tokenized_code, _ = filter_code(code, "answer.py", "python")
+    return str(tokenized_code)
+
+
+def _without_prose(source: str) -> str:
+    """Remove comments and docstrings, and shorten strings, so that none uses up `MAX_LENGTH`."""
+    with suppress(SyntaxError, ValueError, RecursionError, MemoryError):
+        tree = ast.parse(source)
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Constant) and isinstance(node.value, str):
+                node.value = node.value[:MAX_STRING_LENGTH]
+            for name in ("body", "orelse", "finalbody"):
+                block = getattr(node, name, None)
+                if isinstance(block, list) and block:
+                    code = [statement for statement in block if not _is_bare_string(statement)]
+                    block[:] = code or [ast.Pass()]
+        return ast.unparse(tree)
+    return source
+
+
+def _is_bare_string(statement: ast.stmt) -> bool:
+    """Whether a statement is a docstring, or another string that serves as a comment."""
+    match statement:
+        case ast.Expr(value=ast.Constant(value=str())):
+            return True
+    return False
+
+
+def _fingerprints(tokenized_code: str) -> set[int]:
+    from copydetect import CodeFingerprint
+
+    if len(tokenized_code) < K:
+        return set()
+    window_size = 1  # This keeps the hash of every k-gram.
+    code = CodeFingerprint(
+        "answer.py", K, window_size, filter=False, fp=io.StringIO(tokenized_code)
+    )
+    return set(map(int, code.hashes))
+
+
+def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity:
+    """Compare the programs (`tokens` by student) with each other and with the references.
+
+    Code that was handed out is ignored: the stubs, the given code and the released answers to
+    earlier labs.
+
+    Programs without a function are not compared: they are plain data, and without their strings,
+    independent answers look the same.
+    """
+    handed_out_fingerprints = _handed_out_fingerprints(course, lab)
+    fingerprints = {}
+    for student, text in programs.items():
+        if "def" in text:
+            own_fingerprints = _fingerprints(text) - handed_out_fingerprints
+            if len(own_fingerprints) >= MIN_FINGERPRINTS:
+                fingerprints[student] = own_fingerprints
+
+    if not fingerprints:
+        return Similarity(clusters=[], references={})
+
+    answers = {
+        name: _fingerprints(tokens([source])) - handed_out_fingerprints
+        for name, source in _reference_answers(lab).items()
+    }
+    references = {}
+    for student, own_fingerprints in fingerprints.items():
+        originals = answers
+        if len(own_fingerprints) >= MIN_FINGERPRINTS_FOR_PROTOCOLS:
+            originals = answers | _protocol_fingerprints()
+        if closest := _closest_original(own_fingerprints, originals):
+            references[student] = closest
+
+    def position(cluster: SimilarPrograms) -> tuple[bool, float]:
+        # Copies of a public answer resemble each other, too, which is no news.
+        return all(student in references for student in cluster.students), -cluster.share
+
+    return Similarity(clusters=sorted(_clusters(fingerprints), key=position), references=references)
+
+
+def _closest_original(
+    program: set[int], originals: Mapping[str, set[int]]
+) -> tuple[float, str] | None:
+    """Return the share of a program that matches an original, and its name, if any is close."""
+    matches = []
+    for name, original in originals.items():
+        common_count = len(program & original)
+        share = common_count / len(program)
+        is_pasted = common_count >= max(MIN_PASTED_FINGERPRINTS, MIN_SHARE * len(original))
+        if share >= MIN_SHARE or is_pasted:
+            matches.append((share, name))
+    # Among nearly equal shares the first wins, which is the main reference answer.
+    return max(matches, key=lambda match: round(match[0], 2), default=None)
+
+
+@functools.cache
+def _protocol_fingerprints() -> dict[str, set[int]]:
+    """Return the fingerprints of each reference protocol's nodes, which every student can read."""
+    fingerprints: dict[str, set[int]] = {}
+    for file in sorted([*PROTOCOLS.glob("*/nodes.py"), *PROTOCOLS.glob("*/nodes/*.py")]):
+        name = f"labkit's reference protocol {file.relative_to(PROTOCOLS).parts[0]}"
+        tokenized_code = tokens([file.read_text(encoding="utf-8")])
+        fingerprints.setdefault(name, set()).update(_fingerprints(tokenized_code))
+    return fingerprints
+
+
+def _handed_out_fingerprints(course: Course, lab: Lab) -> set[int]:
+    fingerprints = _fingerprints(tokens(_sources(lab.notebook)))
+    # A lab's own answer is often released before it is graded. That must not hide its copies.
+    for earlier_lab in course.labs[: course.labs.index(lab)]:
+        if earlier_lab.released:
+            for source in _sources(earlier_lab.solved):
+                fingerprints |= _fingerprints(tokens([source]))
+    return fingerprints
+
+
+def _sources(notebook: Path) -> Sequence[str]:
+    with suppress(CourseError):
+        return cells.read_sources(notebook)
+    return ()
+
+
+def _reference_answers(lab: Lab) -> dict[str, str]:
+    """Return the source of each of the course's answers to a lab, by its name in reports."""
+    if not lab.solved.is_file():
+        return {}
+    answers = {}
+    with suppress(CourseError):  # After a correction of the lab, a design's diff may not apply.
+        solution = cells.read_sources(lab.solved)[1]
+        answers["the reference answer"] = solution
+        for variant in read_variants(lab.solved.parent / "correct", solution):
+            answers[f"the reference design correct/{variant.name}"] = str(variant.program)
+    return answers
+
+
+def _clusters(fingerprints: Mapping[str, set[int]]) -> Iterator[SimilarPrograms]:
+    """Yield the connected components of the graph whose edges join similar programs."""
+    import numpy as np
+    from networkx.utils import UnionFind
+
+    students = list(fingerprints)
+    shares = _pairwise_shares(fingerprints)
+    components = UnionFind()
+    for index, row in enumerate(shares):
+        components.union(index, *np.flatnonzero(row >= MIN_SHARE).tolist())
+
+    highest_shares = shares.max(axis=1)
+    for component in components.to_sets():
+        if len(component) == 1:
+            continue
+        indexes = sorted(component)
+        first = max(indexes, key=lambda index: highest_shares[index])
+        second = int(shares[first].argmax())
+        others = [index for index in indexes if index not in (first, second)]
+        yield SimilarPrograms(
+            students=[students[index] for index in (first, second, *others)],
+            share=float(shares[first, second]),
+        )
+
+
+def _pairwise_shares(fingerprints: Mapping[str, set[int]]) -> "NDArray[float32]":
+    """Return, for each pair of programs, the share of their fingerprints that is common.
+
+    Intersecting every pair of sets is slow for a large class. Instead, let M be the 0/1 matrix with
+    a row for each student and a column for each fingerprint. Then `M @ M.T` counts the common
+    fingerprints of all pairs.
+    """
+    import numpy as np
+
+    students = list(fingerprints)
+
+    # List M's non-zero entries as (row, column). Only a shared fingerprint gets a column.
+    fingerprint_counts = np.array(
+        [len(hashes) for hashes in fingerprints.values()], dtype=np.float32
+    )
+    all_hashes = np.concatenate([np.fromiter(hashes, np.int64) for hashes in fingerprints.values()])
+    _, hash_indexes, occurrences = np.unique(all_hashes, return_inverse=True, return_counts=True)
+    is_shared = occurrences > 1
+    column_of_hash = np.cumsum(is_shared) - 1
+    is_kept = is_shared[hash_indexes]
+    rows = np.repeat(np.arange(len(students)), fingerprint_counts.astype(int))[is_kept]
+    columns = column_of_hash[hash_indexes[is_kept]]
+
+    # Compute the product one block of columns at a time.
+    common_counts = np.zeros((len(students), len(students)), dtype=np.float32)
+    for start in range(0, int(is_shared.sum()), BLOCK_SIZE):
+        block = np.zeros((len(students), BLOCK_SIZE), dtype=np.float32)
+        in_block = (columns >= start) & (columns < start + BLOCK_SIZE)
+        block[rows[in_block], columns[in_block] - start] = 1
+        common_counts += block @ block.T
+
+    # The share is that of the shorter program, so that padding hides no copy. But a barely started
+    # answer is contained in many others, and would join them all into one cluster.
+    sizes = np.where(
+        common_counts >= MIN_PASTED_FINGERPRINTS,
+        np.minimum.outer(fingerprint_counts, fingerprint_counts),
+        np.maximum.outer(fingerprint_counts, fingerprint_counts),
+    )
+    # Above the diagonal, each pair of different students occurs once.
+    return np.triu(common_counts / sizes, 1)
