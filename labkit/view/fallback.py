@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit.display import Card
-from labkit.view.caretaker import start_caretaker
+from labkit.view.widget_recovery import start_widget_recovery
 
 NOTICE = (
     '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">'
@@ -42,7 +42,7 @@ class Fallback:
     def __init__(self, widget: Any, card: Card):
         from IPython.display import display
 
-        start_caretaker()
+        start_widget_recovery()
         self._css_class = f"labkit-{widget.model_id}"
         widget.add_class("labkit-widget").add_class(self._css_class)
         bundle = widget._repr_mimebundle_()

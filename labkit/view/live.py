@@ -20,7 +20,6 @@ import traitlets
 
 from labkit.errors import LabkitError
 from labkit.view import assets
-from labkit.view.caretaker import start_caretaker
 from labkit.view.director import Director, Focus
 from labkit.view.director.drawing_rows import without_first_events
 from labkit.view.kernel import main_loop, shell
@@ -28,6 +27,7 @@ from labkit.view.layout import LAYOUT_EVENTS, Place, positions
 from labkit.view.replay import Replay
 from labkit.view.runs import Branches
 from labkit.view.views import chosen, chosen_layout
+from labkit.view.widget_recovery import start_widget_recovery
 from labkit.view.window import last
 
 # A long trace is sent in several messages, so that the page stays responsive.
@@ -118,7 +118,7 @@ class LiveView(anywidget.AnyWidget):
             views=chosen(views),
         )
         if shell() is not None:
-            start_caretaker()
+            start_widget_recovery()
         self._unwatchers: list[Callable[[], None]] = []
         self._watch(0)
         self.on_msg(self._on_message)

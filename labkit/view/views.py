@@ -28,8 +28,8 @@ class ViewHeight:
         return min(pixels, self.maximum)
 
 
-# One entry for each view in frontend/views.js. A replay's iframe has this estimated height until
-# it has loaded, and keeps it in a host that runs no scripts.
+# One entry for each view in frontend/player/views.js. A replay's iframe has this estimated height
+# until it has loaded, and keeps it in a host that runs no scripts.
 VIEW_HEIGHTS = {
     "ballots": ViewHeight(base=138, per_node=33, maximum=570),
     "cluster": ViewHeight(base=360),

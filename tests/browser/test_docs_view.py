@@ -13,10 +13,10 @@ from tests.view.runs import eventful_run
 DOCS = Path(__file__).parents[2] / "docs" / "views.md"
 
 PLAYER_WITH_EXAMPLE = f"""
-import {{ VIEWS }} from "{SOURCES_URL}views.js";
+import {{ VIEWS }} from "{SOURCES_URL}player/views.js";
 import {{ sentView }} from "{SOURCES_URL}views/sent.js";
 VIEWS.set(sentView.name, sentView);
-import("{SOURCES_URL}replay.js");
+import("{SOURCES_URL}entry/replay.js");
 """
 
 

@@ -341,7 +341,7 @@ def test_the_recording_replaces_the_view_when_the_kernel_is_silent(page: Page):
 
 
 def test_the_scene_is_a_pure_function_of_trace_and_time(live_page: Page):
-    import_sources(live_page, ["trace.js", "scene.js"], "tools")
+    import_sources(live_page, ["data/trace.js", "data/scene.js"], "tools")
     pure = """run => {
       const {Trace, scene} = window.tools;
       const plain = (_, value) => value instanceof Map || value instanceof Set ? [...value] : value;

@@ -54,7 +54,7 @@ def test_causal_past_future_and_vector_clock_match_happened_before(page: Page, r
     seqs, past = happened_before(document)
     node = document["events"]["node"]
     page.set_content("<!DOCTYPE html><body></body>")
-    import_sources(page, ["trace.js", "causality.js"], "light")
+    import_sources(page, ["data/trace.js", "data/causality.js"], "light")
     chosen = seqs[:: max(1, len(seqs) // 40)]
     found = page.evaluate(
         """([{ events, ...header }, seqs, chosen]) => {

@@ -237,7 +237,7 @@ class Lab:
     def reload(self, page: Page) -> None:
         """Reload a page with a widget, discarding unsaved changes. The kernel keeps running."""
         path = page.evaluate("() => window.jupyterapp.shell.currentWidget.context.path")
-        # JupyterLab logs this before labkit's caretaker shows the widget after all.
+        # JupyterLab logs this before labkit shows the widget after all.
         self.guard.allow("widget model not found")
         page.on("dialog", lambda dialog: dialog.accept())
         page.reload()

@@ -1,8 +1,8 @@
 /* Plays a recording without waiting, and inspects its moments. Its Python side is projector.py. */
-import { isGap } from "../frontend/film.js";
-import { Player } from "../frontend/player.js";
-import { Trace } from "../frontend/trace.js";
-import { formatPhrase } from "../frontend/words.js";
+import { isGap } from "../frontend/data/film.js";
+import { Player } from "../frontend/player/player.js";
+import { Trace } from "../frontend/data/trace.js";
+import { formatPhrase } from "../frontend/base/words.js";
 import { illegibleTexts, nodesOnTwoSides, strayElements } from "./legibility.js";
 
 const MAX_WORDS_PER_MINUTE = 200;

@@ -21,8 +21,8 @@ NOTEBOOK_SIZE = {"width": 900, "height": 646}
 
 _PAGE = """<!DOCTYPE html>
 <html lang="en"><meta charset="utf-8"><link rel="icon" href="data:,">
-<link rel="stylesheet" href="frontend/index.css">
-<link rel="stylesheet" href="frontend/challenge.css">
+<link rel="stylesheet" href="frontend/styles/index.css">
+<link rel="stylesheet" href="frontend/styles/challenge.css">
 <style>*, ::before, ::after { transition: none !important; animation: none !important }</style>
 <body class="labkit-page" style="margin: 0"></body></html>
 """

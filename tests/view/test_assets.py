@@ -15,7 +15,7 @@ BUNDLES = [
     "history_editor.js",
     "widget.js",
     "replay.js",
-    "caretaker.js",
+    "widget_recovery.js",
     "loader.js",
     "host.js",
     "verdict.js",

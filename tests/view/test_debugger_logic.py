@@ -16,8 +16,8 @@ from tests.view.debugged_run import debugged_run
 def evaluate(expression: str, document: dict[str, Any], folder: Path) -> Any:
     """Evaluate JavaScript that may use `trace`, its `record`, `step(number)` and `lastChange`."""
     script = f"""
-    import {{ lastChange, StepRecord }} from "./frontend/debugger/record.js";
-    import {{ Trace }} from "./frontend/trace.js";
+    import {{ lastChange, StepRecord }} from "./frontend/player/debugger/record.js";
+    import {{ Trace }} from "./frontend/data/trace.js";
     const run = {json.dumps(document)};
     const trace = new Trace(run);
     trace.append(run.events, run.now);

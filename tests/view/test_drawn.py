@@ -28,7 +28,7 @@ def drawing(value):
 @pytest.mark.usefixtures("nodejs")
 def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
     script = """
-    import { CONVENTIONAL_NAMES } from "./frontend/gather.js";
+    import { CONVENTIONAL_NAMES } from "./frontend/data/gather.js";
     console.log(...Object.keys(CONVENTIONAL_NAMES));
     """
     frontend_keys = run_with_frontend(script, tmp_path).split()

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.usefixtures("nodejs")
 
 def test_a_step_in_an_idle_cluster_gives_up_and_leaves_later_events_alone(tmp_path: Path) -> None:
     script = """
-    import { Steps } from "./frontend/steps.js";
+    import { Steps } from "./frontend/player/steps.js";
     const trace = { length: 0, now: 0, stepFrom: (count) => count };
     const requests = [];
     const steps = new Steps(trace, { advance: (time) => requests.push(time) });
@@ -33,7 +33,7 @@ def test_a_step_in_an_idle_cluster_gives_up_and_leaves_later_events_alone(tmp_pa
 
 def test_each_direction_of_a_link_shows_the_latest_setting_that_covers_it(tmp_path: Path) -> None:
     script = """
-    import { linkSettings, World } from "./frontend/world.js";
+    import { linkSettings, World } from "./frontend/data/world.js";
     const world = new World(["n1", "n2", "n3"]);
     function setLoss(from, to, loss) {
       const data = { loss, one_way: true };
@@ -60,7 +60,7 @@ def test_each_direction_of_a_link_shows_the_latest_setting_that_covers_it(tmp_pa
 
 def test_latencies_are_regional_only_if_every_link_has_one_and_they_differ(tmp_path: Path) -> None:
     script = """
-    import { hasRegionalLatencies } from "./frontend/cluster.js";
+    import { hasRegionalLatencies } from "./frontend/picture/cluster.js";
     const pairs = [{ a: "n1", b: "n2" }, { a: "n1", b: "n3" }];
     for (const [first, second] of [[0.01, 0.08], [undefined, 0.08], [0.08, 0.08]]) {
       const links = new Map([["n1>n2", { latency: first }], ["n1>n3", { latency: second }]]);

@@ -138,8 +138,8 @@ def test_a_ring_of_links_is_drawn_as_a_ring_in_its_own_order():
 
 SCENE = """
 import { readFileSync } from "node:fs";
-import { scene } from "./frontend/scene.js";
-import { Trace } from "./frontend/trace.js";
+import { scene } from "./frontend/data/scene.js";
+import { Trace } from "./frontend/data/trace.js";
 const document = JSON.parse(readFileSync(process.argv[2]));
 const trace = new Trace(document);
 trace.append(document.events, document.now);

@@ -16,9 +16,9 @@ SECONDS_PER_WORD = 60 / 200
 # Plays one run in several ways, and prints the frames of each.
 PLAY = """
 import { readFileSync } from "node:fs";
-import { Playback } from "./frontend/playback.js";
-import { Trace } from "./frontend/trace.js";
-import { formatPhrase } from "./frontend/words.js";
+import { Playback } from "./frontend/player/playback.js";
+import { Trace } from "./frontend/data/trace.js";
+import { formatPhrase } from "./frontend/base/words.js";
 
 const recording = JSON.parse(readFileSync("run.json", "utf8"));
 

@@ -2,7 +2,7 @@
 
 The kernel runs ahead of the picture, so the browser says at which moment each move is made, even
 that of a slider. The attempt is rewound to that moment and becomes a new run of the live view,
-which replaces the old one. The browser's side is `frontend/challenge.js`.
+which replaces the old one. The browser's side is `frontend/live/challenge.js`.
 """
 
 from __future__ import annotations

@@ -18,7 +18,6 @@ bundle() {
     --log-level=warning --outdir="$output"
 }
 
-bundle \
-  $source/widget.js $source/replay.js $source/loader.js $source/ask.js $source/history_editor.js \
-  $source/host.js $source/verdict.js $source/bridge.js $source/index.css $source/steering.css \
-  $source/challenge.css $source/caretaker.js
+bundle --entry-names='[name]' \
+  $source/entry/*.js \
+  $source/styles/index.css $source/styles/steering.css $source/styles/challenge.css

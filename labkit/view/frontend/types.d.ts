@@ -9,9 +9,9 @@
  * number of events that have happened, namely those with a seq below it. A `time` is in virtual
  * seconds, unless its comment says otherwise.
  */
-import type { Film } from "./film.js";
-import type { Action, EventKind } from "./kinds.js";
-import type { Trace } from "./trace.js";
+import type { Film } from "./data/film.js";
+import type { Action, EventKind } from "./base/kinds.js";
+import type { Trace } from "./data/trace.js";
 
 /* --- Values of the simulated program --- */
 

@@ -1,14 +1,14 @@
 /* The ballots of Paxos, with a column for each ballot and a row for each node: who promised, who
    accepted which value, and whether that value was chosen. */
-import { classes, html } from "../dom.js";
-import { hiddenColumns } from "../format.js";
-import { gather, readAttribute } from "../gather.js";
-import { Grid } from "../grid.js";
-import { currentIndex, updatedAttributes } from "../indexes.js";
-import { clip, formatSeconds, plural, repr } from "../words.js";
+import { classes, html } from "../base/dom.js";
+import { hiddenColumns } from "../base/format.js";
+import { gather, readAttribute } from "../data/gather.js";
+import { Grid } from "../charts/grid.js";
+import { currentIndex, updatedAttributes } from "../data/indexes.js";
+import { clip, formatSeconds, plural, repr } from "../base/words.js";
 
-/** @import { Cell, Row } from "../grid.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Cell, Row } from "../charts/grid.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Handlers, Scene, SceneNode, Value, Values, View } from "../types.d.ts" */
 
 const COLUMN_WIDTH = 118;

@@ -1,11 +1,11 @@
 /* The view of the cluster: nodes, links and messages in flight, which the reader can act on. */
-import { Picture } from "../cluster.js";
-import { Crowd } from "../crowd.js";
-import { html } from "../dom.js";
-import { scene as sceneAt } from "../scene.js";
-import { plural } from "../words.js";
+import { Picture } from "../picture/cluster.js";
+import { Crowd } from "../picture/crowd.js";
+import { html } from "../base/dom.js";
+import { scene as sceneAt } from "../data/scene.js";
+import { plural } from "../base/words.js";
 
-/** @import { Trace } from "../trace.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Handlers, Panel, Scene, View } from "../types.d.ts" */
 
 /** A larger cluster is drawn as a crowd of dots. */

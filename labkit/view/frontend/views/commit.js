@@ -1,16 +1,16 @@
 /* Atomic commitment. A table shows what each node knows about each transaction at the cursor. Below
    it, one transaction is drawn over time: the votes, the periods of doubt, and the decision. */
-import { classes, html, setText, svg } from "../dom.js";
-import { CHARACTER_WIDTH, hiddenColumns } from "../format.js";
-import { gather } from "../gather.js";
-import { Grid } from "../grid.js";
-import { appendTo, currentIndex, getOrCreate, latestChange } from "../indexes.js";
-import { Lanes } from "../lanes.js";
-import { clip, formatSeconds, plural } from "../words.js";
+import { classes, html, setText, svg } from "../base/dom.js";
+import { CHARACTER_WIDTH, hiddenColumns } from "../base/format.js";
+import { gather } from "../data/gather.js";
+import { Grid } from "../charts/grid.js";
+import { appendTo, currentIndex, getOrCreate, latestChange } from "../data/indexes.js";
+import { Lanes } from "../charts/lanes.js";
+import { clip, formatSeconds, plural } from "../base/words.js";
 
-/** @import { Cell, Row } from "../grid.js" */
-/** @import { Area } from "../lanes.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Cell, Row } from "../charts/grid.js" */
+/** @import { Area } from "../charts/lanes.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Handlers, Scene, SceneNode, Value, Values, View } from "../types.d.ts" */
 
 /**

@@ -1,16 +1,16 @@
 /* Elections, with a column for each term and a row for each node: who stood, who voted for whom,
    and who won. */
-import { classes, html } from "../dom.js";
-import { hiddenColumns } from "../format.js";
-import { gather } from "../gather.js";
-import { Grid } from "../grid.js";
-import { currentIndex, updatedAttributes } from "../indexes.js";
-import { upperBound } from "../numbers.js";
-import { isLeaderRole } from "../trace.js";
-import { formatSeconds, plural } from "../words.js";
+import { classes, html } from "../base/dom.js";
+import { hiddenColumns } from "../base/format.js";
+import { gather } from "../data/gather.js";
+import { Grid } from "../charts/grid.js";
+import { currentIndex, updatedAttributes } from "../data/indexes.js";
+import { upperBound } from "../base/numbers.js";
+import { isLeaderRole } from "../data/trace.js";
+import { formatSeconds, plural } from "../base/words.js";
 
-/** @import { Cell, Row } from "../grid.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Cell, Row } from "../charts/grid.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Handlers, Scene, SceneNode, Values, View } from "../types.d.ts" */
 
 const COLUMN_WIDTH = 92;

@@ -1,15 +1,15 @@
 /* The clients' history, with a bar for each operation from its invocation to its reply. Given a
    checker's verdict, it also shows the instants at which the operations appear to take effect, and
    the operation that fits no order. */
-import { button, classes, html, setText, svg } from "../dom.js";
-import { CHARACTER_WIDTH } from "../format.js";
-import { gather } from "../gather.js";
-import { Lanes } from "../lanes.js";
-import { TIME_EPSILON, upperBound } from "../numbers.js";
-import { clip, formatArguments, formatCall, formatSeconds, plural } from "../words.js";
+import { button, classes, html, setText, svg } from "../base/dom.js";
+import { CHARACTER_WIDTH } from "../base/format.js";
+import { gather } from "../data/gather.js";
+import { Lanes } from "../charts/lanes.js";
+import { TIME_EPSILON, upperBound } from "../base/numbers.js";
+import { clip, formatArguments, formatCall, formatSeconds, plural } from "../base/words.js";
 
-/** @import { Area } from "../lanes.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Area } from "../charts/lanes.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Direction, Handlers, Point, Scene, Verdict, View } from "../types.d.ts" */
 
 /** More operations than this in one window would be slow to draw, and illegible. */

@@ -1,17 +1,17 @@
 /* The load of each server: how many requests it serves and how many wait, now and over the run. It
    also shows when a server is slow, paused or down. */
-import { Levels } from "../bins.js";
-import { html, setChildren, setText } from "../dom.js";
-import { joinPresent } from "../format.js";
-import { attributeName } from "../gather.js";
-import { requestOf } from "../glyphs.js";
-import { addTo, gatherWith, getOrCreate, latestChange } from "../indexes.js";
-import { PAUSED_AFTER, WAITS_ON_LINK } from "../kinds.js";
-import { setRowName, StripTable } from "../strip.js";
-import { plural } from "../words.js";
+import { Levels } from "../data/bins.js";
+import { html, setChildren, setText } from "../base/dom.js";
+import { joinPresent } from "../base/format.js";
+import { attributeName } from "../data/gather.js";
+import { requestOf } from "../base/glyphs.js";
+import { addTo, gatherWith, getOrCreate, latestChange } from "../data/indexes.js";
+import { PAUSED_AFTER, WAITS_ON_LINK } from "../base/kinds.js";
+import { setRowName, StripTable } from "../charts/strip.js";
+import { plural } from "../base/words.js";
 
-/** @import { Shape, Strip } from "../strip.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Shape, Strip } from "../charts/strip.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Handlers, Scene, SceneNode, Value, Values, View } from "../types.d.ts" */
 
 /** If any server's load ever exceeds this, loads are drawn as bars instead of a box per request. */

@@ -1,15 +1,15 @@
 /* Replicated logs, with a row for each node and a column for each index. An entry's box shows its
    term, whether it is committed or applied, and whether it differs from the leader's log. */
-import { classes, html, setText } from "../dom.js";
-import { commandOf, entriesOf, termOf } from "../entries.js";
-import { HUE_COUNT, joinPresent } from "../format.js";
-import { attributeName, gather, readAttribute } from "../gather.js";
-import { Grid } from "../grid.js";
-import { appendTo, countHappened } from "../indexes.js";
-import { clip, repr } from "../words.js";
+import { classes, html, setText } from "../base/dom.js";
+import { commandOf, entriesOf, termOf } from "../data/entries.js";
+import { HUE_COUNT, joinPresent } from "../base/format.js";
+import { attributeName, gather, readAttribute } from "../data/gather.js";
+import { Grid } from "../charts/grid.js";
+import { appendTo, countHappened } from "../data/indexes.js";
+import { clip, repr } from "../base/words.js";
 
-/** @import { Cell, Row } from "../grid.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Cell, Row } from "../charts/grid.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Handlers, Scene, SceneNode, Value, View } from "../types.d.ts" */
 
 /* Widths in pixels. If the logs are too long for wide boxes, compact ones show only the term. */

@@ -1,16 +1,16 @@
 /* Message rates and latencies: how many messages of each type are sent over time, which are lost or
    duplicated, and how long flights and client operations take. */
-import { Bins, percentiles } from "../bins.js";
-import { classes, html, setAttribute, setChildren, setText, svg } from "../dom.js";
-import { joinPresent } from "../format.js";
-import { gather } from "../gather.js";
-import { outline } from "../glyphs.js";
-import { addTo, appendTo, countHappened } from "../indexes.js";
-import { setRowName, StripTable } from "../strip.js";
-import { clip, formatSeconds, plural } from "../words.js";
+import { Bins, percentiles } from "../data/bins.js";
+import { classes, html, setAttribute, setChildren, setText, svg } from "../base/dom.js";
+import { joinPresent } from "../base/format.js";
+import { gather } from "../data/gather.js";
+import { outline } from "../base/glyphs.js";
+import { addTo, appendTo, countHappened } from "../data/indexes.js";
+import { setRowName, StripTable } from "../charts/strip.js";
+import { clip, formatSeconds, plural } from "../base/words.js";
 
-/** @import { Shape, Strip, StripRow } from "../strip.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Shape, Strip, StripRow } from "../charts/strip.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Emphasis, Glyph, Handlers, Scene, View } from "../types.d.ts" */
 
 /** Only the most frequent types of messages get a row. */

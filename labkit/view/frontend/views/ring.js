@@ -1,7 +1,7 @@
 /* The hash ring: the nodes' tokens, the arcs that they own, the keys, and the latest change. */
-import { classes, html, setAttribute, setChildren, setText, svg } from "../dom.js";
-import { HUE_COUNT, joinPresent } from "../format.js";
-import { gather, readAttribute } from "../gather.js";
+import { classes, html, setAttribute, setChildren, setText, svg } from "../base/dom.js";
+import { HUE_COUNT, joinPresent } from "../base/format.js";
+import { gather, readAttribute } from "../data/gather.js";
 import {
   fractionOf,
   keysIn,
@@ -10,12 +10,12 @@ import {
   shares,
   TokenHistory,
   transfersBetween,
-} from "../hashring.js";
-import { addTo } from "../indexes.js";
-import { clip, formatSeconds, plural } from "../words.js";
+} from "../data/hashring.js";
+import { addTo } from "../data/indexes.js";
+import { clip, formatSeconds, plural } from "../base/words.js";
 
-/** @import { Arc, OwnedArc, Token, Transfer } from "../hashring.js" */
-/** @import { Trace } from "../trace.js" */
+/** @import { Arc, OwnedArc, Token, Transfer } from "../data/hashring.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Emphasis, Handlers, NodeRecord, Point } from "../types.d.ts" */
 /** @import { Scene, SceneNode, View } from "../types.d.ts" */
 

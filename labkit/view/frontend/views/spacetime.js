@@ -1,7 +1,7 @@
 /* The view of the space-time diagram, which shows who sent what to whom, and when. */
-import { countHappened } from "../indexes.js";
-import { SpaceTime } from "../spacetime.js";
-import { plural } from "../words.js";
+import { countHappened } from "../data/indexes.js";
+import { SpaceTime } from "../charts/spacetime.js";
+import { plural } from "../base/words.js";
 
 /** @import { View } from "../types.d.ts" */
 

@@ -1,9 +1,9 @@
 /* A table of every node's public attributes, in which recent changes are highlighted. */
-import { classes, html, setAttribute, setChildren, setText } from "../dom.js";
-import { clamp } from "../numbers.js";
-import { brief, repr } from "../words.js";
+import { classes, html, setAttribute, setChildren, setText } from "../base/dom.js";
+import { clamp } from "../base/numbers.js";
+import { brief, repr } from "../base/words.js";
 
-/** @import { Trace } from "../trace.js" */
+/** @import { Trace } from "../data/trace.js" */
 /** @import { Emphasis, Handlers, Scene, SceneNode, Value, View } from "../types.d.ts" */
 
 const MAX_COLUMNS = 12;

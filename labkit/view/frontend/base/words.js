@@ -1,0 +1,361 @@
+/* Turns values, events and the templates of captions into text. */
+import { DROP_REASONS, EVENT_TEXTS, WAIT_REASONS } from "./kinds.js";
+
+/** @import { Trace } from "../data/trace.js" */
+/** @import { Phrase, Value, Values } from "../types.d.ts" */
+
+// Longer lists of nodes are replaced by their number, or cut short.
+const MAX_NODES_IN_GROUP = 6;
+const MAX_RECEIVERS = 4;
+const MAX_NAMES_IN_PHRASE = 5;
+
+/** The description of a step ends after this many clauses. */
+const MAX_CLAUSES = 7;
+
+/** CJK and fullwidth characters, which are nearly twice as wide as Latin letters. */
+const WIDE_CHARACTER = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/;
+const WIDE_CHARACTER_WIDTH = 1.8;
+
+/** Fields that identify a request but do not say what it asks for. */
+const BOOKKEEPING_FIELDS = new Set(["serial", "id", "client", "request", "seq"]);
+
+/** @type {Record<string, string>} */
+const DISK_DAMAGE = {
+  torn: "was half written",
+  lost: "was never written",
+  misdirected: "was overwritten by another value",
+  rotten: "was silently corrupted",
+  wiped: "was lost with the disk",
+};
+
+/**
+ * @param {number} time
+ * @param {number} [digits] After the decimal point.
+ */
+export function formatSeconds(time, digits = 3) {
+  return `${time.toFixed(digits)} s`;
+}
+
+/**
+ * Return "1 node", "2 nodes" and so on.
+ * @param {number} count
+ * @param {string} noun
+ */
+export function plural(count, noun) {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/**
+ * Format a value as Python would, with a message as a call of its class.
+ * @param {Value} value
+ * @returns {string}
+ */
+export function repr(value) {
+  if (value === null || value === undefined) return "None";
+  if (value === true) return "True";
+  if (value === false) return "False";
+  if (typeof value === "number") {
+    return String(Number.isInteger(value) ? value : Number(value.toPrecision(6)));
+  }
+  if (typeof value === "string") {
+    return value.includes("'") ? JSON.stringify(value) : `'${value.replaceAll("\n", "\\n")}'`;
+  }
+  if (Array.isArray(value)) return `[${value.map(repr).join(", ")}]`;
+  if (value.$) {
+    const fields = messageFields(value).map(([name, field]) => `${name}=${repr(field)}`);
+    return `${value.$}(${fields.join(", ")})`;
+  }
+  const items = Object.entries(value).map(([key, item]) => `${repr(key)}: ${repr(item)}`);
+  return `{${items.join(", ")}}`;
+}
+
+/**
+ * Format a value for a small space. A string has no quotes, and a long list or dictionary is
+ * replaced by its size.
+ * @param {Value} value
+ * @param {number} [maxLength]
+ */
+export function brief(value, maxLength = 22) {
+  if (value === null || value === undefined) return "—";
+  if (typeof value === "string") return clip(value.replaceAll("\n", " "), maxLength);
+  const text = repr(value);
+  if (text.length <= maxLength) return text;
+  if (Array.isArray(value)) return plural(value.length, "item");
+  if (typeof value === "object" && !value.$) return plural(Object.keys(value).length, "key");
+  return clip(text, maxLength);
+}
+
+/**
+ * Estimate the width of a text, in Latin letters.
+ * @param {string} text
+ */
+export function textWidth(text) {
+  let width = 0;
+  for (const character of text) width += WIDE_CHARACTER.test(character) ? WIDE_CHARACTER_WIDTH : 1;
+  return width;
+}
+
+/**
+ * Cut a text to a length, ending it with "…". A wide character counts as two.
+ * @param {string} text
+ * @param {number} maxLength
+ */
+export function clip(text, maxLength) {
+  if (!WIDE_CHARACTER.test(text)) {
+    return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1)}…`;
+  }
+  const characters = [...text];
+  let length = 0;
+  for (const [index, character] of characters.entries()) {
+    length += WIDE_CHARACTER.test(character) ? 2 : 1;
+    if (length > maxLength) return `${characters.slice(0, Math.max(0, index - 1)).join("")}…`;
+  }
+  return text;
+}
+
+/**
+ * Shorten a name by leaving out its middle, because names such as "replica-12" differ at the end.
+ * @param {string} id
+ * @param {number} maxLength
+ */
+export function shortName(id, maxLength) {
+  if (id.length <= maxLength) return id;
+  const keptLength = maxLength - 1;
+  const headLength = Math.ceil(keptLength * 0.55);
+  const tailLength = Math.max(0, keptLength - headLength);
+  return `${id.slice(0, headLength)}…${id.slice(id.length - tailLength)}`;
+}
+
+/**
+ * Return the fields of a message. A plain value counts as one field named "value".
+ * @param {Value} message
+ * @returns {[string, Value][]}
+ */
+export function messageFields(message) {
+  if (message == null) return [];
+  if (typeof message !== "object" || Array.isArray(message)) return [["value", message]];
+  return Object.entries(message).filter(([name]) => name !== "$");
+}
+
+/**
+ * Format a request as its type and its arguments: "Put x 3".
+ * @param {Value} request
+ */
+export function formatCall(request) {
+  return [request?.$, formatArguments(request)].filter(Boolean).join(" ");
+}
+
+/**
+ * Format the values in a request, without its bookkeeping fields: "x 3".
+ * @param {Value} request
+ */
+export function formatArguments(request) {
+  if (request === null || typeof request !== "object") return formatUnquoted(request);
+  if (Array.isArray(request)) return request.map(formatUnquoted).join(" ");
+  return messageFields(request)
+    .filter(([name]) => !BOOKKEEPING_FIELDS.has(name))
+    .map(([, value]) => formatUnquoted(value))
+    .join(" ");
+}
+
+/** @param {Value} value */
+function formatUnquoted(value) {
+  return typeof value === "string" ? value : repr(value);
+}
+
+/**
+ * Explain why a message was dropped.
+ * @param {string | null} reason The data of the "drop" event.
+ */
+export function whyLost(reason) {
+  return DROP_REASONS[reason] ?? reason ?? "lost";
+}
+
+/**
+ * Format the sides of a partition: "n1 n2 | n3".
+ * @param {string[][]} groups
+ */
+export function formatGroups(groups) {
+  return groups
+    .map((group) => (group.length > MAX_NODES_IN_GROUP ? `${group.length} nodes` : group.join(" ")))
+    .join(" | ");
+}
+
+/** @param {Values} settings */
+function formatSettings(settings) {
+  return Object.entries(settings).map(([name, value]) => `${name} ${repr(value)}`).join(", ");
+}
+
+/**
+ * Describe an event in a short clause, or return "" if it sets or cancels a timer. A clause about a
+ * node's response, such as a send, omits the node, because the clause before it has named it.
+ * @param {Trace} trace
+ * @param {number} seq
+ * @returns {string}
+ */
+export function describeEvent(trace, seq) {
+  return rewordTwins(eventClause(trace, seq));
+}
+
+/**
+ * @param {Trace} trace
+ * @param {number} seq
+ */
+function eventClause(trace, seq) {
+  const node = trace.node[seq];
+  const peer = trace.peer[seq];
+  const data = trace.data[seq];
+  const describeIncoming = () => `${trace.name(seq)} from ${peer} to ${node}`;
+
+  const kind = trace.kind[seq];
+  switch (kind) {
+    case "start":
+      return trace.id[seq] > 1 ? `${node} restarts` : `${node} starts`;
+    case "send":
+      return `sends ${trace.name(seq)} to ${peer}`;
+    case "duplicate":
+      return `the network duplicates ${trace.name(seq)} for ${peer}`;
+    case "deliver":
+      return `${node} receives ${trace.name(seq)} from ${peer}`;
+    case "drop":
+      return `${describeIncoming()} is lost: ${whyLost(data)}`;
+    case "wait":
+      return `${describeIncoming()} waits: ${WAIT_REASONS[data] ?? data}`;
+    case "retime":
+      if (data === "deliver") return `${describeIncoming()} is delivered now`;
+      return `${describeIncoming()} is delayed to ${formatSeconds(trace.due[seq])}`;
+    case "corrupt":
+      return `${trace.name(seq)} is corrupted on its way to ${peer}: ${clip(repr(data), 60)}`;
+    case "set":
+    case "cancel":
+      return "";
+    case "state":
+      return Object.entries(data)
+        .map(([name, value]) => `${name} = ${clip(repr(value), 60)}`)
+        .join(", ");
+    case "disk":
+      return `writes ${Object.keys(data).join(", ")} to disk`;
+    case "damage": {
+      const keys = Object.keys(data.disk).join(", ");
+      return `on ${node}'s disk, ${keys} ${DISK_DAMAGE[data.how] ?? data.how}`;
+    }
+    case "note":
+      return `notes “${clip(String(data), 80)}”`;
+    case "error":
+      return `${node} fails: ${data.error}`;
+    case "crash":
+      return `${node} crashes`;
+    case "slow":
+      if (!data.seconds) return `${node} is no longer slow`;
+      return `${node} takes ${repr(data.seconds)} s per event`;
+    case "add":
+      return trace.id[seq] ? `${node} starts as a twin of ${peer}` : `${node} joins the cluster`;
+    case "partition": {
+      const direction = trace.id[seq] ? " (blocks only left to right)" : "";
+      return `the network splits: ${formatGroups(data)}${direction}`;
+    }
+    case "link":
+      return `the link ${node ?? "any"} – ${peer ?? "any"} is set: ${formatSettings(data)}`;
+    case "invoke":
+      return `${node} asks ${peer} for ${brief(data, 40)}`;
+    case "ok":
+      return `${node} gets ${brief(data, 40)}`;
+    default: // A type error here means that a kind has neither a case nor a text in kinds.py.
+      return EVENT_TEXTS[kind].replace(/\{(\w+)\}/g, (_, name) => {
+        if (name === "node") return node;
+        if (name === "peer") return peer;
+        if (name === "message") return brief(data, 40);
+        return name === "settings" ? formatSettings(data) : data;
+      });
+  }
+}
+
+/**
+ * Describe a step in one sentence. All sends of one message type share a clause.
+ * @param {Trace} trace
+ * @param {[number, number]} step Its first seq, and one past its last.
+ */
+export function describeStep(trace, [from, to]) {
+  /** @type {string[]} */
+  const clauses = [];
+  /** @type {Map<string, {clauseIndex: number, receivers: string[]}>} */
+  const sendsByType = new Map();
+
+  for (let seq = from; seq < to && clauses.length < MAX_CLAUSES; seq += 1) {
+    if (trace.kind[seq] === "send") {
+      const type = trace.name(seq);
+      if (!sendsByType.has(type)) {
+        sendsByType.set(type, { clauseIndex: clauses.length, receivers: [] });
+      }
+      const { clauseIndex, receivers } = sendsByType.get(type);
+      receivers.push(trace.peer[seq]);
+      const receiversText = receivers.length > MAX_RECEIVERS
+        ? `${receivers.length} nodes`
+        : receivers.join(", ");
+      clauses[clauseIndex] = `sends ${type} to ${receiversText}`;
+    } else if (deservesClause(trace, seq, from)) {
+      clauses.push(describeEvent(trace, seq));
+    }
+  }
+  return clauses.filter(Boolean).join("; ");
+}
+
+/**
+ * Return whether the description of a step mentions an event.
+ * @param {Trace} trace
+ * @param {number} seq
+ * @param {number} stepStart
+ */
+function deservesClause(trace, seq, stepStart) {
+  switch (trace.kind[seq]) {
+    case "set":
+    case "cancel":
+    case "duplicate":
+      return false;
+    case "crash": // After an exception, the clause "n1 fails" has said it already.
+      return trace.kind[seq - 1] !== "error";
+    case "drop": // A loss is mentioned only if an earlier step sent the message.
+      return trace.match[seq] < stepStart;
+    default:
+      return true;
+  }
+}
+
+/**
+ * Fill in a caption's template. "{}" takes the next value. "(s)" becomes "s" unless the value
+ * before it is 1. A list becomes "n1, n2 and n3".
+ * @param {Phrase} phrase
+ */
+export function formatPhrase([template = "", ...values]) {
+  let nextIndex = 0;
+  /** @type {unknown} */
+  let lastValue = null;
+  const sentence = template.replace(/\{\}|\(s\)/g, (placeholder) => {
+    if (placeholder === "(s)") return lastValue === 1 ? "" : "s";
+    lastValue = values[nextIndex];
+    nextIndex += 1;
+    return Array.isArray(lastValue) ? joinNames(lastValue.map(String)) : String(lastValue);
+  });
+  return rewordTwins(sentence);
+}
+
+/**
+ * Make the possessive of a twin's id readable: that of n1' becomes "n1's twin's".
+ * @param {string} text
+ */
+function rewordTwins(text) {
+  return text.replaceAll(/(?<=\w)''s\b/g, "'s twin's");
+}
+
+/**
+ * Join names as in "n1, n2 and n3". A long list ends in "and 4 others".
+ * @param {string[]} names
+ */
+function joinNames(names) {
+  const otherCount = names.length - MAX_NAMES_IN_PHRASE;
+  const items = otherCount > 1
+    ? [...names.slice(0, MAX_NAMES_IN_PHRASE), `${otherCount} others`]
+    : names;
+  const allButLast = items.slice(0, -1).join(", ");
+  return [allButLast, items.at(-1)].filter(Boolean).join(" and ");
+}

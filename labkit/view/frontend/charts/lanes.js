@@ -1,0 +1,324 @@
+/* An SVG diagram with a lane for each node or client, time to the right, and the cursor across it.
+   A view supplies the bars and signs in the lanes.
+
+   The diagram shows a window of time that follows the cursor. The content is painted for a longer
+   period than that, so that most frames only have to move it. */
+import {
+  AXIS_HEIGHT,
+  fitToGutter,
+  gutterWidth,
+  REPAINT_INTERVAL_MILLISECONDS,
+  RIGHT_MARGIN,
+  TICK_SPACING,
+  ticks,
+  zoomButtons,
+} from "./axis.js";
+import { html, setAttribute, setChildren, setText, svg } from "../base/dom.js";
+import { clamp } from "../base/numbers.js";
+
+/** @import { Trace } from "../data/trace.js" */
+/** @import { Child, Scene } from "../types.d.ts" */
+
+/* Sizes in pixels. */
+const TOP_MARGIN = 6;
+const NAME_HEIGHT = 12;
+
+/** The content extends beyond the window's right edge by this fraction of the window. */
+const CONTENT_RESERVE_FRACTION = 0.4;
+const MIN_WINDOW_SECONDS = 0.002;
+/** The window may extend this fraction beyond either end of the run, so that no bar is cut off. */
+const RUN_MARGIN_FRACTION = 0.02;
+
+/* Positions of the cursor, as fractions of the window. During playback the window scrolls to keep
+   the cursor at `SCROLL_AT_FRACTION`. If the cursor leaves to the left, or jumps far to the right,
+   the window jumps too. */
+const SCROLL_AT_FRACTION = 0.9;
+const JUMP_LEFT_BELOW_FRACTION = 0.02;
+const FRACTION_AFTER_JUMP_LEFT = 0.3;
+const JUMP_RIGHT_ABOVE_FRACTION = 1.3;
+const FRACTION_AFTER_JUMP_RIGHT = 0.5;
+
+/**
+ * The period that a view is asked to paint, and its coordinates.
+ * @typedef {object} Area
+ * @property {number} from
+ * @property {number} to
+ * @property {(time: number) => number} x
+ * @property {(row: number) => number} y The middle of a lane.
+ * @property {number} rowHeight
+ */
+
+/**
+ * @typedef {object} LanesOptions
+ * @property {string} label The diagram's name for screen readers.
+ * @property {() => string[]} rows Returns the name of each lane.
+ * @property {(rowCount: number) => number} rowHeight Returns the height of a lane in pixels.
+ * @property {(width: number) => number} idealSeconds Returns the period to show in so many pixels.
+ * @property {(area: Area) => Child} paint Returns the SVG elements for a period.
+ * @property {() => string} contentKey Identifies what `paint` depends on, apart from the trace.
+ * @property {(time: number) => void} seek
+ * @property {() => void} refresh
+ * @property {(name: string) => void} onrow Called when the name of a lane is clicked.
+ */
+
+export class Lanes {
+  /* The layout, in pixels. */
+  _width = 0;
+  _height = 0;
+  _gutter = 0;
+  _rowHeight = 0;
+  _layoutKey = "";
+
+  /* The visible window. */
+  _windowStart = 0;
+  _windowSeconds = 0;
+  /** Whether the window's length was set by zooming or by `showPeriod`. */
+  _hasFixedLength = false;
+  _cursorTime = 0;
+
+  /* What the content was painted from. */
+  _contentStart = 0;
+  _contentKey = "";
+  _traceKey = "";
+  /** When the content was last painted, from `performance.now()`. */
+  _lastPaintTime = 0;
+
+  _content = svg("g");
+  _futureVeil = svg("rect", { class: "lk-lane-veil", y: 0 });
+  /** Hides the content that has scrolled into the gutter. */
+  _gutterCover = svg("rect", { class: "lk-lane-edge", x: 0, y: 0 });
+  _names = svg("g", { class: "lk-lane-names" });
+  _ticks = svg("g", { class: "lk-lane-ticks" });
+  _cursor = svg("line", { class: "lk-lane-cursor", y1: 0 });
+
+  /**
+   * @param {Trace} trace
+   * @param {LanesOptions} options
+   */
+  constructor(trace, options) {
+    this._trace = trace;
+    this._options = options;
+    this._picture = svg(
+      "svg",
+      { role: "img", "aria-label": options.label },
+      this._content,
+      this._futureVeil,
+      this._gutterCover,
+      this._names,
+      this._ticks,
+      this._cursor,
+    );
+    const zoomControls = html(
+      "div",
+      { class: "lk-zoom" },
+      zoomButtons((factor) => this._zoom(factor)),
+    );
+    this.element = html("div", { class: "lk-lanes" }, this._picture, zoomControls);
+    this._listenToPointer();
+  }
+
+  /** @param {number} width */
+  resize(width) {
+    this._width = this.element.clientWidth || width;
+    this._layoutKey = "";
+  }
+
+  /**
+   * Set the window to a period, with a margin on both sides.
+   * @param {number} from
+   * @param {number} to
+   */
+  showPeriod(from, to) {
+    this._windowSeconds = Math.max((to - from) * 1.25, MIN_WINDOW_SECONDS);
+    this._windowStart = from - this._windowSeconds * 0.1;
+    this._hasFixedLength = true;
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {{followCursor?: boolean}} [options]
+   */
+  draw(scene, { followCursor = true } = {}) {
+    if (!this._width) return;
+    this._cursorTime = scene.time;
+    this._updateLayout();
+    if (followCursor || !this._windowSeconds) this._updateWindow();
+    this._updateContent();
+    setAttribute(this._content, "transform", `translate(${this._x(this._contentStart)} 0)`);
+    this._drawCursor();
+    this._drawTicks();
+  }
+
+  get _pixelsPerSecond() {
+    return (this._width - this._gutter - RIGHT_MARGIN) / this._windowSeconds;
+  }
+
+  /** @param {number} time */
+  _x(time) {
+    return this._gutter + (time - this._windowStart) * this._pixelsPerSecond;
+  }
+
+  /** @param {number} row */
+  _y(row) {
+    return TOP_MARGIN + this._rowHeight * (row + 0.5);
+  }
+
+  /**
+   * Scale the window's length by a factor, keeping the cursor in its place.
+   * @param {number} factor
+   */
+  _zoom(factor) {
+    const maxSeconds = Math.max(this._trace.now * 1.05, 0.1);
+    const seconds = clamp(this._windowSeconds * factor, MIN_WINDOW_SECONDS, maxSeconds);
+    const cursorFraction = (this._cursorTime - this._windowStart) / this._windowSeconds;
+    this._windowStart = Math.max(0, this._cursorTime - cursorFraction * seconds);
+    this._windowSeconds = seconds;
+    this._hasFixedLength = true;
+    this._options.refresh();
+  }
+
+  /** Choose the window's length, and move the window so that it contains the cursor. */
+  _updateWindow() {
+    const { now } = this._trace;
+    if (!this._hasFixedLength) {
+      const idealSeconds = this._options.idealSeconds(this._width - this._gutter);
+      this._windowSeconds = Math.min(idealSeconds, Math.max(now * (1 + RUN_MARGIN_FRACTION), 0.05));
+    }
+
+    const time = this._cursorTime;
+    const seconds = this._windowSeconds;
+    let start = this._windowStart;
+    if (time < start + seconds * JUMP_LEFT_BELOW_FRACTION) {
+      start = time - seconds * FRACTION_AFTER_JUMP_LEFT;
+    } else if (time > start + seconds * JUMP_RIGHT_ABOVE_FRACTION) {
+      start = time - seconds * FRACTION_AFTER_JUMP_RIGHT;
+    } else if (time > start + seconds * SCROLL_AT_FRACTION) {
+      start = time - seconds * SCROLL_AT_FRACTION;
+    }
+    const latestStart = now - seconds * SCROLL_AT_FRACTION;
+    this._windowStart = Math.max(-RUN_MARGIN_FRACTION * seconds, Math.min(start, latestStart));
+  }
+
+  /** Size the picture and name its lanes, if the lanes or the width have changed. */
+  _updateLayout() {
+    const rows = this._options.rows();
+    const key = `${rows} ${this._width}`;
+    if (key === this._layoutKey) return;
+    this._layoutKey = key;
+    this._contentKey = "";
+
+    this._rowHeight = this._options.rowHeight(rows.length);
+    this._gutter = gutterWidth(rows);
+    const bottom = TOP_MARGIN + rows.length * this._rowHeight;
+    this._height = bottom + AXIS_HEIGHT;
+    setAttribute(this._picture, "viewBox", `0 0 ${this._width} ${this._height}`);
+    setAttribute(this._picture, "height", this._height);
+    setAttribute(this._futureVeil, "height", bottom);
+    setAttribute(this._gutterCover, "height", bottom);
+    setAttribute(this._gutterCover, "width", this._gutter - 4);
+    setAttribute(this._cursor, "y2", bottom + 2);
+
+    const rowsPerName = Math.ceil(NAME_HEIGHT / this._rowHeight);
+    const labels = [];
+    for (let row = 0; row < rows.length; row += rowsPerName) {
+      const name = rows[row];
+      const onclick = () => this._options.onrow(name);
+      labels.push(svg(
+        "text",
+        { x: 8, y: this._y(row), dy: "0.35em", onclick },
+        fitToGutter(name, this._gutter),
+        svg("title", {}, name),
+      ));
+    }
+    setChildren(this._names, labels);
+  }
+
+  /** Paint the content again if it has changed, or no longer covers the window. */
+  _updateContent() {
+    const contentSeconds = this._windowSeconds * (1 + CONTENT_RESERVE_FRACTION);
+    const coversWindow = this._windowStart >= this._contentStart &&
+      this._windowStart + this._windowSeconds <= this._contentStart + contentSeconds;
+    const contentKey = `${this._windowSeconds} ${this._options.contentKey()}`;
+    const traceKey = `${this._trace.length} ${this._trace.now}`;
+    const isThrottled = performance.now() - this._lastPaintTime < REPAINT_INTERVAL_MILLISECONDS;
+    const needsNewEvents = traceKey !== this._traceKey && !isThrottled;
+    if (contentKey === this._contentKey && coversWindow && !needsNewEvents) return;
+
+    const from = this._windowStart;
+    this._contentStart = from;
+    this._contentKey = contentKey;
+    this._traceKey = traceKey;
+    this._lastPaintTime = performance.now();
+
+    const pixelsPerSecond = this._pixelsPerSecond;
+    const laneLines = this._options.rows().map((_, row) => {
+      const y = this._y(row);
+      const x2 = contentSeconds * pixelsPerSecond;
+      return svg("line", { class: "lk-lane", x1: 0, x2, y1: y, y2: y });
+    });
+    const shapes = this._options.paint({
+      from,
+      to: from + contentSeconds,
+      x: (time) => (time - from) * pixelsPerSecond,
+      y: (row) => this._y(row),
+      rowHeight: this._rowHeight,
+    });
+    setChildren(this._content, laneLines, shapes);
+  }
+
+  _drawCursor() {
+    const x = Math.max(this._gutter, this._x(this._cursorTime));
+    this._cursor.style.display = x > this._width ? "none" : "";
+    setAttribute(this._cursor, "x1", x);
+    setAttribute(this._cursor, "x2", x);
+    setAttribute(this._futureVeil, "x", x);
+    setAttribute(this._futureVeil, "width", Math.max(0, this._width - x));
+  }
+
+  /** Label the time axis. This runs in every frame, so it reuses the elements. */
+  _drawTicks() {
+    const windowEnd = this._windowStart + this._windowSeconds;
+    const maxTicks = (this._width - this._gutter) / TICK_SPACING;
+    const labels = this._ticks.children;
+    let labelCount = 0;
+    for (const { time, text } of ticks(this._windowStart, windowEnd, maxTicks)) {
+      const x = this._x(time);
+      const fits = x >= this._gutter - 8 && x <= this._width - 26;
+      if (!fits) continue;
+      if (labelCount === labels.length) this._ticks.append(svg("text"));
+      setAttribute(labels[labelCount], "x", x);
+      setAttribute(labels[labelCount], "y", this._height - 6);
+      setText(labels[labelCount], text);
+      labelCount += 1;
+    }
+    while (labels.length > labelCount) this._ticks.lastChild.remove();
+  }
+
+  /** A click or a drag moves the cursor, unless it begins on something that is clickable itself. */
+  _listenToPointer() {
+    const picture = this._picture;
+    let isDragging = false;
+    picture.addEventListener("pointerdown", (event) => {
+      const target = /** @type {Element} */ (event.target);
+      if (event.button !== 0 || target.closest(".lk-goes, .lk-lane-names")) return;
+      isDragging = true;
+      picture.setPointerCapture(event.pointerId);
+      this._seekToPointer(event);
+    });
+    picture.addEventListener("pointermove", (event) => {
+      if (isDragging) this._seekToPointer(event);
+    });
+    for (const type of ["pointerup", "pointercancel"]) {
+      picture.addEventListener(type, () => {
+        isDragging = false;
+      });
+    }
+  }
+
+  /** @param {PointerEvent} event */
+  _seekToPointer(event) {
+    const pointerX = event.clientX - this._picture.getBoundingClientRect().left;
+    const x = clamp(pointerX, this._gutter, this._width - RIGHT_MARGIN);
+    this._options.seek(this._windowStart + (x - this._gutter) / this._pixelsPerSecond);
+  }
+}

@@ -1,0 +1,117 @@
+/*
+ * Runs in the notebook's page while a kernel can take over replays. It tells those replays to show
+ * their button, and puts the live view in a replay's place. Its Python side is
+ * labkit/debugger/bridge.py, an anywidget that is never displayed.
+ */
+
+/** @import { BridgeModel, BridgeReply } from "../types.d.ts" */
+
+/** The statuses of a JupyterLab kernel after which it has lost its replays. */
+const LOST_STATUSES = ["restarting", "autorestarting", "terminating", "dead"];
+
+/**
+ * Send a message to the player in a replay's iframe (see offer.js).
+ * @param {Element} replay
+ * @param {{isAvailable: boolean, error?: string}} message
+ */
+function tell(replay, message) {
+  replay.querySelector("iframe")?.contentWindow?.postMessage({ labkit: "kernel", ...message }, "*");
+}
+
+class Bridge {
+  /** @type {Map<string, HTMLElement>} The replays that wait for the kernel, by request. */
+  _waiting = new Map();
+  /** @type {Set<HTMLElement>} The elements of the live views. */
+  _liveViews = new Set();
+  /** @type {string[]} The keys of the replays that the kernel has. */
+  _keys = [];
+
+  /** @param {BridgeModel} model */
+  constructor(model) {
+    this.model = model;
+    model.on("change:offered", () => this._offer(model.get("offered")));
+    model.on("msg:custom", (reply) => this._showLiveView(reply));
+    globalThis.addEventListener("message", this._receive);
+    model.widget_manager.kernel?.statusChanged?.connect(this._checkKernel);
+    this._offer(model.get("offered"));
+  }
+
+  /** Remove the buttons, and put the recordings back in the place of their live views. */
+  close() {
+    globalThis.removeEventListener("message", this._receive);
+    this.model.widget_manager.kernel?.statusChanged?.disconnect(this._checkKernel);
+    this._offer([]);
+    for (const element of this._liveViews) element.remove();
+  }
+
+  /** @type {(kernel: unknown, status: string) => void} */
+  _checkKernel = (_kernel, status) => {
+    if (LOST_STATUSES.includes(status)) this.close();
+  };
+
+  /** @param {string[]} keys */
+  _offer(keys) {
+    const previousReplays = this._replays();
+    this._keys = keys;
+    const replays = this._replays();
+    for (const replay of new Set([...previousReplays, ...replays])) {
+      tell(replay, { isAvailable: replays.includes(replay) });
+    }
+  }
+
+  /** Return the replays on the page that this kernel has. Other notebooks have other bridges. */
+  _replays() {
+    /** @type {NodeListOf<HTMLElement>} */
+    const replays = document.querySelectorAll(".labkit-replay[data-offer]");
+    return [...replays].filter((replay) => this._keys.includes(replay.dataset.offer));
+  }
+
+  /** @type {(event: MessageEvent) => void} */
+  _receive = (event) => {
+    const { data, source } = event;
+    if (data?.labkit !== "replay" && data?.labkit !== "take-over") return;
+    const replay = this._replays().find((candidate) =>
+      candidate.querySelector("iframe")?.contentWindow === source
+    );
+    if (!replay) return;
+    if (data.labkit === "replay") {
+      tell(replay, { isAvailable: true }); // It has just loaded.
+      return;
+    }
+
+    event.stopImmediatePropagation(); // Two kernels may have the same replay.
+    const request = String(Math.random()); // Another page may be connected to this kernel too.
+    this._waiting.set(request, replay);
+    this.model.send({ request, key: replay.dataset.offer, count: data.count, time: data.time });
+  };
+
+  /** @param {BridgeReply} reply */
+  async _showLiveView({ request, model, error }) {
+    const replay = this._waiting.get(request);
+    if (!this._waiting.delete(request)) return;
+    try {
+      if (error) throw new Error(error);
+      const manager = this.model.widget_manager;
+      const view = await manager.create_view(await manager.get_model(model));
+      // The replay's style sheet hides the recording for as long as the live view is there.
+      replay.append(view.el);
+      // The live view is laid out in the next frame.
+      requestAnimationFrame(() => view.el.scrollIntoView({ block: "nearest" }));
+      this._liveViews.add(view.el);
+      tell(replay, { isAvailable: true });
+    } catch (failure) {
+      tell(replay, { isAvailable: true, error: /** @type {Error} */ (failure).message });
+    }
+  }
+}
+
+export default {
+  /**
+   * @param {{model: BridgeModel}} widget
+   * @returns {() => void} A function that ends the bridge.
+   */
+  initialize({ model }) {
+    const bridge = new Bridge(model);
+    return () => bridge.close();
+  },
+};

@@ -1,0 +1,100 @@
+/*
+ * Runs in the page that embeds a replay. It gives the replay's iframe the height of its content,
+ * and the player that a notebook's replays share. Its Python sides are labkit/view/replay.py and
+ * shared_player.py. Where the page runs no scripts, an estimated height and the poster remain.
+ * It also keeps the reader's preference for the iframes, which may not store anything.
+ */
+import { storedPreference, storePreference } from "../base/preference.js";
+
+/** A replay cannot push the rest of its page further away than this, in pixels. */
+const MAX_HEIGHT = 4000;
+
+/** Every replay brings this script along. This property says that the page has run it. */
+const INSTALLED = "labkitHostsReplays";
+
+/** The key under which the browser keeps the latest player. */
+const STORAGE_KEY = "labkit-player";
+
+/** @param {MessageEvent} event */
+function fitFrame({ data, source }) {
+  if (data?.labkit !== "height" || !(data.pixels > 0)) return;
+  for (const iframe of document.querySelectorAll("iframe")) {
+    if (iframe.contentWindow !== source) continue;
+    // The last digit must be 0, because the style sheet uses it for the theme (see replay.js).
+    const pixels = Math.ceil(Math.min(data.pixels, MAX_HEIGHT) / 10) * 10;
+    /** @type {HTMLElement | null} */
+    const holder = iframe.closest(".labkit-hold");
+    holder?.style.setProperty("--measured", `${pixels}px`);
+    holder?.scrollTo(0, 0); // The reader may have scrolled the poster before the player arrived.
+  }
+}
+
+/** @param {MessageEvent} event */
+function revealCode({ data, source }) {
+  if (data?.labkit !== "reveal-code") return;
+  for (const iframe of document.querySelectorAll("iframe")) {
+    if (iframe.contentWindow === source) iframe.scrollIntoView({ block: "nearest" });
+  }
+}
+
+/** @param {MessageEvent} event */
+function keepPreference({ data, source }) {
+  // If this page may not store anything either, it would otherwise ask itself for ever.
+  if (source === globalThis.self) return;
+  if (data?.labkit === "store-preference") storePreference(data.advancesByClick === true);
+  if (data?.labkit !== "recall-preference") return;
+  const advancesByClick = storedPreference();
+  if (advancesByClick === null) return;
+  source?.postMessage({ labkit: "preference", advancesByClick }, { targetOrigin: "*" });
+}
+
+/**
+ * Return the packed player of a version, or undefined if it is neither on the page nor stored. The
+ * stored one helps if a host has not yet drawn the output that holds it, or that output is gone.
+ * @param {string} version
+ */
+function findPlayer(version) {
+  const player = document.querySelector(`.labkit-shared-player.${version}`)?.getAttribute("title");
+  try {
+    const stored = JSON.parse(localStorage.getItem(STORAGE_KEY) ?? "{}");
+    if (stored[version]) return player ?? stored[version];
+    if (player) localStorage.setItem(STORAGE_KEY, JSON.stringify({ [version]: player }));
+  } catch {
+    // Storage is forbidden or full, so only the page has the player.
+  }
+  return player;
+}
+
+/** Send the player to the iframes that have asked for it (see loader.js), if it is there yet. */
+function sendPlayers() {
+  /** @type {NodeListOf<HTMLIFrameElement>} */
+  const iframes = document.querySelectorAll("iframe[data-player][data-waiting]");
+  for (const iframe of iframes) {
+    const player = findPlayer(iframe.dataset.player);
+    if (!player) continue;
+    iframe.removeAttribute("data-waiting");
+    iframe.contentWindow?.postMessage({ labkit: "player", player }, "*");
+  }
+}
+
+/** @param {MessageEvent} event */
+function noteRequest({ data, source }) {
+  if (data?.labkit !== "needs-player") return;
+  for (const iframe of document.querySelectorAll("iframe")) {
+    if (iframe.contentWindow === source) iframe.setAttribute("data-waiting", "");
+  }
+  sendPlayers();
+}
+
+if (!Reflect.has(globalThis, INSTALLED)) {
+  Reflect.set(globalThis, INSTALLED, true);
+  globalThis.addEventListener("message", fitFrame);
+  globalThis.addEventListener("message", revealCode);
+  globalThis.addEventListener("message", keepPreference);
+  globalThis.addEventListener("message", noteRequest);
+  // A replay may have asked before anyone listened.
+  for (const iframe of document.querySelectorAll("iframe[data-player]")) {
+    iframe.setAttribute("data-waiting", "");
+  }
+}
+sendPlayers();

@@ -1,0 +1,155 @@
+/*
+ * The entry point of a recording, which plays without a kernel: in a standalone page, or in the
+ * iframe of a saved notebook output. Its Python side is labkit/view/replay.py.
+ */
+import { html } from "../base/dom.js";
+import { offerTakeOver } from "../player/offer.js";
+import { watchSize } from "../base/page.js";
+import { Trace } from "../data/trace.js";
+import { RunTree } from "../player/tree.js";
+import { unpack } from "../base/unpack.js";
+import { VIEWS } from "../player/views.js";
+
+/** @import { Recording, RunEntry, TraceHeader } from "../types.d.ts" */
+
+/** Matches the end of a link to a moment, such as "#t=1.25". */
+const TIME_IN_HASH = /^#t=(\d+(\.\d+)?(e-?\d+)?)$/;
+
+/**
+ * Return the host page's colour scheme, or "" for the system's. A sandboxed iframe cannot see its
+ * host, so the host's style sheet encodes the scheme in the last digit of the iframe's height: 0 is
+ * light and 4 is dark. The digit may be off by one, because the browser rounds the height.
+ */
+function hostColorScheme() {
+  const digit = globalThis.innerHeight % 10;
+  if ([9, 0, 1].includes(digit)) return "light";
+  if ([3, 4, 5].includes(digit)) return "dark";
+  return "";
+}
+
+/**
+ * Make the player cover its iframe, and follow the host's theme.
+ * @param {HTMLElement} root
+ */
+function followHostTheme(root) {
+  const applyTheme = () => {
+    const scheme = hostColorScheme();
+    if (root.style.colorScheme !== scheme) {
+      root.style.colorScheme = scheme;
+      root.dispatchEvent(new Event("themechange"));
+    }
+    // The host has a still picture behind the iframe, which must be covered completely.
+    document.body.style.background = getComputedStyle(root).backgroundColor;
+  };
+  window.addEventListener("resize", applyTheme);
+  matchMedia("(prefers-color-scheme: dark)").addEventListener("change", applyTheme);
+  applyTheme();
+}
+
+/**
+ * Tell the host the player's height whenever it changes, so that it can fit the iframe (host.js).
+ * @param {HTMLElement} root
+ */
+function reportHeight(root) {
+  const report = () => {
+    window.parent.postMessage({ labkit: "height", pixels: root.scrollHeight }, "*");
+  };
+  watchSize(root, report);
+  // A menu that opens or closes may overhang the player, without changing its size.
+  for (const type of ["click", "keyup"]) {
+    window.addEventListener(type, () => requestAnimationFrame(report), { capture: true });
+  }
+}
+
+/**
+ * @param {Recording} recording
+ * @returns {RunEntry[]}
+ */
+function runEntries({ runs }) {
+  if (!runs) return [{ run: 0, parent: null, at: 0, count: 0, what: "" }];
+  return runs.map(({ run, parent, at, count, what, now }) => ({
+    run,
+    parent,
+    at,
+    count,
+    what,
+    now,
+  }));
+}
+
+/** The runs of a recording. One is stored in full, and the others as differences. */
+class RecordedTree extends RunTree {
+  /**
+   * @param {HTMLElement} root
+   * @param {Recording} recording
+   */
+  constructor(root, recording) {
+    super(root, runEntries(recording));
+    this.recording = recording;
+    /** The run that is stored in full and shown first. */
+    this.mainRun = recording.shown ?? 0;
+    this.bookmarks = recording.bookmarks ?? [];
+    this._openPlayer(this.mainRun, { speed: recording.speed, views: recording.views });
+  }
+
+  /**
+   * @param {number} run
+   * @override
+   */
+  _createTrace(run) {
+    const { recording } = this;
+    if (run === this.mainRun) {
+      const trace = new Trace(recording);
+      trace.append(recording.events, recording.now);
+      return trace;
+    }
+    const { base, from, events, now, marks, story } = recording.runs[run];
+    /** @type {TraceHeader} */
+    const mainRunOnly = { verdict: null, left_out: null, debugger: null, drawn_values: null };
+    const trace = new Trace({ ...recording, now, marks, story, ...mainRunOnly });
+    trace.append(this.trace(base).columns(from), 0);
+    trace.append(events, now);
+    return trace;
+  }
+
+  /** Move the cursor to the time in the page's URL, or else to where the recording opens. */
+  goToOpeningMoment() {
+    const { at } = this.recording;
+    const linkedTime = TIME_IN_HASH.exec(location.hash)?.[1];
+    const { violation, openingStep } = this.player.debugger?.record ?? {};
+    if (linkedTime) this.player.seek(Number(linkedTime));
+    else if (openingStep && at.seq === violation?.seq) this.player.debugger.select(openingStep);
+    else if (at.seq !== null) this.player.goTo(at.seq);
+    else this.player.seek(at.time);
+  }
+}
+
+async function main() {
+  const packed = document.getElementById("labkit-run").textContent;
+  const recording = /** @type {Recording} */ (await unpack(packed));
+  for (const name of recording.withheld_views ?? []) VIEWS.delete(name);
+  const isInIframe = window.parent !== window;
+
+  const root = html("div", { class: "labkit-view" });
+  document.body.classList.add("labkit-page");
+  document.getElementById("labkit-poster")?.remove();
+  (document.querySelector("main") ?? document.body).append(root);
+  if (isInIframe) {
+    followHostTheme(root);
+    reportHeight(root);
+  }
+
+  const tree = new RecordedTree(root, recording);
+  tree.goToOpeningMoment();
+  if (isInIframe) offerTakeOver(tree.player);
+  window.addEventListener("hashchange", () => tree.goToOpeningMoment());
+  window.addEventListener("message", ({ source, data }) => {
+    const isRequest = source === window.parent && data?.labkit === "show-step";
+    if (isRequest) tree.player.debugger?.jumpToStep(data.step);
+  });
+
+  // If the live view of this run is on the host page, it hides this recording (see widget.js).
+  if (isInIframe) window.parent.postMessage({ labkit: "replay", run: recording.run }, "*");
+}
+
+main();

@@ -1,0 +1,255 @@
+/*
+ * The connection between a player and its run in the kernel. The player sends small requests, and
+ * the kernel answers each with a batch of events.
+ */
+
+/** @import { Action } from "../base/kinds.js" */
+/** @import { Player } from "../player/player.js" */
+/** @import { Session } from "./session.js" */
+/** @import { Trace } from "../data/trace.js" */
+/** @import { EventsMessage, KernelMessage, LiveModel, MoreMessage } from "../types.d.ts" */
+/** @import { Value, Values } from "../types.d.ts" */
+
+/** Limits the unanswered "advance" requests, so that they do not pile up in a busy kernel. */
+const MAX_PENDING_ADVANCES = 2;
+/** The milliseconds without an answer after which the kernel is taken to be busy or gone. */
+const REPLY_TIMEOUT_MILLISECONDS = 6000;
+
+/**
+ * Work out how a batch of events continues a trace.
+ * @param {Trace} trace
+ * @param {EventsMessage} batch
+ * @returns {{now: number | undefined, skip: number} | null} The arguments for `Trace.append`, or
+ *   null if events are missing between the trace and the batch.
+ */
+export function alignBatch(trace, { start, columns, length, now }) {
+  if (start > trace.length) return null;
+  const batchLength = columns.time.length;
+  // The trace must not claim to have reached `now` while it lacks events before then.
+  const isComplete = start + batchLength >= length;
+  return { now: isComplete ? now : undefined, skip: Math.min(trace.length - start, batchLength) };
+}
+
+export class KernelPort {
+  /** @type {Player} Set by `connect`. */
+  player;
+  /** The faults injected into this run, as Python code, and their number. */
+  faultsAsPython = "";
+  faultCount = 0;
+
+  /** The length of the kernel's trace, as far as is known here. */
+  _kernelLength = 0;
+  _pendingAdvances = 0;
+  /** The latest time to which the cluster has been asked to advance. */
+  _requestedTime = 0;
+  /** Whether a request for missing events is unanswered. */
+  _isPulling = false;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  _replyTimer;
+  _isKernelSilent = false;
+  /** @type {{time: number, stay: boolean} | null} Where the cursor goes once the events arrive. */
+  _opening = null;
+
+  /**
+   * @param {LiveModel} model
+   * @param {HTMLElement} root The player's root element.
+   * @param {number} run The number of the run.
+   */
+  constructor(model, root, run) {
+    this.model = model;
+    this.root = root;
+    this.run = run;
+  }
+
+  /**
+   * Start delivering the run's events to a player.
+   * @param {Player} player
+   */
+  connect(player) {
+    this.player = player;
+    this._pendingAdvances = 0;
+    this._requestedTime = 0;
+    const isFirstContact = this.run === 0 && !this._kernelLength;
+    this._isPulling = !isFirstContact;
+    this.model.on("msg:custom", this._receive);
+    this.request({ type: isFirstContact ? "hello" : "pull" });
+  }
+
+  /** Stop listening to the kernel until `connect` is called again. */
+  disconnect() {
+    clearTimeout(this._replyTimer);
+    this.model.off("msg:custom", this._receive);
+  }
+
+  /**
+   * Ask the cluster to run on.
+   * @param {number} time
+   */
+  advance(time) {
+    if (this._pendingAdvances >= MAX_PENDING_ADVANCES || time <= this._requestedTime) return;
+    this._requestedTime = time;
+    this._pendingAdvances += 1;
+    /** @type {Session} */ (this.player.session).advanceComparedRun(time);
+    this.request({ type: "advance", to: time });
+  }
+
+  /**
+   * Inject a fault into the cluster.
+   * @param {Action} action
+   * @param {Value[]} args
+   * @param {Values} options
+   */
+  fault(action, args, options) {
+    this.request({ type: "fault", action, args, options });
+  }
+
+  /** Tell the kernel where the cursor has come to rest, so that it can update the recording. */
+  reportSettled() {
+    this.model.send({ type: "settled", run: this.run, at: this.player.time });
+  }
+
+  /**
+   * Tell the kernel which views are open, so that the recording shows them too.
+   * @param {string[]} names
+   */
+  reportViews(names) {
+    this.model.set("views", names);
+    this.model.save_changes();
+    this.reportSettled();
+  }
+
+  /**
+   * Send a request, with the numbers of events and captions that the kernel need not send again.
+   * @param {object} request
+   */
+  request(request) {
+    const { trace } = this.player;
+    const { captions, read } = trace.film;
+    const alreadyReceived = { have: trace.length, captions: captions.length, read };
+    this.model.send({ run: this.run, ...alreadyReceived, ...request });
+    clearTimeout(this._replyTimer);
+    this._replyTimer = setTimeout(() => this._setKernelSilent(true), REPLY_TIMEOUT_MILLISECONDS);
+  }
+
+  _pullMissingEvents() {
+    if (this._isPulling) return;
+    this._isPulling = true;
+    this.request({ type: "pull" });
+  }
+
+  /**
+   * While the kernel is silent, the page's style sheet shows the recording in this view's place.
+   * @param {boolean} isSilent
+   */
+  _setKernelSilent(isSilent) {
+    if (this.player.disposed) return;
+    const { host } = /** @type {ShadowRoot} */ (this.root.getRootNode());
+    host.classList.toggle("labkit-live", !isSilent);
+    if (isSilent === this._isKernelSilent) return;
+    this._isKernelSilent = isSilent;
+    const warning = "The kernel is busy or disconnected. You can still play the recorded part.";
+    this.player.showAlert(isSilent ? warning : null);
+  }
+
+  /** @type {(message: KernelMessage) => void} */
+  _receive = (message) => {
+    if ((message.run ?? 0) !== this.run) return;
+    if (message.type === "more") this._receiveNotice(message);
+    else if (message.type === "events") this._receiveAnswer(message);
+  };
+
+  /** @param {MoreMessage} message */
+  _receiveNotice({ length, now }) {
+    const { trace } = this.player;
+    this._setKernelSilent(false);
+    this._kernelLength = Math.max(this._kernelLength, length);
+    if (this._kernelLength > trace.length) {
+      this._pullMissingEvents();
+    } else if (now > trace.now) {
+      // Time has passed without any event.
+      this._append(trace.columns(0), { now, skip: 0, wasRequested: false });
+    }
+  }
+
+  /** @param {EventsMessage} message */
+  _receiveAnswer(message) {
+    const { player } = this;
+    const { trace } = player;
+    const { answers } = message;
+
+    clearTimeout(this._replyTimer);
+    this._setKernelSilent(false);
+    if (answers === "advance") this._pendingAdvances = Math.max(0, this._pendingAdvances - 1);
+    if (answers === "pull" || answers === "hello") this._isPulling = false;
+    this._storeMetadata(message);
+
+    const alignment = alignBatch(trace, message);
+    if (alignment) {
+      const wasRequested = answers === "advance" || answers === "fault";
+      this._append(message.columns, { ...alignment, wasRequested });
+    }
+    // The kernel limits the real time of one advance, so it may have stopped short of the request.
+    this._requestedTime = Math.min(this._requestedTime, Math.max(message.now, trace.now));
+
+    if (trace.length < this._kernelLength) {
+      this._pullMissingEvents();
+    } else if (answers === "fault") {
+      player.pendingFaults.dropUnmatched();
+      player.refresh();
+      if (!player.playing) this.reportSettled();
+    }
+    player.keepClusterAhead();
+
+    if (message.error) {
+      player.pendingFaults.clear();
+      player.pause();
+      player.goNow();
+      player.showAlert(message.error);
+    }
+  }
+
+  /**
+   * Store everything in an answer except its events.
+   * @param {EventsMessage} message
+   */
+  _storeMetadata(message) {
+    const { trace } = this.player;
+    const { positions, marks, story } = message;
+    this.faultsAsPython = message.faults ?? this.faultsAsPython;
+    this.faultCount = message.fault_count ?? this.faultCount;
+    this._kernelLength = Math.max(this._kernelLength, message.length);
+    if (message.open_at !== undefined) {
+      this._opening = { time: message.open_at, stay: message.stay ?? false };
+    }
+
+    // The picture is laid out again whenever this array is replaced, so an equal one is ignored.
+    if (positions && String(positions) !== String(trace.positions)) trace.positions = positions;
+    if (message.drawn_values) trace.drawnValues = message.drawn_values;
+    if (marks) trace.marks = marks;
+    if (story) trace.film.update(story);
+  }
+
+  /**
+   * Append events, and move the cursor if the view is opening or follows the end of the run.
+   * @param {EventsMessage["columns"]} columns
+   * @param {object} options
+   * @param {number | undefined} options.now As for `Trace.append`.
+   * @param {number} options.skip As for `Trace.append`.
+   * @param {boolean} options.wasRequested False if other code, such as a cell, ran the cluster.
+   */
+  _append(columns, { now, skip, wasRequested }) {
+    const { player } = this;
+    const wasAtEnd = player.atNow;
+    player.appendEvents(columns, now, skip);
+
+    if (this._opening) {
+      const { time, stay } = this._opening;
+      if (player.trace.now < time) return;
+      this._opening = null;
+      player.seek(time);
+      if (!player.atNow && !stay) player.catchUp();
+    } else if (!wasRequested && wasAtEnd && !player.atNow) {
+      player.catchUp();
+    }
+  }
+}

@@ -1,0 +1,235 @@
+/*
+ * Draws the messages in flight. It uses a canvas, because there may be hundreds, and the browser
+ * would have to lay out that many moving SVG elements again in every frame.
+ */
+import { html } from "../base/dom.js";
+import { outline } from "../base/glyphs.js";
+import { labelColour } from "./labels.js";
+import { lane } from "../base/geometry.js";
+import { canvasScale } from "../base/page.js";
+
+/** @import { Label } from "./labels.js" */
+/** @import { Geometry } from "../base/geometry.js" */
+/** @import { Emphasis, Flight, Glyph, Palette, Point } from "../types.d.ts" */
+
+/** With more messages than this, only those that a caption mentions have trails. */
+const MAX_TRAILS = 100;
+
+// Sizes in pixels.
+const TRAIL_LENGTH = 26;
+/** A click selects a message that is closer than this. */
+const CLICK_DISTANCE = 18;
+
+/** The size and opacity of a message that no caption mentions, relative to a mentioned one. */
+const BACKGROUND_SCALE = 0.55;
+const BACKGROUND_OPACITY = 0.55;
+const TRAIL_OPACITY = 0.4;
+/** The opacity of a lost message's symbol, below its cross. */
+const LOST_OPACITY = 0.45;
+
+const CROSS_PATH = "M-6 -6L6 6M6 -6L-6 6";
+const RING_PATH = "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z";
+
+export class Flights {
+  /** @type {({seq: number} & Point)[]} Where each message was drawn last. */
+  spots = [];
+  /** @type {Map<string, Path2D>} Parsed paths, which are reused from frame to frame. */
+  _paths = new Map();
+  _scale = 1;
+
+  /** @param {() => Palette} palette */
+  constructor(palette) {
+    this.palette = palette;
+    this.canvas = html("canvas", { class: "lk-flights", "aria-hidden": "true" });
+    this.context = this.canvas.getContext("2d");
+    // The browser tests read this to click on a message.
+    Object.assign(this.canvas, { spots: this.spots });
+  }
+
+  /**
+   * @param {number} width
+   * @param {number} height
+   */
+  resize(width, height) {
+    this._scale = canvasScale();
+    this.canvas.width = Math.round(width * this._scale);
+    this.canvas.height = Math.round(height * this._scale);
+  }
+
+  /**
+   * Draw the messages. Those that a caption mentions are large, and the others small and pale.
+   * @param {Flight[]} flights
+   * @param {Geometry} geometry
+   * @param {Emphasis} emphasis
+   * @param {object} sends
+   * @param {Map<number, Label>} sends.inStory The sends that have a tag, or that a caption mentions.
+   * @param {Set<number>} sends.labelled The sends that have a label instead of a symbol.
+   */
+  draw(flights, { centres, radius }, emphasis, { inStory, labelled }) {
+    const { glyphs, reducedMotion, marked, selected, areMessagesTargets } = emphasis;
+    const { context, _scale: scale } = this;
+    const palette = this.palette();
+    const fullSize = symbolSize(radius);
+    const selectedSeq = selected?.type === "message" ? selected.id : null;
+
+    context.resetTransform();
+    context.clearRect(0, 0, this.canvas.width, this.canvas.height);
+    context.lineJoin = "round";
+    context.lineCap = "round";
+    this.spots.length = 0;
+
+    for (const flight of flights) {
+      const { seq } = flight;
+      const from = centres.get(flight.from);
+      const to = centres.get(flight.to);
+      if (!from || !to) continue;
+
+      const { x1, y1, x2, y2, ux, uy } = lane(from, to, radius);
+      const progress = reducedMotion ? restingProgress(flight) : flight.progress;
+      const x = x1 + (x2 - x1) * progress;
+      const y = y1 + (y2 - y1) * progress;
+      this.spots.push({ seq, x, y });
+
+      const glyph = taggedGlyph(glyphs.get(flight.name), inStory.get(seq));
+      const isInStory = inStory.has(seq);
+      const isMarked = marked.flights.has(seq);
+      const isLarge = isInStory || areMessagesTargets;
+      const isProminent = isLarge || isMarked || seq === selectedSeq;
+      const isCrossedOut = flight.lost &&
+        (flight.fading > 0 || flight.progress >= 1 || reducedMotion);
+      const opacity = (1 - flight.fading) * (isProminent ? 1 : BACKGROUND_OPACITY);
+
+      // From here on, the message is at the origin.
+      context.setTransform(scale, 0, 0, scale, x * scale, y * scale);
+      context.strokeStyle = palette[glyph.color];
+      context.fillStyle = palette[glyph.color];
+
+      if (isInStory || flights.length <= MAX_TRAILS) {
+        // With reduced motion the trail reaches back to the sender, to show the direction.
+        const distanceFlown = Math.hypot(x - x1, y - y1);
+        const maxLength = isInStory ? TRAIL_LENGTH : TRAIL_LENGTH / 2;
+        const length = reducedMotion ? distanceFlown : Math.min(maxLength, distanceFlown);
+        context.globalAlpha = TRAIL_OPACITY * opacity;
+        this._strokeTrail(-ux * length, -uy * length, isInStory ? 4 : 1.5);
+      }
+      if (labelled.has(seq) && !isCrossedOut) continue;
+
+      context.globalAlpha = (isCrossedOut ? LOST_OPACITY : 1) * opacity;
+      this._drawSymbol(flight, glyph, isLarge ? fullSize : fullSize * BACKGROUND_SCALE);
+
+      context.globalAlpha = opacity;
+      if (isCrossedOut) this._strokePath(CROSS_PATH, palette.fault, 2.4);
+      if (isMarked) this._strokePath(RING_PATH, palette.fault, 2.4);
+      if (seq === selectedSeq) this._strokePath(RING_PATH, palette.text, 1.8);
+    }
+    context.globalAlpha = 1;
+  }
+
+  /**
+   * Return the send of the message nearest to a point, or null if none is within CLICK_DISTANCE.
+   * @param {Point} point
+   */
+  nearestTo({ x, y }) {
+    let nearestSeq = null;
+    let nearestDistance = CLICK_DISTANCE;
+    for (const spot of this.spots) {
+      const distance = Math.hypot(spot.x - x, spot.y - y);
+      if (distance < nearestDistance) {
+        nearestSeq = spot.seq;
+        nearestDistance = distance;
+      }
+    }
+    return nearestSeq;
+  }
+
+  /**
+   * Draw a line from the origin to (x, y).
+   * @param {number} x
+   * @param {number} y
+   * @param {number} lineWidth
+   */
+  _strokeTrail(x, y, lineWidth) {
+    const { context } = this;
+    context.lineWidth = lineWidth;
+    context.beginPath();
+    context.moveTo(0, 0);
+    context.lineTo(x, y);
+    context.stroke();
+  }
+
+  /**
+   * Draw a message's symbol at the origin. A duplicate gets a dashed outline.
+   * @param {Flight} flight
+   * @param {Glyph} glyph
+   * @param {number} size
+   */
+  _drawSymbol({ duplicate }, { shape, hollow }, size) {
+    const { context } = this;
+    if (!hollow && !duplicate) {
+      // Filling a slightly larger shape looks like a fill and a stroke, and is one operation.
+      context.fill(this._symbolPath(shape, size + 0.8));
+      return;
+    }
+    const path = this._symbolPath(shape, size);
+    if (hollow) context.fillStyle = this.palette().panel;
+    if (duplicate) context.setLineDash([2, 1.5]);
+    context.lineWidth = 2;
+    context.fill(path);
+    context.stroke(path);
+    context.setLineDash([]);
+  }
+
+  /**
+   * @param {string} shape
+   * @param {number} size
+   */
+  _symbolPath(shape, size) {
+    const key = `${shape} ${size}`;
+    if (!this._paths.has(key)) this._paths.set(key, new Path2D(outline(shape, size)));
+    return this._paths.get(key);
+  }
+
+  /**
+   * @param {string} svgPath
+   * @param {string} color
+   * @param {number} lineWidth
+   */
+  _strokePath(svgPath, color, lineWidth) {
+    if (!this._paths.has(svgPath)) this._paths.set(svgPath, new Path2D(svgPath));
+    this.context.strokeStyle = color;
+    this.context.lineWidth = lineWidth;
+    this.context.stroke(this._paths.get(svgPath));
+  }
+}
+
+/**
+ * Return a message's symbol. A tagged message looks as it will in a queue: a diamond if it is a
+ * retry, and otherwise a circle.
+ * @param {Glyph} glyph That of the message's type.
+ * @param {Label | undefined} label
+ * @returns {Glyph}
+ */
+function taggedGlyph(glyph, label) {
+  if (!label?.isTag) return glyph;
+  const colour = labelColour(label) ?? "ink";
+  const color = colour === "red" ? "fault" : colour;
+  return { shape: label.retry ? "diamond" : "circle", color, hollow: false };
+}
+
+/**
+ * Return the radius of a message's symbol, which is smaller among small nodes.
+ * @param {number} nodeRadius
+ */
+function symbolSize(nodeRadius) {
+  if (nodeRadius > 20) return 7;
+  if (nodeRadius > 13) return 5.5;
+  return 4.5;
+}
+
+/**
+ * Return the fixed fraction of its way at which a message is drawn when motion is reduced.
+ * @param {Flight} flight
+ */
+function restingProgress(flight) {
+  return flight.lost ? 0.5 : 0.55;
+}

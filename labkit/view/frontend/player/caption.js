@@ -1,0 +1,296 @@
+/* The caption beside the picture: what happens, why, and buttons for the reader's questions. */
+import { lightConeOf, relation } from "../data/causality.js";
+import { causesOf, eventOfCaption, SAME_INSTANT_SECONDS, timeInFilm } from "../data/causes.js";
+import { button, html, setChildren, setText } from "../base/dom.js";
+import { eventTime, isGap } from "../data/film.js";
+import { describeStep, formatPhrase, formatSeconds } from "../base/words.js";
+
+/** @import { Player } from "./player.js" */
+/** @import { Caption, Cause } from "../types.d.ts" */
+
+/** A headline with more characters than this is set in smaller type. */
+const LONG_HEADLINE_LENGTH = 70;
+const MAX_CONSEQUENCES = 4;
+/** The node that holds the objects of a shared-memory program: MEMORY in labkit.shared_memory. */
+const SHARED_MEMORY_NODE = "memory";
+
+export class CaptionPanel {
+  /** @type {Caption | undefined} */
+  _drawnCaption;
+  /** A cache key for the inputs of the last drawing, other than the caption. */
+  _drawnKey = "";
+  /** @type {Caption | undefined} Cached, because `draw` compares captions by identity. */
+  _markCaption;
+
+  /** @param {Player} player */
+  constructor(player) {
+    this.player = player;
+    /** The small line above the headline. */
+    this.overline = html("div", { class: "lk-when" });
+    this.timeSign = html("span", { class: "lk-time-passes" }, "time passes ▸▸");
+    /** Shrinks while the picture stands still, so that the animation does not seem to be stuck. */
+    this.readingBar = html("div", { class: "lk-reading-time" });
+    this.headline = html("p", { class: "lk-words" });
+    this.explanation = html("p", { class: "lk-why" });
+    this.whyButton = button({
+      text: "Why now?",
+      title: "Highlight the causes of this event",
+      kind: "lk-ask",
+      onclick: () => player.toggleCauses(),
+    });
+    this.whatIfButton = button({
+      text: "…",
+      title: "Drop this message and see what happens",
+      kind: "lk-ask",
+      onclick: () => player.whatIfLost(this._keyMessage()),
+    });
+    /** Lists the causes or the consequences, after a click on one of the two buttons. */
+    this.answerList = html("ol", { class: "lk-causes-list", hidden: true });
+    this.problems = html("p", { class: "lk-problems", role: "alert", hidden: true });
+    this.element = html(
+      "div",
+      { class: "lk-caption" },
+      html("div", { class: "lk-overline" }, this.overline, this.timeSign),
+      this.headline,
+      this.explanation,
+      this.readingBar,
+      html("div", { class: "lk-asks" }, this.whyButton, this.whatIfButton),
+      this.answerList,
+      this.problems,
+    );
+  }
+
+  draw() {
+    const { film, time, trace, isLagging } = this.player;
+    const caption = this._shownCaption();
+    const isViolation = caption?.kind === "violation";
+    const outcome = isViolation || this._shownMark() ? null : film.outcomeAt(time);
+    const keyMessage = isViolation || outcome ? -1 : this._keyMessage();
+    this.element.hidden = this.player.isAtStep && !outcome && !this._isAboutLastStep(caption);
+
+    const isOutdated = !isViolation && !outcome && this._isOutdated(caption);
+    const index = film.indexAt(time);
+    this.timeSign.hidden = !this.player.playing || !isGap(film.captions[index]);
+    this.readingBar.style.scale = `${this.player.unreadFraction.toFixed(3)} 1`;
+
+    const key = [film.version, index, keyMessage, isLagging, isOutdated, Boolean(outcome)].join();
+    if (key === this._drawnKey && caption === this._drawnCaption) return;
+    this._drawnKey = key;
+
+    this.element.classList.toggle("lk-violated", isViolation);
+    this.element.classList.toggle("lk-outcome", Boolean(outcome));
+    this.element.classList.toggle("lk-outdated", isOutdated);
+    if (outcome) {
+      this._drawText(outcome.heading ?? "Outcome", outcome.phrases.map(formatPhrase));
+    } else if (isViolation && trace.layout === "compact") {
+      // This layout is for reports, which have the verdict above the player.
+      this._drawText("", ["Violated here", describeStep(trace, trace.stepAt(this.player.count))]);
+    } else if (isOutdated) {
+      this._drawText(`Earlier, at ${formatSeconds(eventTime(caption))}`, this._sentences(caption));
+    } else {
+      this._drawText(this._chapterName(caption), this._sentences(caption));
+    }
+
+    this.whyButton.hidden = !caption || Boolean(outcome) || eventOfCaption(trace, caption) < 0;
+    this.whatIfButton.hidden = keyMessage < 0;
+    if (keyMessage >= 0) {
+      const sender = trace.node[keyMessage];
+      const label = film.labels.get(trace.id[keyMessage]);
+      const quotedLabel = /^“.*”$/.test(label) ? label : `“${label}”`;
+      const question = formatPhrase(["What if {}'s {} is lost?", sender, quotedLabel]);
+      setText(this.whatIfButton.lastChild, question);
+    }
+    this.problems.hidden = !film.problems.length;
+    setText(this.problems, film.problems.join("\n"));
+
+    if (caption !== this._drawnCaption) {
+      this._drawnCaption = caption;
+      this.player.causes = [];
+      this.listCauses([]);
+    }
+  }
+
+  /** Return the steps that led to the shown caption, latest first. */
+  findCauses() {
+    const { trace } = this.player;
+    const caption = this._shownCaption();
+    const seq = caption ? eventOfCaption(trace, caption) : -1;
+    return seq < 0 ? [] : causesOf(trace, seq);
+  }
+
+  /** @param {Cause[]} causes The latest first. An empty list hides the answer. */
+  listCauses(causes) {
+    if (!causes.length && this.answerList.hidden) return;
+    const items = [...causes].reverse().map(({ seq, words }) => {
+      const link = button({
+        text: words,
+        kind: "lk-plain",
+        title: "Go to this moment",
+        onclick: () => this.player.goTo(seq),
+      });
+      return html("li", {}, link, html("small", {}, formatSeconds(this.player.trace.time[seq])));
+    });
+    this.answerList.hidden = !causes.length;
+    setChildren(this.answerList, items);
+  }
+
+  /**
+   * List the first captions in the causal future of a message.
+   * @param {number} send
+   */
+  listConsequences(send) {
+    const { trace, film } = this.player;
+    const lightCone = lightConeOf(trace, send);
+    const consequences = film.captions.filter((caption) => {
+      if (caption.kind !== "step") return false;
+      const seq = eventOfCaption(trace, caption);
+      return seq > send && relation(trace, lightCone, seq) === "future";
+    });
+
+    const note = "A recording cannot be changed. These later events may depend on this message:";
+    const items = consequences
+      .slice(0, MAX_CONSEQUENCES)
+      .map((caption) => html("li", {}, formatPhrase(caption.words)));
+    this.answerList.hidden = false;
+    setChildren(this.answerList, html("li", { class: "lk-note" }, note), items);
+  }
+
+  /**
+   * Return whether any node has changed since a caption's step, so that its words may be untrue.
+   * @param {Caption | undefined} caption
+   */
+  _isOutdated(caption) {
+    if (!caption) return false;
+    const { trace, scene } = this.player;
+    const { seq } = caption;
+    const end = seq === undefined ? trace.countAt(eventTime(caption)) : trace.stepEnd(seq);
+    return scene.nodes.some(({ record }) =>
+      Object.values(record.changedAt).some((changeSeq) => changeSeq >= end)
+    );
+  }
+
+  /** @param {Caption | undefined} caption */
+  _isAboutLastStep(caption) {
+    const { trace, scene: { mark, step: [start, end] } } = this.player;
+    if (mark?.kind === "violation") return true;
+    const seq = caption && !isGap(caption) ? eventOfCaption(trace, caption) : -1;
+    return start <= seq && seq < end;
+  }
+
+  /** Return the mark at the cursor. During playback, only a violation interrupts the film. */
+  _shownMark() {
+    const { scene, playing, time, trace } = this.player;
+    const mark = scene?.mark;
+    if (!mark || mark.kind === "violation") return mark;
+    return !playing && time === timeInFilm(trace, mark.seq) ? mark : null;
+  }
+
+  /**
+   * Return the mark at the cursor as a caption, or else the latest caption of the film.
+   * @returns {Caption | undefined}
+   */
+  _shownCaption() {
+    const mark = this._shownMark();
+    if (!mark) return this.player.caption;
+
+    const { time } = this.player;
+    const { kind, label, nodes, seq } = mark;
+    if (this._markCaption?.words[1] !== label || this._markCaption.from !== time) {
+      this._markCaption = {
+        ...(kind === "violation" ? { kind } : { kind: "step", seq }),
+        words: ["{}", label],
+        nodes,
+        from: time,
+        to: time,
+        seconds: 0,
+        weight: 3,
+      };
+    }
+    return this._markCaption;
+  }
+
+  /**
+   * Choose the message that the "What if" button offers to drop, among the labelled ones in flight:
+   * the one that triggers the next caption, or else the first to arrive.
+   * @returns {number} The seq of its send, or -1 if there is none.
+   */
+  _keyMessage() {
+    const { trace, film, time, count } = this.player;
+    // Such a run's messages stand for reads and writes, which cannot be lost.
+    if (trace.nodes.includes(SHARED_MEMORY_NODE)) return -1;
+    const sends = [...trace.world(count).flying].filter((seq) => film.labels.has(trace.id[seq]));
+    if (!sends.length) return -1;
+
+    /** @param {number} send */
+    const arrivalTime = (send) => trace.time[trace.match[send]] ?? trace.due[send] ?? Infinity;
+
+    const laterCaptions = film.captions.slice(film.indexAt(time) + 1);
+    const nextCaption = laterCaptions.find((caption) => !isGap(caption));
+    if (nextCaption) {
+      const nextTime = eventTime(nextCaption);
+      const trigger = sends.find((send) =>
+        Math.abs(arrivalTime(send) - nextTime) < SAME_INSTANT_SECONDS
+      );
+      if (trigger !== undefined) return trigger;
+    }
+    return sends.reduce((first, send) => (arrivalTime(send) < arrivalTime(first) ? send : first));
+  }
+
+  /**
+   * @param {string} overline
+   * @param {string[]} sentences The headline, followed by its explanation.
+   */
+  _drawText(overline, [headline, ...explanation]) {
+    setText(this.overline, overline);
+    this.headline.classList.toggle("lk-long", headline.length > LONG_HEADLINE_LENGTH);
+    // No-break spaces keep "x = 7" on one line.
+    setChildren(this.headline, this._withLeadingName(headline.replaceAll(" = ", "\u00a0=\u00a0")));
+    if (this.player.isLagging) {
+      setChildren(this.explanation, "The animation is waiting for the simulation to catch up.");
+    } else {
+      setChildren(this.explanation, this._withLeadingName(explanation.join(" ")));
+    }
+  }
+
+  /**
+   * Set off the id with which a sentence begins, so that its lower case is not taken for a mistake.
+   * @param {string} sentence
+   */
+  _withLeadingName(sentence) {
+    const { nodes, clients } = this.player.trace;
+    const [firstWord] = sentence.split(/'s\b|[\s,:]/, 1);
+    if (![...nodes, ...clients].includes(firstWord)) return [sentence];
+    return [html("span", { class: "lk-id" }, firstWord), sentence.slice(firstWord.length)];
+  }
+
+  /**
+   * Return the headline and its explanation.
+   * @param {Caption | undefined} caption The shown caption. There is none before the first event.
+   */
+  _sentences(caption) {
+    const { film, port, trace } = this.player;
+    if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
+    if (this.player.openingWords) return this.player.openingWords;
+    if (!film.captions.length) {
+      const hint = port ? "Press play to run the cluster." : "This trace is empty.";
+      // A recording that is taken over at its first frame has skipped the run's beginning.
+      return [port && trace.now > 0 ? trace.title : "Nothing has happened yet", hint];
+    }
+    // The title sets the scene if it asks a question, or if the film skips the run's beginning.
+    return [trace.title.endsWith("?") || film.start ? trace.title : "The run begins."];
+  }
+
+  /**
+   * Return the name of a caption's chapter, unless that would only repeat the headline.
+   * @param {Caption | undefined} caption
+   */
+  _chapterName(caption) {
+    if (!caption || caption.kind === "violation" || caption === this._markCaption) return "";
+    const { film } = this.player;
+    const chapter = film.chapters(eventTime(caption)).findLast(({ from }) => from <= caption.from);
+    if (!chapter || isGap(film.captions[chapter.first])) return "";
+    const name = formatPhrase(chapter.name);
+    const sentence = formatPhrase(caption.words);
+    return sentence === name || sentence === `${name}.` ? "" : name;
+  }
+}

@@ -1,0 +1,318 @@
+/* The player's buttons: play, pace, the stepping toolbar, and the faults of the whole network. */
+import { button, html, icon, setAttribute, setChildren } from "../base/dom.js";
+import { KEY_SUMMARY, showKeyHelp } from "./keys.js";
+import { clamp } from "../base/numbers.js";
+import { copyableCode, togglePopover } from "../base/popover.js";
+import { storePreference } from "../base/preference.js";
+import { UnitMenu } from "./stepper.js";
+import { formatGroups, plural } from "../base/words.js";
+
+/** @import { Player } from "./player.js" */
+/** @import { Direction } from "../types.d.ts" */
+
+/** The multiples of the film's own pace that the pace menu offers. */
+const PACE_FACTORS = [0.5, 1, 2, 4];
+/** The constant speeds that the pace menu offers, in virtual seconds per real second. */
+const CONSTANT_SPEEDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
+
+export class Controls {
+  /** What the play button was last drawn to do. */
+  _drawnAction = "";
+  /** Identifies what the row of faults was last drawn for. */
+  _faultRowKey = "";
+
+  /** @param {Player} player */
+  constructor(player) {
+    this.player = player;
+    const isLive = Boolean(player.port);
+
+    this.playButton = button({
+      icon: "play",
+      title: "Play (Space)",
+      kind: "lk-play",
+      onclick: () => player.togglePlay(),
+    });
+    /** @type {HTMLInputElement} */
+    this.clickCheckbox = html("input", {
+      type: "checkbox",
+      onchange: () => this.chooseClicking(this.clickCheckbox.checked),
+    });
+    this.clickSwitch = html(
+      "label",
+      { class: "lk-by-click", title: "Wait at each caption until you press Next (A)" },
+      this.clickCheckbox,
+      "Click to advance",
+    );
+    this.paceMenu = createPaceMenu(player);
+    this.paceMenu.addEventListener("change", () => this._applyPace());
+
+    this.unitMenu = new UnitMenu(player.trace, (unit) => player.stepBy(unit));
+    this.nowButton = button({
+      icon: "live",
+      text: isLive ? "now" : "end",
+      title: isLive ? "Go to now (L)" : "Go to the end (End)",
+      kind: "lk-now",
+      onclick: () => player.goNow(),
+    });
+    this.stepToolbar = html(
+      "div",
+      {
+        class: "lk-controls",
+        role: "toolbar",
+        "aria-label": "Single events",
+        title: KEY_SUMMARY,
+        hidden: true,
+      },
+      button({ icon: "back", title: "Step back (←)", onclick: () => player.step(-1) }),
+      button({ icon: "forward", title: "Step forward (→)", onclick: () => player.step(1) }),
+      html("label", { class: "lk-pair" }, "by", this.unitMenu.element),
+      this.nowButton,
+      button({
+        icon: "bookmark",
+        title: "Bookmarks, and a link to this moment (B)",
+        onclick: () => player.bookmarks.openDialog(),
+      }),
+      button({
+        text: "?",
+        title: "Keys (?)",
+        label: "Keys",
+        onclick: () => showKeyHelp(player),
+      }),
+    );
+    this.stepToggle = button({
+      text: "Single events",
+      kind: "lk-plain",
+      onclick: () => this.setStepping(!this.isStepping),
+    });
+    setAttribute(this.stepToggle, "aria-expanded", false);
+
+    this.faultRow = html("div", {
+      class: "lk-fault-row",
+      role: "toolbar",
+      "aria-label": "Faults",
+      hidden: !isLive,
+    });
+  }
+
+  /** Whether the stepping toolbar is open. */
+  get isStepping() {
+    return !this.stepToolbar.hidden;
+  }
+
+  /** @param {boolean} isStepping */
+  setStepping(isStepping) {
+    this.stepToolbar.hidden = !isStepping;
+    setAttribute(this.stepToggle, "aria-expanded", isStepping);
+    this.player.refresh();
+  }
+
+  /**
+   * Switch between playing on and waiting at each caption, here and in later animations.
+   * @param {boolean} advancesByClick
+   */
+  chooseClicking(advancesByClick) {
+    const { player } = this;
+    storePreference(advancesByClick);
+    player.setAdvancesByClick(advancesByClick);
+    if (advancesByClick && player.isHolding) player.pause();
+  }
+
+  /**
+   * Choose the next faster (1) or slower (-1) option within the pace menu's current group.
+   * @param {Direction} direction
+   */
+  changePace(direction) {
+    const [currentOption] = this.paceMenu.selectedOptions;
+    const options = [...currentOption.parentElement.querySelectorAll("option")];
+    const index = clamp(options.indexOf(currentOption) + direction, 0, options.length - 1);
+    this.paceMenu.value = options[index].value;
+    this._applyPace();
+  }
+
+  /** Move the focus to the fault buttons of the selection, or else to those of the network. */
+  focusFaultButtons() {
+    /** @type {HTMLElement | null} */
+    const inspectorButton = this.player.inspector.element.querySelector(".lk-row button");
+    const target = inspectorButton ?? this.faultRow.querySelector("button");
+    target?.focus({ preventScroll: true });
+  }
+
+  draw() {
+    const { player } = this;
+    this._drawPlayButton();
+    this.clickCheckbox.checked = player.advancesByClick;
+    if (this.isStepping) this.unitMenu.draw(player.unit);
+    setAttribute(this.nowButton, "aria-pressed", player.atNow || player.drivesCluster);
+    if (player.port) this._drawFaultRow();
+  }
+
+  _drawPlayButton() {
+    const action = playAction(this.player);
+    if (action === this._drawnAction) return;
+    this._drawnAction = action;
+    const content = action === "Next" ? "Next" : icon(action === "Pause" ? "pause" : "play");
+    setChildren(this.playButton, content);
+    setAttribute(this.playButton, "title", `${action} (Space)`);
+    setAttribute(this.playButton, "aria-label", action);
+  }
+
+  _applyPace() {
+    const [kind, value] = this.paceMenu.value.split(" ");
+    if (kind === "film") this.player.setPace(null, Number(value));
+    else this.player.setPace(Number(value));
+  }
+
+  _drawFaultRow() {
+    const { player, faultRow } = this;
+    const { groups, links } = player.scene;
+    const { faultCount } = player.port;
+    const isPast = player.inPast();
+    const canHeal = Boolean(groups) || [...links.values()].some((link) => link.cut || link.clog);
+
+    const key = JSON.stringify([
+      isPast,
+      canHeal,
+      faultCount,
+      player.isChoosingPartition,
+      [...player.partitionSide],
+      player.pendingFaults.has("partition"),
+    ]);
+    if (key === this._faultRowKey) return;
+    this._faultRowKey = key;
+
+    const focusedName = faultRow.querySelector(":focus")?.getAttribute("data-name");
+    const forkNotice = "You are in the past: any fault that you inject forks a new run";
+    setChildren(
+      faultRow,
+      player.isChoosingPartition ? this._partitionControls() : this._networkButtons(canHeal),
+      faultCount > 0 && player.offers("advanced") && this._exportButton(),
+      isPast && html("small", { class: "lk-forks" }, forkNotice),
+    );
+    if (focusedName) {
+      /** @type {HTMLElement | null} */
+      const replacement = faultRow.querySelector(`[data-name="${focusedName}"]`);
+      (replacement ?? faultRow.querySelector("button"))?.focus();
+    }
+  }
+
+  /** @param {boolean} canHeal */
+  _networkButtons(canHeal) {
+    const { player } = this;
+    const partitionButton = namedButton("split", {
+      icon: "split",
+      text: "Partition",
+      title: "Partition the network: select the nodes on one side, or draw a line between them",
+      onclick: () => player.startChoosingPartition(),
+    });
+    const allLinksButton = namedButton("links", {
+      text: "All links",
+      title: "Set loss, delay and other faults for all links",
+      onclick: () => player.select({ type: "link", id: "*>*" }),
+    });
+    const healButton = namedButton("heal", {
+      icon: "heal",
+      text: "Heal",
+      title: "Heal the partition",
+      onclick: () => player.fault("heal", []),
+    });
+    return [
+      player.offers("partition") && partitionButton,
+      player.offers("advanced") && allLinksButton,
+      canHeal && (player.offers("partition") || player.offers("link")) && healButton,
+    ];
+  }
+
+  /** Return the row's content while the reader picks the nodes of one side. */
+  _partitionControls() {
+    const { player } = this;
+    const sides = this._chosenSides();
+    const [pickedIds, otherIds] = sides;
+    const hintText = pickedIds.length ? formatGroups(sides) : "Click the nodes on one side";
+    const hint = html("span", { class: "lk-hint" }, hintText);
+    const applyButton = namedButton("apply", {
+      text: "Split",
+      kind: "lk-primary",
+      title: "Apply this partition",
+      onclick: () => this._applyPartition(),
+    });
+    const cancelButton = namedButton("cancel", {
+      text: "Cancel",
+      title: "Cancel the partition (Esc)",
+      onclick: () => player.stopChoosingPartition(),
+    });
+    return pickedIds.length && otherIds.length
+      ? [hint, applyButton, cancelButton]
+      : [hint, cancelButton];
+  }
+
+  _chosenSides() {
+    const { partitionSide, trace } = this.player;
+    return [[...partitionSide], trace.nodes.filter((id) => !partitionSide.has(id))];
+  }
+
+  _applyPartition() {
+    const sides = this._chosenSides();
+    if (sides.every((side) => side.length)) this.player.fault("partition", sides);
+  }
+
+  /** Return the button that shows the injected faults as code, to paste into a cell or a test. */
+  _exportButton() {
+    const { root, port } = this.player;
+    const usage = "To reproduce this run, pass them to a cluster with the same code and seed: " +
+      "Cluster(…, faults=faults)";
+    return namedButton("copy", {
+      icon: "copy",
+      text: `${plural(port.faultCount, "fault")} as Python`,
+      title: "The faults injected into this run, as Python code",
+      onclick: () => {
+        const content = [html("p", {}, usage), copyableCode(`faults = ${port.faultsAsPython}`)];
+        togglePopover(root, { name: "python", title: "The injected faults, as Python", content });
+      },
+    });
+  }
+}
+
+/**
+ * Return what a click on the play button does.
+ * @param {Player} player
+ */
+function playAction({ playing, advancesByClick, isOver }) {
+  if (playing) return "Pause";
+  return advancesByClick && !isOver ? "Next" : "Play";
+}
+
+/**
+ * Create the menu of paces. An option's value is "film <factor>" or "even <speed>".
+ * @param {Player} player
+ */
+function createPaceMenu({ speed: currentSpeed, paceFactor }) {
+  const filmOptions = PACE_FACTORS.map((factor) =>
+    html("option", { value: `film ${factor}` }, `speed ${factor}×`)
+  );
+
+  const speeds = new Set(CONSTANT_SPEEDS);
+  if (currentSpeed !== null) speeds.add(currentSpeed);
+  const constantOptions = [...speeds]
+    .sort((a, b) => a - b)
+    .map((speed) => html("option", { value: `even ${speed}` }, `constant ${speed}×`));
+
+  const menu = html(
+    "select",
+    { class: "lk-pace", title: "Playback speed", "aria-label": "Pace" },
+    html("optgroup", { label: "With time to read each caption" }, filmOptions),
+    html("optgroup", { label: "Constant speed: virtual seconds per real second" }, constantOptions),
+  );
+  menu.value = currentSpeed === null ? `film ${paceFactor}` : `even ${currentSpeed}`;
+  return menu;
+}
+
+/**
+ * Create a button with a name, by which the focus is restored when its row is drawn again.
+ * @param {string} name
+ * @param {Parameters<typeof button>[0]} options
+ */
+function namedButton(name, options) {
+  const element = button(options);
+  element.dataset.name = name;
+  return element;
+}

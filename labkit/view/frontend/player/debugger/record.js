@@ -1,0 +1,332 @@
+/*
+ * The recorded steps of a failing run, and the questions that the debugger asks about them.
+ * docs/trace.md describes the document. It may come from a student's submission, so nothing in it
+ * is trusted to have the right type.
+ */
+import { clamp, TIME_EPSILON, upperBound } from "../../base/numbers.js";
+
+/** @import { Trace } from "../../data/trace.js" */
+/** @import { Value } from "../../types.d.ts" */
+
+/** "Why now?" names at most this many steps besides the evidence, so that the answer stays short. */
+const MAX_DEPENDENCES = 8;
+
+// The shapes of the document's parts, for `conform`.
+const STEP = {
+  number: 0,
+  kind: "",
+  node: "",
+  time: 0,
+  text: "",
+  count: 0,
+  path: 0,
+  cause: 0,
+  printed: "",
+  reads: [{ name: "", value: "", writer: 0, is_uncertain: false }],
+  changes: [{ name: "", attribute: "", before: "", after: "", previous: 0, is_rot: false }],
+  sent: [{ text: "", receiver: "", received: 0, dropped: "" }],
+  timers: [""],
+  error: "",
+  needs: [0],
+};
+const FACT = { text: "", step: 0, node: "", attribute: "", key: /** @type {Value} */ (null) };
+const SOURCE = { label: "", lines: [""], is_given: false };
+const DOCUMENT = {
+  sources: [SOURCE],
+  paths: [[[0]]],
+  steps: [STEP],
+  total: 0,
+  opening: 0,
+  listed: [{ number: 0, reason: "" }],
+  evidence: [FACT],
+  notices: [""],
+};
+
+/** @typedef {typeof STEP} Step */
+/** @typedef {typeof FACT} Fact A piece of evidence. */
+
+/**
+ * A function that ran. Lines are numbered from 1.
+ * @typedef {{source: typeof SOURCE, first: number, last: number, ran: Set<number>}} Excerpt
+ */
+
+/**
+ * Return a copy of a value that has the types of an example. A missing or mistyped list becomes
+ * empty, and any other missing or mistyped value null. The example null accepts every value.
+ * @template Shape
+ * @param {Value} value
+ * @param {Shape} example
+ * @returns {Shape}
+ */
+function conform(value, example) {
+  if (example === null) return value ?? null;
+  /** @type {Value} */
+  let copy = null;
+  if (Array.isArray(example)) {
+    copy = Array.isArray(value) ? value.map((item) => conform(item, example[0])) : [];
+  } else if (typeof example === "object") {
+    copy = {};
+    for (const name in example) copy[name] = conform(value?.[name], example[name]);
+  } else if (typeof value === typeof example) {
+    copy = value;
+  }
+  return copy;
+}
+
+export class StepRecord {
+  /** @type {Step[]} In order. Their numbers have gaps if the run was too long to keep whole. */
+  steps = [];
+  /** @type {Map<Step, string>} What a search looks through, in lower case. */
+  _searchTexts = new Map();
+
+  /** @param {Trace} trace */
+  constructor(trace) {
+    const { sources, paths, steps, total, opening, listed, evidence, notices } = conform(
+      trace.debugger,
+      DOCUMENT,
+    );
+    this.trace = trace;
+    this.sources = sources;
+    this.paths = paths;
+    this.evidence = evidence.filter(({ text }) => text);
+    this.notices = notices.filter(Boolean);
+
+    // Binary search relies on this order. A fault in the middle of a step ends with that step.
+    for (const step of steps) {
+      const { number = 0, count = 0 } = this.steps.at(-1) ?? {};
+      if (step.number <= number || step.time === null || !Number.isInteger(step.count)) continue;
+      this.steps.push({ ...step, count: clamp(step.count, count, trace.length) });
+    }
+    this.total = Math.max(total, this.steps.at(-1)?.number ?? 0);
+    this.byNumber = new Map(this.steps.map((step) => [step.number, step]));
+
+    /** Why each step of the short list is in it, by number. */
+    this.reasons = new Map(listed.map(({ number, reason }) => [number, reason]));
+    this.keySteps = this.steps.filter((step) =>
+      this.reasons.has(step.number) || this.factsOf(step).length
+    );
+
+    this.violation = trace.marks.find(({ kind }) => kind === "violation");
+    /** The step that violates the rule. No step is to blame for a missed deadline, for example. */
+    this.violatingStep = this.violation && !opening ? this.stepOfEvent(this.violation.seq) : null;
+    /** The step that stands for the violation: that one, or else the most telling evidence. */
+    this.openingStep = this.violatingStep ?? this.byNumber.get(opening);
+  }
+
+  /** @param {Step} step */
+  factsOf(step) {
+    return this.evidence.filter((fact) => fact.step === step.number);
+  }
+
+  /**
+   * Return the step that contains an event, or undefined if that step was not kept.
+   * @param {number} seq
+   */
+  stepOfEvent(seq) {
+    const index = upperBound(this.steps, seq, (step) => step.count);
+    const step = this.steps[index];
+    if (!step) return undefined;
+    const followsGap = step.number > (this.steps[index - 1]?.number ?? 0) + 1;
+    // After a gap, the event may belong to one of the missing steps.
+    return followsGap && this.trace.stepEnd(seq) < step.count ? undefined : step;
+  }
+
+  /**
+   * Return the latest step at a position of the cursor, or undefined if that step was not kept.
+   * @param {{count: number, time: number}} cursor
+   */
+  stepAtCursor({ count, time }) {
+    // A step may leave no event, and then only its time tells that it has happened.
+    const eventTime = this.trace.time[count - 1] + TIME_EPSILON;
+    const silentStep = this.steps.findLast((step) =>
+      step.count === count && step.time > eventTime && step.time <= time
+    );
+    return silentStep ?? (count ? this.stepOfEvent(count - 1) : undefined);
+  }
+
+  /**
+   * Return whether a step's message, values, output or executed lines contain a text.
+   * @param {Step} step
+   * @param {string} query In lower case.
+   */
+  matches(step, query) {
+    if (!this._searchTexts.has(step)) {
+      const texts = [
+        `${step.node} ${step.text}`,
+        step.printed,
+        step.error,
+        step.timers,
+        step.reads.map(({ name, value }) => `${name} = ${value}`),
+        step.changes.map(({ name, before, after }) => [before, `${name} = ${after}`]),
+        step.sent.map(({ text }) => text),
+        this.pathOf(step).map(([source, line]) => this.sources[source].lines[line - 1]),
+      ];
+      this._searchTexts.set(step, texts.flat(2).join("\n").toLowerCase());
+    }
+    return this._searchTexts.get(step).includes(query);
+  }
+
+  /**
+   * Return the lines that ran in a step and whose text is known, as pairs of a source and a number.
+   * @param {Step} step
+   */
+  pathOf(step) {
+    const path = this.paths[step.path] ?? [];
+    return path.filter(([source, line]) => this.sources[source]?.lines[line - 1]);
+  }
+
+  /**
+   * Return the functions that ran in a step: the learner's in order, and then the given ones.
+   * @param {Step} step
+   */
+  excerptsOf(step) {
+    /** @type {Excerpt[]} */
+    const excerpts = [];
+    for (const [sourceIndex, line] of this.pathOf(step)) {
+      const source = this.sources[sourceIndex];
+      let excerpt = excerpts.find((other) =>
+        other.source === source && other.first <= line && line <= other.last
+      );
+      if (!excerpt) {
+        excerpt = { source, ...functionAround(source.lines, line), ran: new Set() };
+        excerpts.push(excerpt);
+      }
+      excerpt.ran.add(line);
+    }
+    return excerpts.sort((a, b) => Number(a.source.is_given) - Number(b.source.is_given));
+  }
+
+  /**
+   * Find the nearest steps on which some steps depend, by a breadth-first search.
+   * @param {Step[]} effects
+   * @returns {Map<number, string>} For each of these and of their dependences, by number, what it
+   *   sets that a later one reads, or else "".
+   */
+  dependencesOf(effects) {
+    const reasons = new Map(effects.map(({ number }) => [number, ""]));
+    const queue = [...effects];
+    for (const step of queue) {
+      for (const [number, reason] of this._directDependences(step)) {
+        const dependence = this.byNumber.get(number);
+        if (!dependence || reasons.has(number)) continue;
+        if (queue.length >= effects.length + MAX_DEPENDENCES) return reasons;
+        // Every chain ends at the nodes' first starts, so these explain little.
+        const isFirstStart = dependence.kind === "boot" && !this._faultBefore(dependence);
+        if (isFirstStart && !effects.includes(step)) continue;
+        reasons.set(number, reason);
+        queue.push(dependence);
+      }
+    }
+    return reasons;
+  }
+
+  /**
+   * @param {Step} step
+   * @returns {[number: number, reason: string][]} The nearest first.
+   */
+  _directDependences(step) {
+    /** @type {[number, string][]} */
+    const dependences = [[step.cause, ""]];
+    if (step.kind === "boot") {
+      // A restart reads nothing from the crash, but the crash is why the memory is empty.
+      const crash = this._faultBefore(step);
+      dependences.push([crash?.number, ""]);
+    }
+    for (const number of step.needs) {
+      const read = step.reads.find(({ writer }) => writer === number);
+      const verb = read?.is_uncertain ? "may read" : "reads";
+      const reason = read ? `Sets ${read.name}, which step ${step.number} ${verb}` : "";
+      dependences.push([number, reason]);
+    }
+    return dependences;
+  }
+
+  /**
+   * Return the last fault of a step's node before that step.
+   * @param {Step} step
+   */
+  _faultBefore({ number, node }) {
+    return this.steps.findLast((step) =>
+      step.number < number && step.node === node && step.kind === "fault"
+    );
+  }
+}
+
+/**
+ * Find the function around a line of Python by its indentation, with its decorators.
+ * @param {string[]} lines
+ * @param {number} number
+ * @returns {{first: number, last: number}} Only the line itself, if it is in no function.
+ */
+function functionAround(lines, number) {
+  /**
+   * Blank lines, comments and the end of a long signature neither begin nor end a block.
+   * @param {number} line
+   */
+  const depthOf = (line) => {
+    const text = lines[line - 1] ?? "";
+    return /^\s*($|[#)])/.test(text) ? Infinity : text.search(/\S/);
+  };
+
+  // Go outwards, block by block, until one is a function.
+  let first = number;
+  let depth = depthOf(number);
+  for (let line = number; !/^\s*(async )?def /.test(lines[first - 1]); line -= 1) {
+    if (line < 1) return { first: number, last: number };
+    if (depthOf(line) < depth) {
+      first = line;
+      depth = depthOf(line);
+    }
+  }
+
+  let last = number;
+  for (let line = number + 1; line <= lines.length && depthOf(line) > depth; line += 1) {
+    if (depthOf(line) < Infinity || /^\s*\)/.test(lines[line - 1])) last = line;
+  }
+  while (/^\s*@/.test(lines[first - 2])) first -= 1;
+  return { first, last };
+}
+
+/**
+ * Find the event that last changed a value of a node.
+ * @param {Trace} trace
+ * @param {{node: string, attribute: string, key?: Value}} value The attribute "disk" is the disk.
+ *   With a key, only that item or element counts, if it ever changed.
+ * @param {number} count Only this many events are searched.
+ * @returns {number} The event's seq, or -1 if there is none.
+ */
+export function lastChange(trace, { node, attribute: fullName, key = null }, count) {
+  // The trace has removed the prefix of the part as which a node is drawn.
+  const part = trace.drawn[node]?.part;
+  const attribute = part ? fullName?.replace(`${part}.`, "") : fullName;
+  let lastSeq = -1;
+  let lastItemSeq = -1;
+  let previousItem;
+  for (let seq = 0; seq < count; seq += 1) {
+    if (trace.node[seq] !== node) continue;
+    const data = trace.data[seq];
+    const isDiskWrite = attribute === "disk" && trace.kind[seq] === "disk";
+    if (isDiskWrite && key !== null && !(key in data)) continue;
+    if (!isDiskWrite && !(trace.kind[seq] === "state" && attribute in data)) continue;
+
+    lastSeq = seq;
+    const item = itemOf(isDiskWrite ? data : data[attribute], key);
+    if (item !== previousItem) lastItemSeq = seq;
+    previousItem = item;
+  }
+  return lastItemSeq >= 0 ? lastItemSeq : lastSeq;
+}
+
+/**
+ * Return as JSON the element that equals a key, or else the item at that key, or else undefined.
+ * @param {Value} collection A set is stored as a list.
+ * @param {Value} key
+ */
+function itemOf(collection, key) {
+  if (key === null) return undefined;
+  const keyText = JSON.stringify(key);
+  const isElement = Array.isArray(collection) &&
+    collection.some((element) => JSON.stringify(element) === keyText);
+  if (isElement) return keyText;
+  return JSON.stringify(collection?.[typeof key === "string" ? key : keyText]);
+}

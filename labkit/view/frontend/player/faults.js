@@ -1,0 +1,385 @@
+/*
+ * The inspector's controls for injecting faults into a node, a link or a message: buttons for the
+ * faults without settings, and small forms for the others.
+ */
+import { button, html } from "../base/dom.js";
+import { BUTTONS, FAULTS, PAUSED_AFTER } from "../base/kinds.js";
+
+/** @import { Action } from "../base/kinds.js" */
+/** @import { Player } from "./player.js" */
+/** @import { Child, SceneNode, Value, Values } from "../types.d.ts" */
+
+/** The menu of a node's links has at most this many entries. */
+const MAX_LINK_OPTIONS = 200;
+
+/**
+ * One input of a form: a menu if it has `choices`, and otherwise a number.
+ * @typedef {object} Field
+ * @property {string} name The fault's keyword argument in Python.
+ * @property {string} label
+ * @property {string} [tooltip]
+ * @property {string[]} [choices] "yes" and "no" stand for true and false.
+ * @property {number} [value] The default.
+ * @property {number} [min]
+ * @property {number} [max]
+ */
+
+/**
+ * @typedef {object} Form
+ * @property {Action} action The name of the fault.
+ * @property {Action | "advanced"} control The control that offers it. See `Player.offers`.
+ * @property {string} title
+ * @property {string} submitText
+ * @property {string} [hint]
+ * @property {Field[]} fields
+ */
+
+const PROBABILITY_RANGE = { min: 0, max: 1 };
+
+/** @type {Form[]} */
+const NODE_FORMS = [
+  {
+    action: "slow",
+    control: "slow",
+    title: "Slow",
+    submitText: "Make slow",
+    fields: [{
+      name: "seconds",
+      label: "seconds per event",
+      value: 0.05,
+      min: 0,
+      tooltip: "0: normal speed",
+    }],
+  },
+  {
+    action: "clock",
+    control: "clock",
+    title: "Clock",
+    submitText: "Change the clock",
+    hint: "relative to its current time",
+    fields: [
+      { name: "jump", label: "jump by seconds" },
+      { name: "drift", label: "drift (0.01: gains 1%)", min: -0.9 },
+    ],
+  },
+  {
+    action: "clock",
+    control: "advanced",
+    title: "Clock, set",
+    submitText: "Set the clock",
+    fields: [
+      { name: "offset", label: "offset in seconds", value: 0 },
+      { name: "rate", label: "rate (1: accurate)", value: 1, min: 0.01 },
+    ],
+  },
+  {
+    action: "disk",
+    control: "advanced",
+    title: "Disk",
+    submitText: "Set the disk",
+    hint: "empty fields stay unchanged",
+    fields: [
+      { name: "latency", label: "seconds per sync", min: 0 },
+      { name: "full", label: "full", choices: ["yes", "no"] },
+      {
+        name: "survive",
+        label: "after a crash, unsynced writes",
+        choices: ["prefix", "subset", "none"],
+      },
+      { name: "lost", label: "writes lost", ...PROBABILITY_RANGE },
+      { name: "torn", label: "torn by a crash", ...PROBABILITY_RANGE },
+      { name: "misdirect", label: "misdirected", ...PROBABILITY_RANGE },
+      { name: "rot", label: "bit rot at boot", ...PROBABILITY_RANGE },
+    ],
+  },
+];
+
+/** @type {Form} */
+const LINK_FORM = {
+  action: "link",
+  control: "advanced",
+  title: "Link",
+  submitText: "Set the link",
+  hint: "probabilities from 0 to 1; empty fields stay unchanged",
+  fields: [
+    { name: "loss", label: "loss", ...PROBABILITY_RANGE },
+    { name: "latency", label: "delay in seconds", min: 0 },
+    { name: "duplicate", label: "duplicated", ...PROBABILITY_RANGE },
+    { name: "reorder", label: "reordered", ...PROBABILITY_RANGE },
+    { name: "corrupt", label: "corrupted", ...PROBABILITY_RANGE },
+  ],
+};
+
+/**
+ * @param {Player} player
+ * @param {SceneNode} node
+ * @param {string[]} otherIds All other nodes.
+ */
+export function nodeFaultControls(player, node, otherIds) {
+  const { id } = node;
+  const buttons = node.up ? runningNodeButtons(player, node) : stoppedNodeButtons(player, node);
+  const networkControls = [];
+  if (otherIds.length) {
+    const cutOffButton = button({
+      text: "Cut off",
+      title: `A partition with ${id} alone on one side`,
+      onclick: () => player.fault("partition", [[id], otherIds]),
+    });
+    if (player.offers("partition")) networkControls.push(cutOffButton);
+    if (player.offers("link")) networkControls.push(linkMenu(player, id, otherIds));
+  }
+
+  const forms = NODE_FORMS.filter(({ control }) => player.offers(control)).map((form) => {
+    /** @param {Values} options */
+    const applyFault = (options) => player.fault(form.action, [id], options);
+    return foldingForm(form, currentSettings(node, form.action), applyFault);
+  });
+  const folds = forms.length > 0 && html("div", { class: "lk-folds" }, forms);
+  return [
+    html("div", { class: "lk-row" }, buttons, networkControls),
+    forkNotice(player),
+    player.offers("advanced") ? fold("More faults", folds) : folds,
+  ];
+}
+
+/**
+ * @param {Player} player
+ * @param {SceneNode} node
+ */
+function stoppedNodeButtons(player, { id }) {
+  if (!player.offers("restart")) return [];
+  const onclick = () => player.fault("restart", [id]);
+  return [button({ text: "Restart", title: `Restart ${id}`, kind: "lk-primary", onclick })];
+}
+
+/**
+ * @param {Player} player
+ * @param {SceneNode} node
+ */
+function runningNodeButtons(player, { id, paused }) {
+  /** @param {Action} action Pausing a paused node changes nothing, nor does resuming another. */
+  const isUseful = (action) => action === "crash" || PAUSED_AFTER[FAULTS[action].event] !== paused;
+  return faultButtons(player, "node", [id], isUseful);
+}
+
+/**
+ * Create the buttons that the table of faults (kinds.py) has for a target.
+ * @param {Player} player
+ * @param {"node" | "link" | "message"} target
+ * @param {Value[]} args The arguments that name the target.
+ * @param {(action: Action) => boolean} [isUseful]
+ */
+function faultButtons(player, target, args, isUseful = () => true) {
+  return BUTTONS
+    .filter(({ action }) => FAULTS[action].target === target && isUseful(action))
+    .filter(({ controls }) => controls.some((control) => player.offers(control)))
+    .map(({ action, text, tooltip, style }) => {
+      const title = tooltip.replaceAll("{node}", args[0]);
+      return button({ text, title, kind: style, onclick: () => player.fault(action, args) });
+    });
+}
+
+/**
+ * Create a menu that selects one of a node's links.
+ * @param {Player} player
+ * @param {string} id
+ * @param {string[]} otherIds
+ */
+function linkMenu(player, id, otherIds) {
+  const options = otherIds
+    .slice(0, MAX_LINK_OPTIONS)
+    .map((other) => html("option", { value: `${id}>${other}` }, `to ${other}`));
+  const menu = html(
+    "select",
+    { class: "lk-button lk-tiny", "aria-label": `A link of ${id}` },
+    html("option", { value: "" }, "Link…"),
+    options,
+  );
+  menu.addEventListener("change", () => {
+    if (menu.value) player.select({ type: "link", id: menu.value });
+  });
+  return menu;
+}
+
+/**
+ * Return the values with which one of a node's forms is filled in.
+ * @param {SceneNode} node
+ * @param {Action} action
+ * @returns {Values}
+ */
+function currentSettings({ record }, action) {
+  if (action === "disk") return record.faulty ?? {};
+  if (action === "slow" && record.slow) return { seconds: record.slow };
+  return {};
+}
+
+/**
+ * @param {Player} player
+ * @param {{from: string, to: string}} link Both ends are "*" for all links.
+ * @param {Values} settings The link's current settings.
+ */
+export function linkFaultControls(player, { from, to }, settings) {
+  const isAllLinks = from === "*";
+  const directionMenu = html(
+    "select",
+    { class: "lk-input", "aria-label": "Direction" },
+    html("option", { value: "both" }, `${from} ⇄ ${to}`),
+    html("option", { value: "there" }, `${from} → ${to}`),
+    html("option", { value: "back" }, `${to} → ${from}`),
+  );
+
+  /** @param {Values} options */
+  const applyFault = (options) => {
+    if (isAllLinks) {
+      player.fault("link", [], options);
+    } else if (directionMenu.value === "both") {
+      player.fault("link", [from, to], options);
+    } else {
+      const ends = directionMenu.value === "there" ? [from, to] : [to, from];
+      player.fault("link", ends, { ...options, one_way: true });
+    }
+  };
+
+  const cutButtonOptions = settings.cut
+    ? { text: "Repair", title: "Let messages through again", kind: "lk-primary" }
+    : { text: "Cut", title: "Drop every message", kind: "lk-danger" };
+  const clogButtonOptions = settings.clog
+    ? { text: "Release", title: "Deliver all held messages", kind: "lk-primary" }
+    : { text: "Clog", title: "Hold every message without dropping any" };
+  const isAdvanced = player.offers("advanced");
+  return [
+    html(
+      "div",
+      { class: "lk-row" },
+      !isAllLinks && directionMenu,
+      button({ ...cutButtonOptions, onclick: () => applyFault({ cut: !settings.cut }) }),
+      isAdvanced &&
+        button({ ...clogButtonOptions, onclick: () => applyFault({ clog: !settings.clog }) }),
+      !isAllLinks && faultButtons(player, "link", [from, to]),
+    ),
+    forkNotice(player),
+    isAdvanced && html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, applyFault)),
+  ];
+}
+
+/**
+ * @param {Player} player
+ * @param {number} messageId
+ */
+export function messageFaultControls(player, messageId) {
+  const delayInput = html("input", {
+    class: "lk-input lk-short",
+    type: "number",
+    min: 0,
+    step: "any",
+    value: player.suggestedDelay,
+    "aria-label": "Seconds of delay",
+  });
+  const delayButton = button({
+    text: "Delay by",
+    title: "Delay this message",
+    onclick: () => {
+      const seconds = Number(delayInput.value) || player.suggestedDelay;
+      player.fault("delay", [messageId], { seconds });
+    },
+  });
+  const delayControls = html("span", { class: "lk-pair" }, delayButton, delayInput, "s");
+
+  const controls = [
+    ...faultButtons(player, "message", [messageId]),
+    player.offers("delay") && delayControls,
+  ];
+  return [html("div", { class: "lk-row" }, controls), forkNotice(player)];
+}
+
+/** @param {Player} player */
+function forkNotice(player) {
+  if (!player.inPast()) return null;
+  const text = "This is the past: a fault injected here forks a new run";
+  return html("small", { class: "lk-forks" }, text);
+}
+
+/**
+ * Create a form that is folded away until its title is clicked.
+ * @param {Form} form
+ * @param {Values} settings The current values of its fields.
+ * @param {(options: Values) => void} applyFault Receives the fields that are not empty.
+ */
+function foldingForm({ title, submitText, hint, fields }, settings, applyFault) {
+  const inputs = fields.map((field) => createInput(field, settings[field.name] ?? field.value));
+  const labels = fields.map(({ label, tooltip }, i) =>
+    html("label", { title: tooltip }, html("span", {}, label), inputs[i])
+  );
+  const form = html(
+    "form",
+    { class: "lk-form" },
+    labels,
+    hint ? html("small", {}, hint) : null,
+    html("button", { type: "submit", class: "lk-button" }, submitText),
+  );
+
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    /** @type {Values} */
+    const options = {};
+    for (const [i, field] of fields.entries()) {
+      if (inputs[i].value !== "") options[field.name] = parseInput(field, inputs[i].value);
+    }
+    if (Object.keys(options).length) applyFault(options);
+  });
+
+  return fold(title, form);
+}
+
+/**
+ * @param {string} title
+ * @param {Child} content What a click on the title shows.
+ */
+function fold(title, content) {
+  const summary = html("summary", { tabindex: 0 }, title);
+  return html("details", { class: "lk-fold", "data-fold": title }, summary, content);
+}
+
+/**
+ * @param {Field} field
+ * @param {Value} value
+ */
+function createInput({ name, choices, min, max }, value) {
+  const text = formatInput(value);
+  if (choices) {
+    const options = ["", ...choices].map((choice) =>
+      html("option", { value: choice, selected: choice === text }, choice || "unchanged")
+    );
+    return html("select", { name, class: "lk-input" }, options);
+  }
+  return html("input", {
+    name,
+    class: "lk-input",
+    type: "number",
+    inputmode: "decimal",
+    value: text,
+    step: "any",
+    min,
+    max,
+  });
+}
+
+/**
+ * Convert a setting to the text of an input. The text is empty if an input cannot show the setting,
+ * as with a range of latencies.
+ * @param {Value} value
+ */
+function formatInput(value) {
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  if (value === undefined || typeof value === "object") return "";
+  return String(value);
+}
+
+/**
+ * @param {Field} field
+ * @param {string} text
+ */
+function parseInput({ choices }, text) {
+  if (!choices) return Number(text);
+  return choices.includes("yes") ? text === "yes" : text;
+}

@@ -1,0 +1,350 @@
+/* Lays out and draws the open views, alone or beside the same views of another run. */
+import {
+  button,
+  focusedElement,
+  html,
+  setAttribute,
+  setChildren,
+  setText,
+  withCodeSpans,
+} from "../base/dom.js";
+import { heightKeeper, scrollToNew, watchSize } from "../base/page.js";
+import { ViewMenu } from "./view_menu.js";
+import { FALLBACK_VIEWS, VIEWS } from "./views.js";
+
+/** @import { Trace } from "../data/trace.js" */
+/** @import { Emphasis, Handlers, Panel, Scene, View } from "../types.d.ts" */
+
+/** The milliseconds between two drawings of a view that is not drawn in every frame. */
+const SLOW_DRAW_INTERVAL_MILLISECONDS = 90;
+
+/** The box of one view: its heading, and either its panel or the reason why it is empty. */
+class ViewBox {
+  /** @type {Panel | null} Created once there is something to show. */
+  panel = null;
+  /** The trace's length when the view was last asked whether it has something to show. */
+  _checkedLength = -1;
+  /** The size at the last call of the panel's `resize`. */
+  _sizeKey = "";
+  /** @type {(() => void) | null} */
+  _stopWatchingSize = null;
+
+  /**
+   * @param {View} view
+   * @param {object} options
+   * @param {Trace} options.trace
+   * @param {Handlers} options.handlers
+   * @param {() => void} options.onclose
+   * @param {boolean} [options.isTwin] Whether it shows the other run of a comparison.
+   */
+  constructor(view, { trace, handlers, onclose, isTwin = false }) {
+    this.view = view;
+    this.trace = trace;
+    this.handlers = handlers;
+    this.isTwin = isTwin;
+
+    this.emptyNotice = html("p", { class: "lk-empty" });
+    /** The panel's text for screen readers. */
+    this.description = html("p", { class: "lk-said" });
+    const closeButton = button({
+      icon: "close",
+      title: `Remove this view: ${view.title}`,
+      kind: "lk-tiny",
+      onclick: onclose,
+    });
+    const heading = html("div", { class: "lk-view-head" }, html("h3", {}, view.title), closeButton);
+    this.element = html(
+      "div",
+      {
+        class: `lk-view lk-view-${view.name} ${view.bare ? "lk-bare" : "lk-panel"}`,
+        role: "group",
+        "aria-label": view.title,
+        "data-view": view.name,
+      },
+      view.bare ? null : heading,
+      this.emptyNotice,
+      this.description,
+    );
+  }
+
+  dispose() {
+    this._stopWatchingSize?.();
+  }
+
+  /** @param {{force?: boolean}} [options] `force` resizes the panel even if nothing has changed. */
+  resize({ force = false } = {}) {
+    if (!this.panel) return;
+    const { clientWidth: width, clientHeight: height } = this.panel.element;
+    const sizeKey = this.view.isStage ? `${width} ${height}` : `${width}`;
+    if (!width || (sizeKey === this._sizeKey && !force)) return;
+    this._sizeKey = sizeKey;
+    this.panel.resize?.(width);
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   * @param {boolean} drawAll Whether the slower views are drawn in this frame too.
+   */
+  draw(scene, emphasis, drawAll) {
+    if (!drawAll && !this.view.everyFrame) return;
+    if (!this.panel) this._createPanelIfPossible();
+    if (!this.panel) return;
+    this.panel.draw(scene, emphasis);
+    if (drawAll && this.panel.text) setText(this.description, this.panel.text(scene));
+  }
+
+  _createPanelIfPossible() {
+    if (this._checkedLength === this.trace.length) return;
+    this._checkedLength = this.trace.length;
+
+    const reason = this.view.whyEmpty(this.trace);
+    setChildren(this.emptyNotice, withCodeSpans(reason ?? ""));
+    this.emptyNotice.hidden = !reason;
+    if (reason) return;
+
+    this.panel = this.view.create(this.trace, this.handlers);
+    this.element.append(this.panel.element);
+    if (this.view.isStage) {
+      this._stopWatchingSize = watchSize(this.panel.element, () => {
+        this.resize();
+        this.handlers.refresh();
+      });
+    }
+    if (this.isTwin) {
+      // A page must not have two regions with the same name.
+      for (const region of this.element.querySelectorAll("[role=region]")) {
+        setAttribute(region, "role", "group");
+      }
+    }
+    this.resize({ force: true });
+  }
+}
+
+/**
+ * The run that is shown beside the current one.
+ * @typedef {object} OtherRun
+ * @property {Trace} trace
+ * @property {Handlers} handlers
+ * @property {string} name
+ * @property {string} currentName The name of the current run.
+ */
+
+export class Frame {
+  /** @type {Map<string, ViewBox>} The open views by name, in order. */
+  _boxes = new Map();
+  /** @type {Map<string, ViewBox>} The same views of the other run, during a comparison. */
+  _twins = new Map();
+  /** @type {OtherRun | null} */
+  _otherRun = null;
+  _heightKeeper = heightKeeper();
+  /** The timestamp at which all views were last drawn. */
+  _lastFullDraw = -Infinity;
+
+  /**
+   * @param {Trace} trace
+   * @param {Handlers} handlers
+   * @param {object} options
+   * @param {string[] | null} [options.names] The views to open.
+   * @param {HTMLElement[]} options.sidebar The elements beside the main picture.
+   * @param {(names: string[]) => void} [options.onchange] Called when the reader opens or closes a
+   *   view.
+   */
+  constructor(trace, handlers, { names, sidebar, onchange }) {
+    this.trace = trace;
+    this.handlers = handlers;
+    this.onchange = onchange;
+    this.sidebar = html("div", { class: "lk-beside" }, sidebar);
+    /** Holds the main picture and the sidebar. */
+    this.stage = html("div", { class: "lk-story" });
+    /** Holds all other views. */
+    this.element = html("div", { class: "lk-views" });
+    this.menu = new ViewMenu(trace, (name) => this._toggle(name));
+    this._show(names?.length ? names : FALLBACK_VIEWS);
+  }
+
+  /** The names of the open views, in order. */
+  get names() {
+    return [...this._boxes.keys()];
+  }
+
+  dispose() {
+    this.menu.close();
+    this._heightKeeper.disconnect();
+    for (const box of this._allBoxes()) box.dispose();
+  }
+
+  /** Create the views again. This is needed when a node joins, since a view lists all nodes. */
+  rebuild() {
+    const { names } = this;
+    for (const box of this._boxes.values()) box.dispose();
+    this._boxes.clear();
+    this._show(names);
+  }
+
+  /**
+   * Show the views of another run beside these.
+   * @param {Trace | null} trace Null ends the comparison.
+   * @param {{own: string, name: string}} runNames The names of the current run and of the other.
+   * @param {(seq: number) => void} goTo Moves the cursor to an event of the other run.
+   */
+  compare(trace, { own, name }, goTo) {
+    /** @type {Handlers} The other run can be inspected, but not changed. */
+    const handlers = {
+      ...this.handlers,
+      goTo,
+      clickNode: (id) => this.handlers.select({ type: "node", id }),
+      fault: () => {},
+      stepBy: () => {},
+      whyNoFaults: () => "this is the other run",
+    };
+    this._otherRun = trace ? { trace, handlers, name, currentName: own } : null;
+    this._twins = new Map();
+    this._show(this.names);
+  }
+
+  /** @param {{force?: boolean}} [options] As for `ViewBox.resize`. */
+  resize(options) {
+    for (const box of this._allBoxes()) box.resize(options);
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   * @param {object} options
+   * @param {boolean} options.drawAll Draw the slower views even if they are not due.
+   * @param {number} options.stamp The frame's timestamp in milliseconds.
+   * @param {{scene: Scene, emphasis: Emphasis, over: boolean} | null} options.otherRun What to draw
+   *   of the other run, and whether it has ended before the cursor.
+   * @returns {boolean} Whether the slower views were drawn.
+   */
+  draw(scene, emphasis, { drawAll, stamp, otherRun }) {
+    const isFullDraw = drawAll || stamp - this._lastFullDraw >= SLOW_DRAW_INTERVAL_MILLISECONDS;
+    if (isFullDraw) this._lastFullDraw = stamp;
+
+    for (const box of this._boxes.values()) box.draw(scene, emphasis, isFullDraw);
+    if (otherRun) {
+      for (const twin of this._twins.values()) {
+        twin.draw(otherRun.scene, otherRun.emphasis, isFullDraw);
+      }
+    }
+    for (const element of [this.stage, this.element]) {
+      element.classList.toggle("lk-over", Boolean(otherRun?.over));
+    }
+    if (isFullDraw) this.menu.updateButtons();
+    return isFullDraw;
+  }
+
+  /**
+   * Move the keyboard focus to a node, in the first view that shows it.
+   * @param {string} id
+   */
+  focusNode(id) {
+    for (const { panel } of this._boxes.values()) {
+      if (panel?.focus?.(id)) return;
+    }
+  }
+
+  /**
+   * Toggle the highlighting of an event's causal past and future.
+   * @returns {boolean} False if no open view can do that.
+   */
+  toggleCauses() {
+    const box = [...this._boxes.values()].find(({ panel }) => panel?.toggleCauses);
+    box?.panel.toggleCauses();
+    return Boolean(box);
+  }
+
+  _allBoxes() {
+    return [...this._boxes.values(), ...this._twins.values()];
+  }
+
+  /**
+   * Close a view, or open it below the others.
+   * @param {string} name
+   */
+  _toggle(name) {
+    const otherNames = this.names.filter((other) => other !== name);
+    this._show(this._boxes.has(name) ? otherNames : [...otherNames, name]);
+    this.onchange?.(this.names);
+    if (this._boxes.has(name)) scrollToNew(this._boxes.get(name).element);
+
+    // The focus is lost if it was in the view that has just been closed.
+    const playerRoot = this.element.parentElement;
+    if (!playerRoot?.contains(focusedElement(this.element))) this.menu.opener.focus();
+  }
+
+  /**
+   * Show exactly these views. Those that are open already keep their state.
+   * @param {string[]} names
+   */
+  _show(names) {
+    const { trace, handlers } = this;
+    const knownNames = names.filter((name) => VIEWS.has(name));
+    this._boxes = this._boxesFor(knownNames, this._boxes, { trace, handlers });
+
+    const boxes = [...this._boxes.values()];
+    const picture = boxes.find(({ view }) => view.isStage);
+    const otherBoxes = boxes.filter((box) => box !== picture);
+    this.stage.classList.toggle("lk-no-stage", !picture || Boolean(this._otherRun));
+    if (this._otherRun) {
+      this._layOutComparison(picture, otherBoxes);
+    } else {
+      for (const box of otherBoxes) this._heightKeeper.observe(box.element);
+      setChildren(this.stage, this.sidebar, picture?.element);
+      setChildren(this.element, otherBoxes.map((box) => box.element));
+    }
+
+    this.resize();
+    this.menu.setOpenViews(knownNames);
+    handlers.refresh();
+  }
+
+  /**
+   * Return a box for each name, reusing the existing ones.
+   * @param {string[]} names
+   * @param {Map<string, ViewBox>} existingBoxes
+   * @param {{trace: Trace, handlers: Handlers, isTwin?: boolean}} options For new boxes.
+   */
+  _boxesFor(names, existingBoxes, options) {
+    /** @type {Map<string, ViewBox>} */
+    const boxes = new Map();
+    for (const name of names) {
+      const onclose = () => this._toggle(name);
+      boxes.set(
+        name,
+        existingBoxes.get(name) ?? new ViewBox(VIEWS.get(name), { ...options, onclose }),
+      );
+    }
+    return boxes;
+  }
+
+  /**
+   * Put every view beside the same view of the other run.
+   * @param {ViewBox | undefined} picture
+   * @param {ViewBox[]} otherBoxes
+   */
+  _layOutComparison(picture, otherBoxes) {
+    const { trace, handlers, name, currentName } = this._otherRun;
+    this._twins = this._boxesFor(this.names, this._twins, { trace, handlers, isTwin: true });
+
+    /** @param {ViewBox} box */
+    const withTwin = (box) => {
+      const left = html("div", { class: "lk-twin", "data-name": currentName }, box.element);
+      const right = html(
+        "div",
+        { class: "lk-twin lk-other", "data-name": name, role: "group", "aria-label": name },
+        this._twins.get(box.view.name).element,
+      );
+      return html("div", { class: "lk-twins" }, left, right);
+    };
+    const headings = html(
+      "div",
+      { class: "lk-twins lk-twin-names" },
+      html("b", { class: "lk-run-name" }, currentName),
+      html("b", { class: "lk-run-name" }, name),
+    );
+    setChildren(this.stage, this.sidebar, headings, picture && withTwin(picture));
+    setChildren(this.element, otherBoxes.map(withTwin));
+  }
+}

@@ -1,0 +1,622 @@
+/* The player: one time cursor that drives the picture, the caption, the timeline and all views. */
+import { Banner, findMarked } from "./banner.js";
+import { Bookmarks } from "./bookmarks.js";
+import { CaptionPanel } from "./caption.js";
+import { Comparison } from "./compare.js";
+import { Controls } from "./controls.js";
+import { Debugger } from "./debugger/debugger.js";
+import { StepRecord } from "./debugger/record.js";
+import { html, setAttribute, setChildren, setText } from "../base/dom.js";
+import { Frame } from "./frame.js";
+import { assignGlyphs } from "../base/glyphs.js";
+import { Header } from "./header.js";
+import { Inspector } from "./inspector.js";
+import { handleKey, KEY_SUMMARY } from "./keys.js";
+import { MESSAGE_ACTIONS } from "../base/kinds.js";
+import { Legend } from "./legend.js";
+import { upperBound } from "../base/numbers.js";
+import { watchSize, watchTheme, watchVisibility } from "../base/page.js";
+import { Playback } from "./playback.js";
+import { watchPreference } from "../base/preference.js";
+import { RunStrip } from "./runs.js";
+import { CHANGE_HIGHLIGHT_SECONDS, LOSS_FADE_SECONDS, NOTE_SECONDS, scene } from "../data/scene.js";
+import { Timeline } from "./timeline.js";
+import { VIEWS } from "./views.js";
+import { formatPhrase } from "../base/words.js";
+
+/** @import { Action } from "../base/kinds.js" */
+/** @import { KernelPort } from "../live/port.js" */
+/** @import { Session } from "../live/session.js" */
+/** @import { Trace } from "../data/trace.js" */
+/** @import { RunTree } from "./tree.js" */
+/** @import { Bookmark, Cause, Direction, Emphasis, EventColumns, Glyph } from "../types.d.ts" */
+/** @import { Handlers, Scene, Selection, Unit, Value, Values } from "../types.d.ts" */
+
+/** The delay that the "Delay by" button suggests, in virtual seconds. */
+const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
+
+/** A frame advances playback by at most this many real seconds, so a late frame skips nothing. */
+const MAX_FRAME_SECONDS = 0.1;
+
+/**
+ * @typedef {object} PlayerOptions
+ * @property {KernelPort | null} [port] The connection to a live cluster. A recording has none.
+ * @property {RunTree | null} [session] The tree of runs to which this run belongs.
+ * @property {number} [run] This run's number in that tree.
+ * @property {boolean} [isSteered] Whether it is the view of a debugging session.
+ * @property {number | null} [speed] As for `setPace`.
+ * @property {number} [paceFactor] As for `setPace`.
+ * @property {string[] | null} [views] The names of the views to open.
+ * @property {(names: string[]) => void} [onviews] Called when the reader opens or closes a view.
+ * @property {Bookmark[]} [bookmarks] The bookmarks of all runs. The player modifies this list.
+ * @property {() => void} [onbookmarks] Called when the reader adds or deletes a bookmark.
+ */
+
+export class Player extends Playback {
+  /** @type {Scene | null} The scene that was drawn last. */
+  scene = null;
+  /** @type {Selection | null} What the inspector shows. */
+  selected = null;
+  /** Whether a click on a node picks it for a new partition, instead of selecting it. */
+  isChoosingPartition = false;
+  /** @type {Set<string>} The nodes picked so far. */
+  partitionSide = new Set();
+  /** @type {Cause[]} The steps that led to the caption, if the reader has asked for them. */
+  causes = [];
+
+  /** @type {Map<string, Glyph> | null} */
+  _glyphs = null;
+  _isVisible = true;
+  /** The id of the requested animation frame, or 0. */
+  _frameRequest = 0;
+  /** Identifies the roles and the caption of the last drawing. See `_hasStoryMovedOn`. */
+  _storyKey = "";
+  /** The caption that was last announced to screen readers. */
+  _announcedPhrase = "";
+
+  /**
+   * @param {HTMLElement} root The element that the player fills.
+   * @param {Trace} trace
+   * @param {PlayerOptions} [options]
+   */
+  constructor(root, trace, options = {}) {
+    super(trace, options.port ?? null, options.speed ?? null);
+    this.paceFactor = options.paceFactor ?? 1;
+    this.root = root;
+    this.session = options.session ?? null;
+    this.runNumber = options.run ?? 0;
+    this.isSteered = options.isSteered ?? false;
+    this.reducedMotion = matchMedia("(prefers-reduced-motion: reduce)").matches;
+    this.bookmarks = new Bookmarks(this, options.bookmarks ?? [], options.onbookmarks);
+
+    this.header = new Header(trace);
+    this.alert = html("div", { class: "lk-alert", role: "alert", hidden: true });
+    this.banner = new Banner(trace, (seq) => this.goTo(seq));
+    /** @type {CaptionPanel} */
+    this.captionPanel = new CaptionPanel(this);
+    /** @type {Inspector} */
+    this.inspector = new Inspector(this);
+    this.timeline = new Timeline(trace, (time) => this.seek(time));
+    /** @type {Controls} */
+    this.controls = new Controls(this);
+    /** @type {Comparison} */
+    this.comparison = new Comparison(this);
+    this.runs = this.session ? new RunStrip(this.session) : null;
+    this.legend = new Legend(trace);
+    this.liveRegion = html("div", { class: "lk-aloud", "aria-live": "polite" });
+    const record = new StepRecord(trace);
+    const hasDebugger = record.steps.length > 0 && trace.layout !== "minimal";
+    /** @type {Debugger | null} It replaces the caption and the stepping toolbar. */
+    this.debugger = hasDebugger ? new Debugger(this, record) : null;
+    this.frame = new Frame(trace, this._viewHandlers(), {
+      names: options.views,
+      sidebar: this.debugger
+        ? [this.debugger.list.element]
+        : [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
+      onchange: options.onviews,
+    });
+    this._assemblePage();
+
+    this._theme = watchTheme(root, () => this.refresh());
+    const preference = watchPreference((isOn) => this.setAdvancesByClick(isOn));
+    /** @type {(() => void)[]} The functions that remove the player's listeners. */
+    this._cleanups = [
+      this._theme.dispose,
+      preference.dispose,
+      this._listenToKeys(),
+      watchSize(root, () => this._resize()),
+      watchVisibility(root, (isVisible) => {
+        this._isVisible = isVisible;
+        this.lastFrameStamp = null;
+        if (isVisible) preference.recall();
+        this.refresh();
+      }),
+    ];
+    this._resize();
+  }
+
+  /** Whether the reader is looking at a single step. What is shown must then be about that step. */
+  get isAtStep() {
+    return !this.playing && (this.isSteered || Boolean(this.debugger));
+  }
+
+  /** @returns {Handlers} */
+  _viewHandlers() {
+    return {
+      seek: (time) => this.seek(time),
+      goTo: (seq) => this.goTo(seq),
+      select: (selected) => {
+        this.select(selected);
+        if (this.debugger && selected?.type === "message") this.goTo(selected.id);
+      },
+      refresh: () => this.refresh(),
+      palette: () => this._theme.palette(),
+      clickNode: (id) => this._clickNode(id),
+      fault: (action, args) => this.fault(action, args),
+      whyNoFaults: () => this.whyNoFaults(),
+      offers: (control) => this.offers(control),
+      stepBy: (unit, direction) => this.stepBy(unit, direction),
+    };
+  }
+
+  _assemblePage() {
+    const { root, trace, frame, controls } = this;
+    setChildren(
+      root,
+      this.header.element,
+      this.alert,
+      this.banner.element,
+      this.comparison.element,
+      frame.stage,
+      html(
+        "div",
+        { class: "lk-bar" },
+        controls.playButton,
+        this.debugger?.buttons,
+        this.timeline.element,
+      ),
+      this.debugger?.panel.element,
+      this.debugger?.notices,
+      html(
+        "div",
+        { class: "lk-doors" },
+        frame.menu.element,
+        this.debugger?.keysButton ?? controls.stepToggle,
+        this.debugger ? null : controls.clickSwitch,
+        controls.paceMenu,
+      ),
+      controls.stepToolbar,
+      this.runs?.element,
+      frame.element,
+      this.legend.element,
+      this.liveRegion,
+    );
+
+    const label = `${trace.title || "Cluster"}: the run, moment by moment. ${KEY_SUMMARY}`;
+    root.dataset.layout = trace.layout;
+    root.classList.toggle("lk-debugging", Boolean(this.debugger));
+    root.classList.toggle("lk-has-kernel", Boolean(this.port));
+    root.classList.toggle("lk-steered", this.isSteered);
+    root.tabIndex = -1;
+    setAttribute(root, "role", "group");
+    setAttribute(root, "aria-label", label);
+    setAttribute(root, "data-lm-suppress-shortcuts", "true");
+  }
+
+  /** @returns {() => void} A function that stops listening. */
+  _listenToKeys() {
+    /** @param {KeyboardEvent} event */
+    const listener = (event) => handleKey(this, event);
+    this.root.addEventListener("keydown", listener);
+    return () => this.root.removeEventListener("keydown", listener);
+  }
+
+  /** Stop the player and empty its root element. */
+  dispose() {
+    this.disposed = true;
+    this.playing = false;
+    cancelAnimationFrame(this._frameRequest);
+    this.frame.dispose();
+    for (const cleanup of this._cleanups) cleanup();
+    this.root.replaceChildren();
+  }
+
+  /* --- The live cluster --- */
+
+  /**
+   * Add events from the kernel. The parameters are those of `Trace.append`.
+   * @param {EventColumns} columns
+   * @param {number | undefined} now
+   * @param {number} skipCount
+   */
+  appendEvents(columns, now, skipCount) {
+    const { trace, pendingFaults } = this;
+    const wasAtPresent = this.atNow || this.pausedWhileDriving;
+    const previousLength = trace.length;
+    const previousNodeCount = trace.nodes.length;
+
+    trace.append(columns, now, skipCount);
+    if (trace.nodes.length > previousNodeCount) this.frame.rebuild();
+
+    // A fault that was injected while paused is shown at once.
+    pendingFaults.matchEvents(trace, previousLength);
+    if (wasAtPresent && !this.playing && pendingFaults.size) this.goNow();
+
+    this.resumeWaitingStep(previousLength);
+    this.refresh();
+  }
+
+  /** Return why no fault can be injected, or null if one can. */
+  whyNoFaults() {
+    return this.port ? null : "this is a recording";
+  }
+
+  /**
+   * Return whether a live view has a control. Only that of a challenge lacks some.
+   * @param {Action | "advanced"} _control A fault, or "advanced" for what no challenge offers.
+   */
+  offers(_control) {
+    return true;
+  }
+
+  /** Whether the reader is invited to click on messages, so that none may be drawn small. */
+  get areMessagesTargets() {
+    return false;
+  }
+
+  /** @returns {string[] | null} What stands in for the usual words before the first caption. */
+  get openingWords() {
+    return null;
+  }
+
+  /** The virtual seconds by which the reader is invited to delay a message. */
+  get suggestedDelay() {
+    return DEFAULT_MESSAGE_DELAY_SECONDS;
+  }
+
+  /**
+   * Inject a fault into the live cluster. In the past, this forks a new run.
+   * @param {Action} action
+   * @param {Value[]} args
+   * @param {Values} [options]
+   */
+  fault(action, args, options = {}) {
+    const reason = this.whyNoFaults();
+    if (reason) {
+      this.showAlert(`No action was taken: ${reason}.`);
+    } else if (this._needsFork(action, args)) {
+      this._fork({ action, args, options }, { compare: false });
+    } else {
+      this.pendingFaults.add(action, args);
+      this.port.fault(action, args, options);
+      this.stopChoosingPartition();
+    }
+  }
+
+  /**
+   * Return whether the cluster has moved on too far for a fault: the cursor is in the past, or the
+   * fault's message is still shown in flight but has arrived in the cluster.
+   * @param {Action} action
+   * @param {Value[]} args
+   */
+  _needsFork(action, args) {
+    if (this.inPast()) return true;
+    if (!MESSAGE_ACTIONS.has(action)) return false;
+    const send = this.trace.sendOf.get(args[0]);
+    return send !== undefined && this.trace.match[send] >= this.count;
+  }
+
+  /**
+   * Fork a new run at the cursor, which begins with a fault.
+   * @param {{action: Action, args: Value[], options: Values}} fault
+   * @param {{compare: boolean}} options Whether to play the two runs side by side.
+   */
+  _fork(fault, { compare }) {
+    this.pause();
+    this.stopChoosingPartition();
+    this.announce("A new run branches off here");
+    const session = /** @type {Session} */ (this.session); // Every live player belongs to one.
+    session.fork({ time: this.time, count: this.count, ...fault }, { compare });
+  }
+
+  /* --- The reader's requests --- */
+
+  /**
+   * Show another run beside this one.
+   * @param {Trace | null} otherTrace Null ends the comparison.
+   * @param {Parameters<Comparison["setOther"]>[1]} [details]
+   */
+  compare(otherTrace, details) {
+    this.comparison.setOther(otherTrace, details);
+    this._glyphs = null;
+    if (!otherTrace && this.session) this.session.compared = null;
+    this.frame.resize({ force: true });
+    this.refresh();
+  }
+
+  /** @param {boolean} isOn Whether playback waits at each caption until Next is pressed. */
+  setAdvancesByClick(isOn) {
+    // A debugger has no captions, and the minimal layout has no switch to turn this off again.
+    this.advancesByClick = isOn && !this.debugger && this.trace.layout !== "minimal";
+    this.refresh();
+  }
+
+  /** Show or hide the steps that led to the current caption. */
+  toggleCauses() {
+    this._showCauses(this.causes.length ? [] : this.captionPanel.findCauses());
+  }
+
+  /** @param {Cause[]} causes */
+  _showCauses(causes) {
+    if (!causes.length && !this.causes.length) return;
+    this.causes = causes;
+    this.captionPanel.listCauses(causes);
+    if (causes.length) {
+      this.pause();
+      this.announce([...causes].reverse().map((cause) => cause.words).join("; "));
+    }
+    this.refresh();
+  }
+
+  /**
+   * Show what would happen if a message were lost. A live cluster tries it in a fork. A recording
+   * can only list the events that may depend on the message.
+   * @param {number} seq The send, or -1 for none.
+   */
+  whatIfLost(seq) {
+    if (seq < 0) return;
+    this.pause();
+    if (this.port) {
+      this._fork({ action: "drop", args: [this.trace.id[seq]], options: {} }, { compare: true });
+    } else {
+      this.captionPanel.listConsequences(seq);
+    }
+  }
+
+  /**
+   * Show a sentence above the picture.
+   * @param {string | null} text Null hides it.
+   * @override
+   */
+  showAlert(text) {
+    this.alert.hidden = !text;
+    setText(this.alert, text ?? "");
+  }
+
+  /**
+   * Have screen readers read out a text.
+   * @param {string} text
+   * @override
+   */
+  announce(text) {
+    setText(this.liveRegion, text);
+  }
+
+  /**
+   * @param {Unit} unit
+   * @param {Direction} [direction]
+   * @override
+   */
+  stepBy(unit, direction) {
+    if (this.debugger) {
+      // The debugger's arrow keys always move by steps.
+      if (direction) this.stepOnce(unit, direction);
+      return;
+    }
+    this.controls.setStepping(true); // The toolbar shows the new unit.
+    super.stepBy(unit, direction);
+  }
+
+  /**
+   * @param {Direction} direction
+   * @override
+   */
+  step(direction) {
+    if (this.debugger) this.debugger.move(direction);
+    else super.step(direction);
+  }
+
+  /**
+   * @param {number} seq
+   * @override
+   */
+  goTo(seq) {
+    if (this.debugger) this.debugger.jumpToEvent(Math.min(seq, this.trace.length - 1));
+    else super.goTo(seq);
+  }
+
+  /**
+   * Show something in the inspector.
+   * @param {Selection | null} selected
+   * @override
+   */
+  select(selected) {
+    // A message would otherwise arrive before the reader could do anything with it.
+    if (selected?.type === "message") this.pause();
+    this.selected = selected;
+    this.refresh();
+  }
+
+  startChoosingPartition() {
+    this.isChoosingPartition = true;
+    this.refresh();
+  }
+
+  stopChoosingPartition() {
+    this.isChoosingPartition = false;
+    this.partitionSide.clear();
+    this.refresh();
+  }
+
+  /** Cancel the choice of a partition, hide the causes and clear the selection. */
+  dismiss() {
+    const { selected } = this;
+    this.stopChoosingPartition();
+    this._showCauses([]);
+    this.select(null);
+    if (selected?.type === "node") this.frame.focusNode(selected.id);
+  }
+
+  /** @param {string} id */
+  _clickNode(id) {
+    if (this.isChoosingPartition) {
+      if (this.partitionSide.has(id)) this.partitionSide.delete(id);
+      else this.partitionSide.add(id);
+      this.refresh();
+      return;
+    }
+    this.select({ type: "node", id });
+    this.draw(true); // The inspector's buttons must exist before one can take the focus.
+    this.inspector.focusFirstButton();
+  }
+
+  /* --- Drawing --- */
+
+  /**
+   * Request a drawing in the next animation frame. Off the screen there are no frames, so playback
+   * waits, and with it a live cluster.
+   * @override
+   */
+  refresh() {
+    if (this.disposed || this._frameRequest || !this._isVisible) return;
+    this._frameRequest = requestAnimationFrame((timestamp) => this._onAnimationFrame(timestamp));
+  }
+
+  _resize() {
+    this.frame.resize();
+    this.timeline.replaceCutNames();
+    this.refresh();
+  }
+
+  /** @param {number} timestamp In milliseconds. */
+  _onAnimationFrame(timestamp) {
+    this._frameRequest = 0;
+    if (this.disposed) return;
+
+    const isFirstFrame = this.lastFrameStamp === null;
+    if (this.playing) {
+      const elapsedSeconds = isFirstFrame ? 0 : (timestamp - this.lastFrameStamp) / 1000;
+      this.lastFrameStamp = timestamp;
+      this.advanceCursor(Math.min(MAX_FRAME_SECONDS, elapsedSeconds));
+    }
+    if (this.playing) this.refresh();
+
+    // The first and last frames of playback draw everything, which includes the Play button.
+    this.draw(isFirstFrame || !this.playing, timestamp);
+  }
+
+  /**
+   * Draw the page. The picture, caption, timeline and clock are drawn in every frame, and the rest
+   * about ten times a second.
+   * @param {boolean} drawAll Draw the rest even if it is not due.
+   * @param {number} [timestamp] The frame's timestamp in milliseconds.
+   */
+  draw(drawAll, timestamp = performance.now()) {
+    this.scene = this._sceneAtCursor();
+    if (!this.debugger) this.captionPanel.draw();
+    this._drawTimeline();
+    this.header.drawClock(this.time);
+
+    this.pendingFaults.dropShown(this.count);
+    const emphasis = this._emphasis();
+    const hasMovedOn = this._hasStoryMovedOn();
+    const drewAll = this.frame.draw(this.scene, emphasis, {
+      drawAll: drawAll || hasMovedOn,
+      stamp: timestamp,
+      otherRun: this.comparison.otherRunAtCursor(emphasis),
+    });
+    if (!drewAll) return;
+
+    this.inspector.draw(this.scene, this.selected, this.controls.isStepping);
+    this.debugger?.draw();
+    this.controls.draw();
+    this.runs?.draw();
+    this.session?.onDrawn();
+    this.header.drawSummary(this.scene);
+    this.banner.draw(this.scene);
+
+    const needsLegend = this.frame.names.some((name) => VIEWS.get(name).usesLegend);
+    this.legend.element.hidden = !needsLegend;
+    if (needsLegend) this.legend.draw(this.scene, emphasis.glyphs);
+
+    this._announceCaption();
+  }
+
+  _sceneAtCursor() {
+    // An outcome or a step stays on the screen, so earlier notes and lost messages are cleared.
+    const rate = this.isAtStep || this.film.outcomeAt(this.time) ? 0 : this.rate;
+    return scene(this.trace, this.time, {
+      count: this.count,
+      fade: LOSS_FADE_SECONDS * rate,
+      recent: this.playing ? CHANGE_HIGHLIGHT_SECONDS * rate : 0,
+      noted: NOTE_SECONDS * rate,
+      isCaptioned: !this.debugger && !this.isAtStep,
+    });
+  }
+
+  /** @returns {Emphasis} */
+  _emphasis() {
+    const { film } = this;
+    return {
+      selected: this.selected,
+      pending: this.pendingFaults.nodeTexts(),
+      partitionSide: this.partitionSide,
+      reducedMotion: this.reducedMotion,
+      playing: this.playing,
+      isAtStep: this.isAtStep,
+      areMessagesTargets: this.areMessagesTargets,
+      glyphs: this._currentGlyphs(),
+      marked: findMarked(this.trace, this.scene),
+      caption: film.captions[film.indexAt(this.time)],
+      film,
+      causes: this.debugger?.causes ?? this.causes,
+    };
+  }
+
+  /** Return the symbols of the message types in this run and in the one compared with it. */
+  _currentGlyphs() {
+    const types = new Set(this.trace.types.keys());
+    for (const type of this.comparison.other?.types.keys() ?? []) types.add(type);
+    if (this._glyphs?.size !== types.size) this._glyphs = assignGlyphs(types);
+    return this._glyphs;
+  }
+
+  /**
+   * Return whether a role or the caption has changed since the last call. Everything must then be
+   * drawn at once, or the slower parts of the page would contradict the picture.
+   */
+  _hasStoryMovedOn() {
+    const roleChangeCount = upperBound(this.trace.roleChanges, this.count - 1);
+    const key = `${roleChangeCount} ${this.film.indexAt(this.time)} ${this.isHolding}`;
+    const hasChanged = key !== this._storyKey;
+    this._storyKey = key;
+    return hasChanged;
+  }
+
+  _drawTimeline() {
+    const { film } = this;
+    // At a marked event the timeline points to the violation's caption, which may begin later.
+    let { time } = this;
+    if (this.scene.mark) {
+      const violation = film.captions.find(({ kind, to }) =>
+        kind === "violation" && to > this.time
+      );
+      if (violation) time = violation.from;
+    }
+    this.timeline.draw(time, {
+      now: this.trace.now,
+      revealedUntil: this.port ? Math.max(this.furthestTime, this.time) : Infinity,
+      isOpenEnded: Boolean(this.port) && !film.outcome,
+    });
+    this.timeline.drawBookmarks(this.bookmarks.inCurrentRun);
+  }
+
+  /** Announce the outcome, and each caption that playback reaches. */
+  _announceCaption() {
+    let phrase = this.film.outcomeAt(this.time)?.phrases[0];
+    if (this.playing || this.advancesByClick) phrase ??= this.caption?.words;
+    if (!phrase || String(phrase) === this._announcedPhrase) return;
+    this._announcedPhrase = String(phrase);
+    this.announce(formatPhrase(phrase));
+  }
+}

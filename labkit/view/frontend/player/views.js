@@ -1,0 +1,36 @@
+/* The list of all views. docs/views.md explains how to write one. */
+import { ballotsView } from "../views/ballots.js";
+import { clusterView } from "../views/cluster.js";
+import { commitView } from "../views/commit.js";
+import { electionsView } from "../views/elections.js";
+import { historyView } from "../views/history.js";
+import { loadView } from "../views/load.js";
+import { logsView } from "../views/logs.js";
+import { ratesView } from "../views/rates.js";
+import { ringView } from "../views/ring.js";
+import { spacetimeView } from "../views/spacetime.js";
+import { tableView } from "../views/table.js";
+
+/** @import { View } from "../types.d.ts" */
+
+const views = [
+  ballotsView,
+  clusterView,
+  commitView,
+  electionsView,
+  historyView,
+  loadView,
+  logsView,
+  ratesView,
+  ringView,
+  spacetimeView,
+  tableView,
+];
+
+views.sort((a, b) => (a.name < b.name ? -1 : 1));
+
+/** @type {Map<string, View>} In the order of the menu. */
+export const VIEWS = new Map(views.map((view) => [view.name, view]));
+
+/** The views that a player opens with if its list of views is empty. */
+export const FALLBACK_VIEWS = [clusterView.name];
