@@ -5,7 +5,7 @@ from playwright.sync_api import expect
 
 from labkit import on
 from labkit.course.defence.session import revealed
-from tests.course.test_defence import Ask, Oracle, Reply, asked, number_in
+from tests.course.defence.test_defence import Ask, Oracle, Reply, asked, number_in
 
 
 class Stateless(Oracle):

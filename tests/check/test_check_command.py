@@ -7,8 +7,8 @@ from click.testing import CliRunner
 
 from labkit.check import History, linearizable
 from labkit.cli import main
-from tests.check.test_consistency import parse_history
-from tests.check.test_transactions import parse_history as transactions
+from tests.check.checkers.test_consistency import parse_history
+from tests.check.checkers.test_transactions import parse_history as transactions
 
 READ = '{"process": 1, "type": "invoke", "f": "read"}'
 

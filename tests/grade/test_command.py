@@ -23,7 +23,7 @@ from labkit.grade.judging.workers import SandboxSettings
 from labkit.grade.sandboxing import sandbox
 from tests.grade import echo
 from tests.grade.course import hand_in
-from tests.grade.test_collect import zipped
+from tests.grade.submissions.test_collect import zipped
 from tests.harness.courses import labkit, replace_in
 
 WRONG = echo.wrong("n == 110")  # 3 of 4 points

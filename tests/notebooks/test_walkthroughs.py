@@ -15,7 +15,7 @@ import pytest
 from labkit.catalog import read_course
 from labkit.view import assets
 from labkit.view.shared_player import COPIES, holds_player
-from tests.course.test_failure_report import MAX_BYTES_IN_NOTEBOOK as FAILURE_BYTES
+from tests.course.notebook.test_failure_report import MAX_BYTES_IN_NOTEBOOK as FAILURE_BYTES
 from tests.harness.audit import sampled
 from tests.harness.lab import Lab
 from tests.harness.loops import no_running_loop

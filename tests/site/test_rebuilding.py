@@ -4,7 +4,7 @@ from pathlib import Path
 
 from labkit.course.updates import pack
 from labkit.site.lite import _renew_manifest
-from tests.updates.handouts import copy, handout
+from tests.course.updates.handouts import copy, handout
 
 
 def test_the_same_course_gives_the_same_handout(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ from labkit.check import Past
 from labkit.protocols.raft import RaftElection
 from labkit.view.director.stories import transcript
 from labkit.view.window import last
-from tests.check.test_rules import put, replicas
+from tests.check.runs.test_rules import put, replicas
 from tests.view.claims import false_claims, tell
 
 

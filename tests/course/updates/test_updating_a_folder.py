@@ -7,8 +7,7 @@ import pytest
 
 from labkit.catalog import CourseError
 from labkit.course.updates import apply_update, repair
-from tests.harness.courses import labkit
-from tests.updates.handouts import (
+from tests.course.updates.handouts import (
     CHECKS,
     LAB,
     SOLVED,
@@ -20,6 +19,7 @@ from tests.updates.handouts import (
     tree,
     without_ids_and_metadata,
 )
+from tests.harness.courses import labkit
 
 UNIT = "notebooks/01-clocks.ipynb"
 MOVED_UNIT = "notebooks/02-clocks.ipynb"

@@ -7,9 +7,9 @@ import pytest
 
 from labkit import Cluster, LabkitError
 from labkit.check import History, linearizable, lost_writes, serializable, stale_reads, timeline
-from tests.check.test_history import GetRequest, Put, Store
-from tests.check.test_pruning import WORKLOADS, recorded, simulate, swap_answers
-from tests.check.test_transactions import parse_history, random_history
+from tests.check.checkers.test_pruning import WORKLOADS, recorded, simulate, swap_answers
+from tests.check.checkers.test_transactions import parse_history, random_history
+from tests.check.histories.test_history import GetRequest, Put, Store
 
 
 def in_turn(*steps):

@@ -17,7 +17,7 @@ from labkit.grade.review import similarity
 from labkit.grade.review.internals import MAX_IMPORTS_PER_NAME, exposure_warning, internals_used
 from labkit.grade.sandboxing.sandbox import probe
 from tests.grade import echo
-from tests.grade.test_gradebook import hand_in
+from tests.grade.results.test_gradebook import hand_in
 from tests.harness.suites import lab_suite
 
 

@@ -34,7 +34,7 @@ from labkit.protocols.raft.invariants import (
 from labkit.protocols.sessions import Get, Put
 from labkit.transport import TcpCluster
 
-PAGE = (Path(__file__).parents[2] / "docs" / "parts.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parents[3] / "docs" / "parts.md").read_text(encoding="utf-8")
 
 
 class Add(Message):

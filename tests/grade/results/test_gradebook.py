@@ -11,7 +11,7 @@ from labkit.grade.results.gradebook import Gradebook
 from labkit.grade.results.marks import read_marks
 from labkit.grade.review import similarity
 from labkit.grade.submissions.roster import Roster
-from tests.grade.test_sheets import MOODLE
+from tests.grade.submissions.test_sheets import MOODLE
 from tests.harness.suites import lab_suite
 
 

@@ -18,7 +18,7 @@ from labkit.course import load, overview, reset_progress
 from labkit.course.defence.session import DefenceSession
 from labkit.course.notebook import progress
 from labkit.course.notebook.progress import Answer, PartScore, PassedStep
-from tests.course.test_defence import EXERCISE, Ask, Oracle, Reply
+from tests.course.defence.test_defence import EXERCISE, Ask, Oracle, Reply
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
 

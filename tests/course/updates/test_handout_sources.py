@@ -11,8 +11,8 @@ import pytest
 
 from labkit.course.files.manifest import MANIFEST
 from labkit.course.updates import pack, validation
+from tests.course.updates.handouts import CHECKS, LAB, SOLVED, copy, handout, texts, tree
 from tests.harness.courses import labkit
-from tests.updates.handouts import CHECKS, LAB, SOLVED, copy, handout, texts, tree
 
 
 def start(folder: Path, *options: object):

@@ -10,7 +10,7 @@ from labkit import Cluster, LabkitError, Trace
 from labkit.engine.data.kinds import EVENTS
 from labkit.protocols.raft import RaftLog
 
-DOCS = Path(__file__).parents[2] / "docs" / "trace.md"
+DOCS = Path(__file__).parents[3] / "docs" / "trace.md"
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import pytest
 
 from labkit.catalog import CourseError
 from labkit.course.updates import apply_update, undo_interrupted_update
-from tests.updates.handouts import LAB, SOLVED, STUB, handout, solve, texts, tree
+from tests.course.updates.handouts import LAB, SOLVED, STUB, handout, solve, texts, tree
 
 CHANGING_EVENTS = ("os.rename", "os.remove", "os.mkdir", "os.rmdir")
 

@@ -11,8 +11,8 @@ from labkit.check import History, KeyValueSpec, linearizable, serializable
 from labkit.check.checkers.explain import explain_violation
 from labkit.check.histories.models import KeyValueModel, QueueModel, resolve_model, start_of
 from labkit.check.histories.operation import UNKNOWN
+from tests.check.checkers.test_linearizability import check_order, parse_history
 from tests.check.oracle import linearizable_by_brute_force
-from tests.check.test_linearizability import check_order, parse_history
 from tests.harness.audit import in_audit
 
 WORDS = ["", "a", "a", "b", "ab", "ba"]

@@ -3,7 +3,7 @@ from pathlib import Path
 import pytest
 
 from labkit.course.updates import apply_update
-from tests.updates.handouts import LAB, handout, solve
+from tests.course.updates.handouts import LAB, handout, solve
 
 
 @pytest.fixture

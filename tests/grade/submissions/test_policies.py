@@ -16,8 +16,8 @@ from labkit.grade.results.gradebook import Gradebook
 from labkit.grade.results.reports import write_reports
 from labkit.grade.submissions.policies import create_policy_files
 from labkit.grade.submissions.roster import Roster
-from tests.grade.test_gradebook import hand_in
-from tests.grade.test_sheets import MOODLE
+from tests.grade.results.test_gradebook import hand_in
+from tests.grade.submissions.test_sheets import MOODLE
 
 CANVAS = "Student,ID,SIS Login ID,Section,Echo (7)\nAnn,1,ann,A,\nBo,2,bo,A,\nCy,3,cy,A,\n"
 

@@ -14,7 +14,7 @@ from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
-from tests.grade.test_identity import EVERYTHING, Build, Cells, home
+from tests.grade.judging.test_identity import EVERYTHING, Build, Cells, home
 from tests.harness.audit import in_audit
 from tests.harness.faults import random_faults
 from tests.harness.suites import COURSE, LABS, lab_suite

@@ -16,8 +16,8 @@ from labkit.course.defence.session import answer_code
 from labkit.course.program.assembly import Program
 from labkit.grade.judging.defence import find_code, mark
 from labkit.grade.sandboxing import sandbox
-from tests.course.test_defence import EXERCISE as ORACLE
-from tests.grade.defence_samples import oracle
+from tests.course.defence.test_defence import EXERCISE as ORACLE
+from tests.grade.judging.defence_samples import oracle
 from tests.harness.suites import COURSE, lab_suite
 
 SAMPLES = Path(__file__).with_name("defence_samples")

@@ -9,8 +9,15 @@ import pytest
 from labkit.catalog import cells
 from labkit.course.updates.merging import NOTE_TITLE, merge_notebook
 from labkit.course.updates.notebooks import text_of, texts_of
+from tests.course.updates.handouts import (
+    ANSWER,
+    GAP,
+    SOLVED,
+    STUB,
+    notebook,
+    without_ids_and_metadata,
+)
 from tests.harness.suites import COURSE
-from tests.updates.handouts import ANSWER, GAP, SOLVED, STUB, notebook, without_ids_and_metadata
 
 TEXT = "Write a server that counts its calls."
 NEW_TEXT = "Write a server that counts all its calls."

@@ -14,7 +14,7 @@ from labkit.grade.submissions.directory import Directory
 from labkit.grade.submissions.path_times import time_in
 from labkit.grade.submissions.policies import GroupMembership
 from labkit.grade.submissions.roster import Roster
-from tests.grade.test_collect import nb, zipped
+from tests.grade.submissions.test_collect import nb, zipped
 
 ROSTER = """\
 login,name,student number,github_username
