@@ -1,0 +1,30 @@
+"""docs/architecture.md is true of the folders. import-linter checks Python's imports."""
+
+import re
+import tomllib
+from xml.etree import ElementTree
+
+from tests.harness.frontend import FRONTEND
+from tests.harness.suites import REPOSITORY
+
+# A folder of the frontend imports only from those before it.
+FRONTEND_LAYERS = ["base", "data", "picture", "charts", "views", "player", "live", "entry"]
+# This leaves out the imports of types, which are in comments.
+JAVASCRIPT_IMPORT = re.compile(r'^(?:import|export) [^;]*?"(?:\.\./)+(\w+)/', re.MULTILINE)
+
+
+def test_the_picture_shows_the_packages_in_the_order_of_the_import_contract() -> None:
+    settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text("utf-8"))
+    layers = settings["tool"]["importlinter"]["contracts"][0]["layers"]
+    packages = [package for layer in layers for package in layer.split(" | ")]
+
+    picture = ElementTree.parse(REPOSITORY / "docs" / "packages.svg")
+    assert [label.text for label in picture.iterfind(".//*[@class='package']")] == packages
+
+
+def test_imports_within_the_frontend_point_one_way() -> None:
+    for level, folder in enumerate(FRONTEND_LAYERS):
+        allowed_folders = set(FRONTEND_LAYERS[: level + 1])
+        for file in (FRONTEND / folder).rglob("*.js"):
+            imported_folders = set(JAVASCRIPT_IMPORT.findall(file.read_text("utf-8")))
+            assert imported_folders <= allowed_folders, file
