@@ -29,7 +29,7 @@ from tests.harness.suites import lab_suite
         ("from sys import modules as peers; peers.get('x')", "sys.modules.get"),
         ("import sys as s; getattr(s, 'mod' + 'ules')", "sys"),
         ("from gc import *", "gc.*"),
-        ("from labkit import engine; engine.loop", "labkit.engine.runtime.loop"),
+        ("from labkit import engine; engine.runtime.loop", "labkit.engine.runtime.loop"),
         ("__import__('s' + 'ys')", "__import__"),
         ("getattr(self.send, '__globals__')", "__globals__"),
         ("error.__traceback__.tb_frame", "tb_frame"),
