@@ -96,13 +96,14 @@ def test_a_submission_cannot_reach_files_network_or_processes(
     here = Path(sandbox.__file__).resolve()
     secrets = [
         here,
-        here.parent / "grader.py",
-        here.parent.parent / "cli" / "grade.py",
+        sandbox.LABKIT / "grade" / "judging" / "grader.py",
+        sandbox.LABKIT / "cli" / "grade.py",
         Path(__file__),
         other,
     ]
     lab = COURSE.lab(EXERCISE)
     secrets += [lab.solved, lab.notebook, *lab.solved.parent.glob("correct/*")]
+    assert all(path.exists() for path in secrets)
     # Folders on the way to what may be read have to be there, wherever the checkout and Python lie.
     way = {part for shown in (here, sys.prefix, sys.base_prefix) for part in Path(shown).parts}
     solution = (
@@ -133,11 +134,10 @@ def test_a_node_finds_no_other_nodes(attack: str, sandbox_name: str) -> None:
 
 def test_a_node_finds_no_answers(sandbox_name: str) -> None:
     """In a strict run, a node can read neither the checks nor the reference protocols."""
-    labkit = Path(sandbox.__file__).resolve().parent.parent
     answers = [
         str(path)
         for folder in ("course", "protocols")
-        for path in sorted((labkit / folder).rglob("*.py"))
+        for path in sorted((sandbox.LABKIT / folder).rglob("*.py"))
     ]
     answers += map(str, COURSE.lab(EXERCISE).folder.iterdir())
     assert len(answers) > 50

@@ -36,7 +36,7 @@ from labkit.errors import LabkitError
 from labkit.grade.confined import confine
 
 LABKIT = Path(labkit.__file__).resolve().parent
-# The parts of labkit that a node needs. A node's process can read no other file of labkit.
+# The files and folders of labkit that hold what a node needs. Its process can read no others.
 VISIBLE = (
     "__init__.py", "__pycache__", "errors.py", "display.py", "message.py", "node.py", "client.py",
     "cluster", "engine", "shared_memory", "tracing",
