@@ -90,8 +90,13 @@ def execute(
         record_timing=False,
         extra_arguments=kernel_arguments,
     )
-    with tempfile.TemporaryDirectory() as progress:
+    with tempfile.TemporaryDirectory() as progress, tempfile.TemporaryDirectory() as sockets:
         environment["LABKIT_PROGRESS"] = progress
+        # Jupyter chooses a kernel's TCP ports before the kernel binds them. A node of another test
+        # could take one meanwhile, and would then be greeted by this client.
+        manager = client.create_kernel_manager()
+        manager.transport = "ipc"
+        manager.ip = os.path.join(sockets, "kernel")
         try:
             # This discards the kernel's own log. What cells write to stderr is still an output.
             client.execute(env=environment, stderr=subprocess.DEVNULL)
