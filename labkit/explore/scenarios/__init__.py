@@ -1,1 +1,1 @@
-"""What is done to a cluster: workloads, system models, and the nemeses that draw their faults."""
+"""What is done to a cluster: scenarios, system models, and the nemeses that draw their faults."""

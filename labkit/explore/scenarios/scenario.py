@@ -683,12 +683,11 @@ class Scenario:
         repairs: dict[tuple[Action, tuple[Any, ...]], None] = {}  # an ordered set, with arguments
         for fault in faults:
             repair = FAULTS[fault.action].repair
+            has_own_repair = repair == "heal" or fault.action in ("crash", "link", "prioritize")
             if fault.action == "restart":
                 # Unlike the other repairs, a restart does harm if it is repeated.
                 repairs.pop(("restart", fault.args), None)
-            elif (
-                repair and repair != "heal" and fault.action not in ("crash", "link", "prioritize")
-            ):
+            elif repair and not has_own_repair:
                 args = () if FAULTS[repair].target == "network" else fault.args
                 repairs[repair, args] = None
         for node in self.lost:
