@@ -60,7 +60,7 @@ lock: | $(VENV)/bin/python ## Fit constraints.txt to pyproject.toml, and keep th
 test: $(DEV) ## Check format, lint and types, and run the first tier of tests: a few minutes
 	@$(MAKE) --no-print-directory --jobs 2 types lint tests TEST_ARGS="--tier 1 --dist worksteal"
 
-test-all: test ## The same, and then the second tier: every mutant, every notebook, the sandbox, the browser
+test-all: test ## The same, and then the second tier: every mutant, every solved notebook, the sandbox, the browser
 	@echo "Running the second tier of tests (pytest)."
 	@$(PYTEST) --tier 2 -n $(SECOND_TIER_PROCESSES)
 

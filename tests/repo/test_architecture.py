@@ -23,6 +23,9 @@ def test_the_picture_shows_the_packages_in_the_order_of_the_import_contract() ->
 
 
 def test_imports_within_the_frontend_point_one_way() -> None:
+    folders = {file.relative_to(FRONTEND).parts[0] for file in FRONTEND.rglob("*.js")}
+    assert folders == set(FRONTEND_LAYERS)
+
     for level, folder in enumerate(FRONTEND_LAYERS):
         allowed_folders = set(FRONTEND_LAYERS[: level + 1])
         for file in (FRONTEND / folder).rglob("*.js"):
