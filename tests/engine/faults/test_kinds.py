@@ -156,6 +156,23 @@ def test_a_fault_of_a_node_that_is_down_is_repaired_too(case: Case):
         report([problem])
 
 
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_a_fault_that_healing_ends_is_known_to_have_ended(case: Case):
+    cluster = running_cluster()
+    call(case, cluster)
+    cluster.run(PHASE_SECONDS)
+    was_harmful = bool(obstacle(cluster, since=cluster.now - PHASE_SECONDS / 2))
+    cluster.heal()
+    cluster.run(PHASE_SECONDS)
+    is_harmful = bool(obstacle(cluster, since=cluster.now - PHASE_SECONDS / 2))
+    if was_harmful and not is_harmful and not Past.of(cluster.trace).stable_for:
+        problem = (
+            f"repair: `heal` ends '{case}', but liveness is not required again. Give its effect a "
+            f'state of its own, or set `repair="heal"` in {case.place}'
+        )
+        report([problem])
+
+
 def test_the_frontend_has_the_current_table():
     if frontend_kinds.PATH.read_text(encoding="utf-8") != frontend_kinds.source():
         report(["kinds.js is out of date. Run: make frontend"])
@@ -297,13 +314,18 @@ def picture_problems(case: Case, cluster: Cluster, event: Event) -> Iterator[str
     drawn_nodes = moment(shortened, time=trace.now).nodes
     drawn_as_paused = {node.id for node in drawn_nodes if node.paused}
     if not paused == drawn_as_paused == trace.at(trace.now).paused:
-        yield f"picture: the paused nodes are {paused}. Set `paused` in EVENTS[{event.kind!r}]"
+        yield (
+            f"picture: the paused nodes are {sorted(paused)}. "
+            f"Correct `paused` in EVENTS[{event.kind!r}]"
+        )
     if {node.id for node in drawn_nodes if node.up} != set(filter(cluster.up, cluster.ids)):
         yield "picture: a node must stop with a 'crash' event, and boot with a 'start' event"
     if event.kind in kinds.FAULT_KINDS and event.kind not in shortened["events"]["kind"]:
         yield "picture: window.py leaves the fault out of a saved recording"
 
     row = FAULTS[case.action]
+    if row.button and "{" in row.button.tooltip.replace("{node}", ""):
+        yield f"button: a tooltip can only use {{node}}. Correct it in {case.place}"
     if row.button and (case.options or row.target not in ("node", "link", "message")):
         yield (
             "button: it needs a node, a link or a message, and passes no options. Give the method "
