@@ -15,6 +15,9 @@ from labkit.tracing.sources import TracedFile, origin_of
 
 # From Python 3.12 on, most comprehensions have no frame. Skipping theirs gives the same result.
 _COMPREHENSIONS = frozenset({"<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>"})
+# From Python 3.14 on, this function evaluates a class's annotations when they are first needed,
+# as when a message is first sent. Its lines are not the step's doing.
+ANNOTATE_FUNCTION = "__annotate__"
 _RESUMABLE = inspect.CO_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 
 _Position = tuple[str, int | None]  # the name of a file, and the number of a line
@@ -121,7 +124,7 @@ class LineTracer:
             file = self._files.by_name[code.co_filename]
         except KeyError:
             file = self._files.add(frame)
-        if file is None or code.co_name in _COMPREHENSIONS:
+        if file is None or code.co_name in _COMPREHENSIONS or code.co_name == ANNOTATE_FUNCTION:
             return None
 
         # A suspended frame keeps its trace function, which tells in which step it last ran.

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from labkit import Node
+from labkit import Cluster, Node
 from labkit.engine.data.tracebacks import compile_cell
-from labkit.tracing import HIDDEN_CODE_NOTICE
+from labkit.tracing import HIDDEN_CODE_NOTICE, Recorder
 from tests.tracing.recording import code_of, in_steps, record_run, writers_of
 
 BASE = """
@@ -69,3 +69,18 @@ def test_the_engine_and_libraries_are_not_the_program():
     recording = record_run(in_steps(boot))
     labels = {Path(source.label).name for source in recording.sources}
     assert labels == {"recording.py", "test_sources.py"}
+
+
+def test_annotations_that_are_evaluated_late_are_no_lines_of_a_step():
+    class Fresh:
+        n: int
+
+    def inspect_class(node):
+        assert Fresh.__annotations__
+
+    cluster = Cluster(in_steps(inspect_class), size=1)
+    recorder = Recorder()
+    with recorder.watch(cluster):
+        cluster.advance(1.0)
+    recording = recorder.recording()
+    assert code_of(recording, recording.steps[0])[-1] == "assert Fresh.__annotations__"

@@ -31,6 +31,7 @@ from labkit.engine.runtime.futures import Later
 from labkit.engine.runtime.timers import Timer
 from labkit.message import Message
 from labkit.node import Node
+from labkit.tracing.lines import ANNOTATE_FUNCTION
 
 # Lines that give context are added until an explanation has this many. The lines with the effects,
 # and the branches that led to them, are always shown.
@@ -198,7 +199,8 @@ class StepReplay:
             return self._trace_random if frame.f_back and is_learners(frame.f_back) else None
 
         # A comprehension, a lambda or a function without source counts as part of the calling line.
-        is_anonymous = frame.f_code.co_name.startswith("<")
+        name = frame.f_code.co_name
+        is_anonymous = name.startswith("<") or name == ANNOTATE_FUNCTION
         if is_anonymous or not linecache.getlines(frame.f_code.co_filename, frame.f_globals):
             return None
 
