@@ -533,9 +533,10 @@ def _swap_current_task(loop: asyncio.AbstractEventLoop | None, task: Any) -> Any
     """Set the outer loop's current task, and return the previous one.
 
     From Python 3.14 on, a thread has only one current task for all loops. The outer loop's task
-    must therefore step aside while the nodes' tasks run.
+    must therefore step aside while the nodes' tasks run. Earlier versions need no swap, and 3.12
+    raises a KeyError if the loop has no current task.
     """
-    if loop is None or sys.version_info < (3, 12):
+    if loop is None or sys.version_info < (3, 14):
         return None
     return asyncio.tasks._swap_current_task(loop, task)  # type: ignore[attr-defined]
 

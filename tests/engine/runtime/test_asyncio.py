@@ -154,6 +154,17 @@ def test_real_sockets_and_programs_are_refused_with_a_reason():
     ]
 
 
+def test_a_cluster_runs_in_a_callback_of_a_running_loop_as_in_a_live_view():
+    cluster = Cluster(Node, size=1)
+
+    async def kernel():
+        asyncio.get_running_loop().call_soon(cluster.run, 1.0)
+        await asyncio.sleep(0)
+
+    asyncio.run(kernel())
+    assert cluster.now == 1.0
+
+
 def test_a_cluster_runs_inside_a_running_loop_and_restores_it():
     async def cell():
         before = asyncio.current_task()
