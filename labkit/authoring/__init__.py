@@ -5,7 +5,7 @@ described in docs/write-a-unit.md.
 """
 
 from labkit.authoring.attempt import Attempt
-from labkit.authoring.challenge import Action, Challenge, Goal, Parameter
+from labkit.authoring.challenge import Action, Challenge, Goal, Loss, Parameter
 from labkit.authoring.common_rules import (
     cite_traffic,
     disk_limit,
@@ -23,7 +23,7 @@ from labkit.authoring.model_checked import (
     model_check,
 )
 from labkit.authoring.parts import Adversary, Build, ModelCheckedPart, Part, Property
-from labkit.authoring.step_check import StepCheck
+from labkit.authoring.step_check import Repair, StepCheck
 from labkit.check import (
     Call,
     Cause,
@@ -82,6 +82,7 @@ __all__ = [
     "Exercise",
     "Fields",
     "Goal",
+    "Loss",
     "Measure",
     "MessageLoss",
     "ModelCheckedPart",
@@ -94,6 +95,7 @@ __all__ = [
     "Past",
     "Pauses",
     "Property",
+    "Repair",
     "Rule",
     "Scenario",
     "SlowDisks",

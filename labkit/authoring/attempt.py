@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from labkit.authoring.challenge import Challenge
+from labkit.authoring.challenge import Challenge, Goal, Loss
 from labkit.cluster import Cluster
 from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, controls_for
 from labkit.engine.data.tracebacks import program_stack
@@ -25,6 +25,23 @@ _OFFERED_OPTIONS = {
     "slow": ("seconds",),
     "delay": ("seconds",),
 }
+
+
+def _free_play(question: str) -> Goal:
+    """Return what stands in for the goal of a cluster to touch. It is never reached."""
+    return Goal(question, reached=lambda cluster: None, hint="", solution=lambda attempt: None)
+
+
+class Turn(NamedTuple):
+    """A moment at which the learner may have to act.
+
+    Attributes:
+        time: The virtual time.
+        prompt: What `Goal.turn` returned.
+    """
+
+    time: float
+    prompt: str
 
 
 class Move(NamedTuple):
@@ -80,6 +97,10 @@ class Attempt:
         achievement: The sentence that `Goal.reached` returned first, or None.
         achieved_at: The virtual time at which it did, or None.
         achieved_after: The number of events that had happened by then.
+        loss: Why the attempt is lost, or None. It cannot be both won and lost.
+        lost_at: The virtual time at which it was lost, or None.
+        prompt: What `Goal.turn` returns at present.
+        turns: The moments at which a new prompt has appeared.
 
     Raises:
         LabkitError: One of the challenge's functions has failed. The methods raise it too, and
@@ -109,11 +130,12 @@ class Attempt:
         values: Mapping[str, Any] | None = None,
         find: Callable[[str], Any] | None = None,
     ):
-        if not 0 <= goal_index < len(challenge.goals):
+        goals = challenge.goals or (_free_play(challenge.focus.title or ""),)
+        if not 0 <= goal_index < len(goals):
             challenge.refuse(f"there is no goal {goal_index}; they are numbered from 0")
         self.challenge = challenge
         self.goal_index = goal_index
-        self.goal = challenge.goals[goal_index]
+        self.goal = goals[goal_index]
         self._find = find
 
         self.values = {parameter.name: parameter.default for parameter in challenge.parameters}
@@ -141,6 +163,10 @@ class Attempt:
         self.achievement: str | None = None
         self.achieved_at: float | None = None
         self.achieved_after = 0
+        self.loss: Loss | None = None
+        self.lost_at: float | None = None
+        self.prompt: str | None = None
+        self.turns: list[Turn] = []
         self._judged_events = -1
         self.advance(cluster.now)
 
@@ -194,10 +220,10 @@ class Attempt:
         self.advance(to)
 
     def _judge(self) -> bool:
-        """Note whether the goal is reached. Return False, so that the cluster runs on."""
+        """Note a win, a loss or a turn. Return False, so that the cluster runs on."""
         # Judging only after an event makes the verdict independent of where the run was paused.
         event_count = len(self.cluster.trace)
-        if self.achievement is not None or event_count == self._judged_events:
+        if self.is_decided or event_count == self._judged_events:
             return False
         self._judged_events = event_count
 
@@ -208,7 +234,46 @@ class Attempt:
             self.achievement = sentence
             self.achieved_at = self.cluster.now
             self.achieved_after = event_count
+        elif self.goal.is_lost is not None and self._ask("is_lost", self.goal.is_lost):
+            self._lose()
+        elif self.goal.turn is not None:
+            prompt = self._ask("turn", self.goal.turn)
+            if prompt and prompt != self.prompt:
+                self.turns.append(Turn(time=self.cluster.now, prompt=prompt))
+            self.prompt = prompt
         return False
+
+    def _lose(self) -> None:
+        loss = "The run ended before the goal was reached."
+        if self.goal.why_lost is not None:
+            loss = self._ask("why_lost", self.goal.why_lost)
+        if not loss or not isinstance(loss, str | Loss):
+            self.challenge.refuse(f"`why_lost` must return a Loss or a sentence, not {loss!r}")
+        self.loss = Loss(loss) if isinstance(loss, str) else loss
+        self.lost_at = self.cluster.now
+
+    def next_turn(self) -> str | None:
+        """Run to where the picture pauses next, and return the prompt, or None if there is none."""
+        turn_count = len(self.turns)
+        self._run_unattended(until=lambda: len(self.turns) > turn_count)
+        return self.prompt if len(self.turns) > turn_count else None
+
+    def finish(self) -> None:
+        """Run without further moves, until the attempt is decided or has to wait for a move."""
+        self._run_unattended(until=lambda: False)
+
+    def _run_unattended(self, until: Callable[[], bool]) -> None:
+        def should_stop(cluster: Cluster) -> bool:
+            return self.is_decided or until() or not cluster.loop.heap
+
+        attended_until = self.moves[-1].time if self.moves else self.start_time
+        seconds_left = attended_until + self.challenge.horizon - self.cluster.now
+        if seconds_left > 0:
+            self.run(until=should_stop, limit=seconds_left)
+
+        waits_for_move = until() or (self.prompt and not self.cluster.loop.heap)
+        if self.challenge.goals and not self.is_decided and not waits_for_move:
+            self._lose()
 
     def solve(self) -> None:
         """Make the moves of the goal's solution."""
@@ -232,6 +297,16 @@ class Attempt:
     # --- reading
 
     @property
+    def is_decided(self) -> bool:
+        """Whether the attempt is won or lost."""
+        return self.achievement is not None or self.loss is not None
+
+    @property
+    def controls(self) -> list[str]:
+        """The challenge's controls that the goal allows."""
+        return [name for name in self.challenge.controls if name not in self.goal.forbids]
+
+    @property
     def status(self) -> str:
         """The challenge's status line at this moment, or "" if it has none."""
         if self.challenge.status is None:
@@ -241,6 +316,8 @@ class Attempt:
     def can_press(self, label: str) -> bool:
         """Return whether the action with this `label` is enabled at this moment."""
         enabled = self.challenge.action(label).enabled
+        if label in self.goal.forbids:
+            return False
         return enabled is None or bool(self._ask("enabled", enabled))
 
     def values_at(self, time: float) -> dict[str, Any]:
@@ -400,7 +477,7 @@ class Attempt:
     def _check_offered(self, move: Move) -> None:
         challenge = self.challenge
         controls = controls_for(move.verb) if move.verb in FAULTS else [move.verb]
-        if not any(control in challenge.controls for control in controls):
+        if not any(control in self.controls for control in controls):
             challenge.refuse(f"it does not offer the control {controls[0]!r}")
         for option in move.options:
             if option not in _OFFERED_OPTIONS.get(move.verb, ()):
@@ -425,7 +502,8 @@ class Attempt:
     def _ask(self, role: str, function: Callable[..., Any]) -> Any:
         """Call a function with the cluster, and with the parameters that it names."""
         wanted = _parameter_names(function)[1:]
-        values = {name: self.values[name] for name in wanted if name in self.values}
+        available = {"moves": [move for move in self.moves if move.verb != "say"], **self.values}
+        values = {name: available[name] for name in wanted if name in available}
         return self._guarded(role, function, self.cluster, **values)
 
     def _guarded(

@@ -20,6 +20,26 @@ MAX_PARAMETERS = 3
 
 
 @dataclass(frozen=True)
+class Loss:
+    """Why an attempt has not reached its goal.
+
+    Attributes:
+        reason: One or two true sentences, in terms of the run.
+        rewind_to: The virtual time of the deciding moment, at which another move could still win.
+            By default it is the time of the last move. Moves at that time are taken back.
+        is_bad_luck: Whether the same moves could win with other random numbers. The next try then
+            gets other ones.
+
+    Example:
+        >>> loss = Loss("The vote was split. Try the same again.", is_bad_luck=True)
+    """
+
+    reason: str
+    rewind_to: float | None = None
+    is_bad_luck: bool = False
+
+
+@dataclass(frozen=True)
 class Goal:
     """Something that the learner should make happen.
 
@@ -27,12 +47,20 @@ class Goal:
         text: The goal, in one sentence.
         reached: Returns None, or one true sentence about what the cluster has achieved. It is
             called after every step and every move, so keep it cheap. It must not change the
-            cluster. Further parameters that are named like the challenge's get their values.
+            cluster. Further parameters that are named like the challenge's get their values, and
+            one named `moves` gets the moves so far.
         hint: A nudge towards the solution.
         solution: Reaches the goal, given an `Attempt`. "Show me" plays it.
         impossible: Why the goal cannot be reached, if it cannot. The view says so after a few
             attempts, and `solution` is then the closest attempt.
         settings: The parameters that this goal fixes, with their values.
+        forbids: The challenge's controls, and the labels of its actions, that it does not offer.
+        turn: Returns a prompt if the learner may have to act now, and otherwise None. The picture
+            pauses whenever a new prompt appears. It is called like `reached`.
+        is_lost: Returns whether the attempt has failed. It is called like `reached`. An attempt
+            is also lost at the challenge's horizon, and when the cluster is idle without a prompt.
+        why_lost: Returns the `Loss`, or only its reason. It is called like `reached`, but only
+            once, when the attempt is lost in any of those ways.
 
     Example:
         >>> goal = Goal(
@@ -49,6 +77,10 @@ class Goal:
     solution: Callable[[Any], object]
     impossible: str = ""
     settings: Mapping[str, Any] = field(default_factory=dict)
+    forbids: Sequence[str] = ()
+    turn: Callable[..., str | None] | None = None
+    is_lost: Callable[..., bool] | None = None
+    why_lost: Callable[..., Loss | str] | None = None
 
 
 @dataclass(frozen=True)
@@ -113,7 +145,8 @@ class Challenge:
         cluster: Returns a new cluster, which may already have run a little. It gets a keyword
             argument for each parameter. If it has a parameter `find`, then `find("Server")` returns
             what the notebook calls so.
-        goals: The goals, in the order in which they are offered.
+        goals: The goals, in the order in which they are offered. Without any, this is a cluster to
+            touch, and the title of `focus` poses its question.
         controls: The faults that the learner may inject: any of "crash", "restart", "pause",
             "slow", "clock", "partition", "link" (cut and repair), and for single messages "drop",
             "delay", "duplicate" and "deliver".
@@ -126,6 +159,8 @@ class Challenge:
         status: Returns a line to show beside the picture. It is called like `Goal.reached`.
         horizon: For how many virtual seconds the view runs on after the learner's last move.
         delay: The virtual seconds that the control "delay" suggests.
+        preview: Makes the short run that a unit's opening picture shows, given an `Attempt` at the
+            first goal. It must not reach that goal.
 
     Raises:
         LabkitError: The attributes do not fit together.
@@ -143,7 +178,7 @@ class Challenge:
 
     name: str
     cluster: Callable[..., Cluster]
-    goals: Sequence[Goal]
+    goals: Sequence[Goal] = ()
     controls: Sequence[str] = ()
     actions: Sequence[Action] = ()
     parameters: Sequence[Parameter] = ()
@@ -153,6 +188,7 @@ class Challenge:
     status: Callable[..., str] | None = None
     horizon: float = 30.0
     delay: float = 1.0
+    preview: Callable[[Any], object] | None = None
 
     def __post_init__(self) -> None:
         self._check_types("goals", self.goals, Goal)
@@ -160,13 +196,14 @@ class Challenge:
         self._check_types("actions", self.actions, Action)
         self._check_types("parameters", self.parameters, Parameter)
         chosen(self.views)
-        if not self.goals:
-            self.refuse("it needs at least one goal")
+        if not self.goals and not self.focus.title:
+            self.refuse("it needs at least one goal, or a question as the title of its focus")
         for control in self.controls:
             if control not in CONTROLS:
                 self.refuse(f"there is no control {control!r}; they are {', '.join(CONTROLS)}")
         self._check_distinct("actions", [action.label for action in self.actions])
         self._check_parameters()
+        self._check_forbidden_moves()
 
     def refuse(self, problem: str) -> NoReturn:
         """Raise a LabkitError that names this challenge and a `problem` with it."""
@@ -205,6 +242,14 @@ class Challenge:
         for name in names:
             if names.count(name) > 1:
                 self.refuse(f"two of its {attribute} are called {name!r}")
+
+    def _check_forbidden_moves(self) -> None:
+        offered = [*self.controls, *(action.label for action in self.actions)]
+        for goal in self.goals:
+            self._check_types("forbids", goal.forbids, str)
+            for name in goal.forbids:
+                if name not in offered:
+                    self.refuse(f"a goal forbids {name!r}, but it has only {_listing(offered)}")
 
     def _check_parameters(self) -> None:
         names = [parameter.name for parameter in self.parameters]

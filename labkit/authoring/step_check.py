@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -12,11 +12,30 @@ from labkit.explore.shrinking.shrinker import SHRINKING_BUDGET
 
 
 @dataclass(frozen=True)
+class Repair:
+    """Says that a step repairs what a challenge broke, so that it must face the learner's attack.
+
+    Attributes:
+        challenge: The challenge's name.
+        replaces: For each name of faulty code that the challenge passes to `find`, the name of
+            the learner's repair.
+        goal: The position of the goal that the repair puts out of reach.
+
+    Example:
+        >>> repair = Repair("pay twice", replaces={"Shop": "Careful"})
+    """
+
+    challenge: str
+    replaces: Mapping[str, str]
+    goal: int = 0
+
+
+@dataclass(frozen=True)
 class StepCheck:
     """How `step(name)` checks a learner's code.
 
-    A unit lists these in its `steps.py`, as `STEPS`. The last three attributes apply only if
-    `judged` is a `Part`.
+    A unit lists these in its `steps.py`, as `STEPS`. `tells`, `seeds` and `shrinking` apply only
+    if `judged` is a `Part`.
 
     Attributes:
         name: The name that is passed to `step`.
@@ -28,6 +47,7 @@ class StepCheck:
         tells: Returns the feedback for a passing program, given the trace of its first run.
         seeds: The seeds of the runs.
         shrinking: How many events shrinking may simulate. Use 0 if the schedule is irrelevant.
+        repairs: The challenge whose faulty code this step repairs, if any.
     """
 
     name: str
@@ -36,3 +56,4 @@ class StepCheck:
     tells: Callable[[Trace], str] = lambda trace: "It works."
     seeds: Sequence[int] = (1, 2, 3)
     shrinking: int = SHRINKING_BUDGET
+    repairs: Repair | None = None

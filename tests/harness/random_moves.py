@@ -57,4 +57,4 @@ def offered_moves(attempt: Attempt, rng: Random) -> list[list[Callable[[], None]
         for parameter in challenge.parameters
         if parameter.apply and parameter.name not in attempt.goal.settings
     ]
-    return [*(by_control[control] for control in challenge.controls), *presses, *live_changes]
+    return [*(by_control[control] for control in attempt.controls), *presses, *live_changes]
