@@ -17,6 +17,7 @@ from labkit.view.director import Focus, say, story
 from labkit.view.director.drawing_rows import describe_nodes
 from labkit.view.fallback import NOTICE
 from labkit.view.layout import positions
+from labkit.view.pictures import Picture
 from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
 from labkit.view.verdicts import verdict_document, violation
@@ -199,6 +200,22 @@ class Replay:
     def poster(self) -> str:
         """Return the opening moment as an SVG picture with a text alternative."""
         return poster_svg(self.document, self.moment)
+
+    def still(self) -> Picture:
+        """Return a figure of the run."""
+        return Picture(self.poster(), self.moment.sentence())
+
+    def opening(self) -> Picture:
+        """Return a picture for the top of a unit."""
+        return Picture(self.poster(), self.moment.sentence())
+
+    def thumbnail(self) -> Picture:
+        """Return a picture for a list of runs."""
+        return Picture(self.poster(), self.moment.sentence())
+
+    def first_frame(self) -> Picture:
+        """Return the moment at which the replay opens."""
+        return Picture(self.poster(), self.moment.sentence())
 
     def fragment(self) -> str:
         """Return HTML to embed in a page.

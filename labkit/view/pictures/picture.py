@@ -1,0 +1,32 @@
+"""A finished picture."""
+
+from __future__ import annotations
+
+import base64
+from dataclasses import dataclass
+
+from markupsafe import Markup
+
+from labkit.display import markup
+
+_IMAGE = '<img alt="{{ alt }}" src="data:image/svg+xml;base64,{{ data }}">'
+
+
+@dataclass(frozen=True)
+class Picture:
+    """An SVG picture, which a notebook shows when it is the last expression of a cell.
+
+    Attributes:
+        svg: The SVG document.
+        alt: What it shows, in words.
+    """
+
+    svg: str
+    alt: str
+
+    def html(self) -> Markup:
+        """Return an <img>, which JupyterLab keeps even in a notebook that is not trusted."""
+        return markup(_IMAGE, alt=self.alt, data=base64.b64encode(self.svg.encode()).decode())
+
+    def _repr_mimebundle_(self, include: object = None, exclude: object = None) -> dict[str, str]:
+        return {"text/html": str(self.html()), "text/plain": self.alt}
