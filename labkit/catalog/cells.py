@@ -76,7 +76,7 @@ def read(path: Path) -> Any:
             f"{path} has no cell ids. Save it as nbformat 4.5, with a current JupyterLab."
         )
     for cell in notebook.cells:
-        cell.source = _standard_markers(cell.source)
+        cell.source = standard_markers(cell.source)
         if cell.cell_type != "code" and has_solution(cell.source):
             raise CourseError(
                 f"{path}, cell {cell.id!r}: only a code cell can hold a solution. Move it into one."
@@ -117,7 +117,8 @@ def title(markdown_cells: list[str], default: str) -> str:
     return text[:1].upper() + text[1:]
 
 
-def _standard_markers(source: str) -> str:
+def standard_markers(source: str) -> str:
+    """Give the solution markers in a text their standard spelling."""
     return MARKER.sub(lambda match: f"{match['indent']}# {match['word'].upper()} SOLUTION", source)
 
 
@@ -438,7 +439,7 @@ def sources(notebook: Any) -> tuple[str, str]:
     """Return the Python code of the given cells, and of the solution cells without markers."""
     given = _code_of_role(notebook, "given")
     solution = _code_of_role(notebook, "solution")
-    return given, without_markers(_standard_markers(solution))
+    return given, without_markers(standard_markers(solution))
 
 
 def _code_of_role(notebook: Any, cell_role: str) -> str:

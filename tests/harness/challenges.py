@@ -7,13 +7,14 @@ from typing import Any
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
 from labkit.catalog import Unit
+from labkit.course.program import unit_code
 from labkit.course.publish.guarantees import solved_names
 
 
 @cache
 def finder(unit: Unit) -> Callable[[str], Any]:
     """A `find` for the definitions of a unit's solved notebook."""
-    return solved_names(unit).__getitem__
+    return unit_code.finder(unit, solved_names(unit))
 
 
 class Ping(Message):

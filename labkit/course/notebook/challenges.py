@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from functools import cache
 from typing import Any
 
 from labkit.authoring.attempt import Attempt
@@ -14,6 +13,7 @@ from labkit.course.files import sealed
 from labkit.course.files.unit_files import units_to_search
 from labkit.course.notebook.challenge_game import Game
 from labkit.course.notebook.challenge_view import ChallengeView
+from labkit.course.program.unit_code import finder
 from labkit.display import Card, markup
 from labkit.view import Replay
 from labkit.view.fallback import NOTICE, Fallback
@@ -46,17 +46,8 @@ def challenge(name: str) -> None:
         LabkitError: One of the challenge's functions has failed.
     """
     notebook = sys._getframe(1).f_globals
-
-    @cache  # Rewinding must repeat the same program, even if the notebook has redefined it.
-    def find(wanted: str) -> Any:
-        if wanted not in notebook:
-            raise CourseError(
-                f"This challenge needs {wanted}, which is not defined yet. Run the cells above in "
-                "order (Run ▸ Run All Above Selected Cell), then this one again."
-            )
-        return notebook[wanted]
-
-    game = Game(find_challenge(name), find)
+    unit, named_challenge = _locate(name)
+    game = Game(named_challenge, finder(unit, notebook))
     loop = main_loop()
     if loop is None:
         print(_static_card(game.attempt, notice="").text)
@@ -91,12 +82,17 @@ def challenges_of(unit: Unit) -> Sequence[Challenge]:
 
 def find_challenge(name: str) -> Challenge:
     """Return the current course's challenge with this `name`, or raise CourseError."""
+    _, named_challenge = _locate(name)
+    return named_challenge
+
+
+def _locate(name: str) -> tuple[Unit, Challenge]:
     course = current_course()
     all_names = []
     for unit in units_to_search(course, "challenges.py", name):
         for candidate in challenges_of(unit):
             if candidate.name == name:
-                return candidate
+                return unit, candidate
             all_names.append(candidate.name)
     raise CourseError(
         f"the course in {course.root} has no challenge {name!r}. Its challenges are: "
