@@ -64,7 +64,8 @@ _FRAGMENT = """
   {% if live %}{{ notice|safe }}{% endif %}
   <div class="labkit-hold{% if small %} labkit-small{% endif %}" style="--high:{{ height }}px">
     {{ poster|safe }}
-    <iframe sandbox="allow-scripts" loading="lazy" title="{{ title }}: a recording of the run" \
+    <iframe sandbox="allow-scripts" allowfullscreen loading="lazy" \
+title="{{ title }}: a recording of the run" \
 {% if shared_player %}data-player="{{ shared_player }}" {% endif %}srcdoc="{{ page }}"></iframe>
   </div>
 </div>

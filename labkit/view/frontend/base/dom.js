@@ -123,8 +123,9 @@ const ICON_PATHS = {
   heal: "M8 2.5v11 M2.5 8h11",
   bookmark: "M4 2h8v12l-4-3.4L4 14z",
   close: "M3.5 3.5l9 9 M12.5 3.5l-9 9",
+  expand: "M2 6V2h4 M10 2h4v4 M14 10v4h-4 M6 14H2v-4",
 };
-const OUTLINE_ICONS = new Set(["copy", "split", "heal", "close"]);
+const OUTLINE_ICONS = new Set(["copy", "split", "heal", "close", "expand"]);
 
 /** @typedef {keyof typeof ICON_PATHS} IconName */
 

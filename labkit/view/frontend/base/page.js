@@ -137,6 +137,26 @@ export function watchVisibility(element, onchange) {
   return () => observer.disconnect();
 }
 
+/**
+ * Return by how much an element is magnified, as it is on a full screen. Pointer events and
+ * `getBoundingClientRect` count magnified pixels, while styles and `clientWidth` do not.
+ * @param {Element} element
+ */
+export function zoomOf(element) {
+  return element.currentCSSZoom ?? 1;
+}
+
+/**
+ * Return the pointer's position within an element, in the element's own pixels.
+ * @param {Element} element
+ * @param {MouseEvent} event
+ */
+export function pointerWithin(element, { clientX, clientY }) {
+  const { left, top } = element.getBoundingClientRect();
+  const zoom = zoomOf(element);
+  return { x: (clientX - left) / zoom, y: (clientY - top) / zoom };
+}
+
 /** Return the canvas pixels per CSS pixel. It is at most 2, because larger canvases draw slowly. */
 export function canvasScale() {
   return Math.min(2, globalThis.devicePixelRatio || 1);

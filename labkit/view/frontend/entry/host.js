@@ -2,9 +2,12 @@
  * Runs in the page that embeds a replay. It gives the replay's iframe the height of its content,
  * and the player that a notebook's replays share. Its Python sides are labkit/view/replay.py and
  * shared_player.py. Where the page runs no scripts, an estimated height and the poster remain.
- * It also keeps the reader's preference for the iframes, which may not store anything.
+ * It also keeps the reader's preference for the iframes, which may not store anything, and passes
+ * their Shift+Enter and Ctrl+S on to the notebook.
  */
+import { isNotebookKey, pressOnCell } from "../base/notebook_keys.js";
 import { storedPreference, storePreference } from "../base/preference.js";
+import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
 
 /** A replay cannot push the rest of its page further away than this, in pixels. */
 const MAX_HEIGHT = 4000;
@@ -46,6 +49,20 @@ function keepPreference({ data, source }) {
   const advancesByClick = storedPreference();
   if (advancesByClick === null) return;
   source?.postMessage({ labkit: "preference", advancesByClick }, { targetOrigin: "*" });
+}
+
+/**
+ * Press a key that a replay reports on the replay's own cell. A message proves nothing, so the
+ * browser must confirm that the replay has the focus, and that the reader has just acted.
+ * @param {MessageEvent} event
+ */
+function passKey({ data, source }) {
+  if (data?.labkit !== "key" || !isNotebookKey(data)) return;
+  const iframe = /** @type {HTMLIFrameElement} */ (document.activeElement);
+  if (iframe.contentWindow !== source || !navigator.userActivation?.isActive) return;
+  /** @type {HTMLElement | undefined} */
+  const cell = iframe.closest(".labkit-replay")?.closest(".jp-Cell");
+  if (cell) pressOnCell(cell, data);
 }
 
 /**
@@ -92,9 +109,14 @@ if (!Reflect.has(globalThis, INSTALLED)) {
   globalThis.addEventListener("message", revealCode);
   globalThis.addEventListener("message", keepPreference);
   globalThis.addEventListener("message", noteRequest);
+  globalThis.addEventListener("message", passKey);
   // A replay may have asked before anyone listened.
   for (const iframe of document.querySelectorAll("iframe[data-player]")) {
     iframe.setAttribute("data-waiting", "");
   }
 }
 sendPlayers();
+
+/** @type {HTMLElement | undefined} */
+const replay = document.currentScript?.closest(".labkit-replay");
+if (replay && isInRunningCell(replay)) bringIntoView(replay);

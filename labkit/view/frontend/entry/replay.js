@@ -3,6 +3,8 @@
  * iframe of a saved notebook output. Its Python side is labkit/view/replay.py.
  */
 import { html } from "../base/dom.js";
+import { isFullScreen } from "../base/full_screen.js";
+import { isNotebookKey, keystrokeOf } from "../base/notebook_keys.js";
 import { offerTakeOver } from "../player/offer.js";
 import { watchSize } from "../base/page.js";
 import { Trace } from "../data/trace.js";
@@ -33,6 +35,7 @@ function hostColorScheme() {
  */
 function followHostTheme(root) {
   const applyTheme = () => {
+    if (isFullScreen(root)) return; // The screen's height says nothing about the theme.
     const scheme = hostColorScheme();
     if (root.style.colorScheme !== scheme) {
       root.style.colorScheme = scheme;
@@ -52,6 +55,7 @@ function followHostTheme(root) {
  */
 function reportHeight(root) {
   const report = () => {
+    if (isFullScreen(root)) return;
     window.parent.postMessage({ labkit: "height", pixels: root.scrollHeight }, "*");
   };
   watchSize(root, report);
@@ -59,6 +63,16 @@ function reportHeight(root) {
   for (const type of ["click", "keyup"]) {
     window.addEventListener(type, () => requestAnimationFrame(report), { capture: true });
   }
+}
+
+/** Send the keys that run a cell or save to the host, which cannot see them (host.js). */
+function reportNotebookKeys() {
+  window.addEventListener("keydown", (event) => {
+    if (!event.isTrusted || !isNotebookKey(event)) return;
+    event.preventDefault();
+    event.stopPropagation();
+    window.parent.postMessage({ labkit: "key", ...keystrokeOf(event) }, "*");
+  }, { capture: true });
 }
 
 /**
@@ -137,6 +151,7 @@ async function main() {
   if (isInIframe) {
     followHostTheme(root);
     reportHeight(root);
+    reportNotebookKeys();
   }
 
   const tree = new RecordedTree(root, recording);

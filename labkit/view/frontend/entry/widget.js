@@ -1,6 +1,7 @@
 /* The entry point of the live view, an anywidget. Its Python side is labkit/view/live.py. */
 import { ChallengeSession } from "../live/challenge.js";
 import { html } from "../base/dom.js";
+import { joinNotebook } from "../base/notebook.js";
 import { Session } from "../live/session.js";
 import { SteeredSession } from "../live/steering.js";
 
@@ -45,13 +46,11 @@ export default {
    */
   render({ model, el }) {
     // A shadow root keeps out the notebook's styles for tables, lists and headings.
-    const host = html("div", {
-      class: "labkit-host labkit-live",
-      "data-lm-suppress-shortcuts": "true",
-    });
+    const host = html("div", { class: "labkit-host labkit-live" });
     const root = html("div", { class: "labkit-view" });
     host.attachShadow({ mode: "open" }).append(html("style", {}, model.get("_css")), root);
     el.append(host);
+    joinNotebook(host);
 
     const session = createSession(model, root);
     const stopHidingRecordings = hideOwnRecordings(session.header.run);

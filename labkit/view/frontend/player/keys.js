@@ -1,5 +1,7 @@
 /* The player's keyboard shortcuts. One table drives both the keys and their help. */
 import { html } from "../base/dom.js";
+import { isFullScreen, toggleFullScreen } from "../base/full_screen.js";
+import { isNotebookKey } from "../base/notebook_keys.js";
 import { closePopover, togglePopover } from "../base/popover.js";
 
 /** @import { Player } from "./player.js" */
@@ -167,16 +169,23 @@ const SHORTCUTS = [
   {
     keys: ["f"],
     label: "F",
-    description: "go to the fault buttons of the selection",
+    description: "full screen",
+    run: (player) => toggleFullScreen(player.root),
+  },
+  {
+    keys: ["i"],
+    label: "I",
+    description: "inject a fault: go to the buttons of the selection",
     run: (player) => player.controls.focusFaultButtons(),
   },
   { keys: ["?"], label: "?", description: "these keys", run: showKeyHelp },
   {
     keys: ["Escape"],
     label: "Esc",
-    description: "close, or clear the selection",
+    description: "leave the full screen, close, or clear the selection",
     run: (player) => {
-      if (!closePopover(player.root)) player.dismiss();
+      if (isFullScreen(player.root)) toggleFullScreen(player.root);
+      else if (!closePopover(player.root)) player.dismiss();
     },
   },
 ];
@@ -202,7 +211,7 @@ export function showKeyHelp(player) {
  * @param {KeyboardEvent} event
  */
 export function handleKey(player, event) {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || isNotebookKey(event)) return;
   // The notebook must not see the key, because it has single-letter shortcuts of its own.
   event.stopPropagation();
 

@@ -8,6 +8,7 @@ import { Debugger } from "./debugger/debugger.js";
 import { StepRecord } from "./debugger/record.js";
 import { html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { Frame } from "./frame.js";
+import { fullScreenButton } from "../base/full_screen.js";
 import { assignGlyphs } from "../base/glyphs.js";
 import { Header } from "./header.js";
 import { Inspector } from "./inspector.js";
@@ -174,6 +175,7 @@ export class Player extends Playback {
         controls.playButton,
         this.debugger?.buttons,
         this.timeline.element,
+        fullScreenButton(root),
       ),
       this.debugger?.panel.element,
       this.debugger?.notices,

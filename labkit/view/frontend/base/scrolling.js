@@ -1,0 +1,102 @@
+/* Scrolls JupyterLab to the output of the cell that the learner has just run. */
+
+/** The space that is left above or below an output after scrolling, in pixels. */
+const MARGIN = 8;
+
+/** After Shift+Enter, JupyterLab may have scrolled the cell up to this many pixels out of view. */
+const JUST_OUT_OF_VIEW = 60;
+
+/**
+ * JupyterLab scrolls back to the next cell while an output settles, and a view changes its height
+ * once it has loaded. So it is held in view until its height has stayed the same for this long.
+ */
+const HOLD_MILLISECONDS = 3000;
+
+/** These end the hold at once: the learner has taken over, or a newer output has. */
+const NEWER_OUTPUT = "labkit-output";
+const TAKEOVER_EVENTS = ["wheel", "keydown", "pointerdown", "touchstart"];
+
+/**
+ * Return whether an output's cell is being executed. Those of a saved notebook arrive in idle cells.
+ * @param {Element} output
+ */
+export function isInRunningCell(output) {
+  const prompt = output.closest(".jp-CodeCell")?.querySelector(".jp-InputPrompt");
+  return Boolean(prompt?.textContent.includes("*"));
+}
+
+/**
+ * Show the whole of an output as soon as it is on the page, unless the learner has moved on.
+ * @param {HTMLElement} output
+ */
+export async function bringIntoView(output) {
+  const hold = new AbortController();
+  const { signal } = hold;
+  const release = () => hold.abort();
+  for (const type of TAKEOVER_EVENTS) {
+    globalThis.addEventListener(type, release, { capture: true, signal });
+  }
+  // A click in a replay reaches this page only as the loss of its focus.
+  globalThis.addEventListener("blur", release, { signal });
+  let timer = setTimeout(release, HOLD_MILLISECONDS);
+
+  // A widget is rendered before it is attached.
+  while (!signal.aborted && !output.offsetParent) await new Promise(requestAnimationFrame);
+  const scroller = output.closest(".jp-WindowedPanel-outer");
+  if (signal.aborted || !scroller || !isAwaited(output.closest(".jp-Cell"), scroller)) return;
+
+  globalThis.dispatchEvent(new Event(NEWER_OUTPUT));
+  globalThis.addEventListener(NEWER_OUTPUT, release, { signal });
+  let height = 0;
+  while (!signal.aborted) {
+    if (output.offsetHeight !== height) {
+      height = output.offsetHeight;
+      clearTimeout(timer);
+      timer = setTimeout(release, HOLD_MILLISECONDS);
+    }
+    if (output.offsetParent) reveal(output, scroller);
+    await new Promise(requestAnimationFrame);
+  }
+}
+
+/**
+ * Return whether the learner is still at a cell. Ctrl+Enter leaves it selected, Shift+Enter selects
+ * the next one, and Run All selects the last.
+ * @param {Element} cell
+ * @param {Element} scroller
+ */
+function isAwaited(cell, scroller) {
+  const isAtSelection = cell.matches(".jp-mod-active, :has(+ .jp-mod-active)");
+  const box = cell.getBoundingClientRect();
+  const view = scroller.getBoundingClientRect();
+  const isInView = box.bottom > view.top - JUST_OUT_OF_VIEW && box.top < view.bottom;
+  return isAtSelection && isInView && !isEditingElsewhere(cell);
+}
+
+/**
+ * Return whether the learner has gone on to edit another cell. The empty cell that Shift+Enter adds
+ * at the end of a notebook does not count.
+ * @param {Element} cell
+ */
+function isEditingElsewhere(cell) {
+  const editor = document.activeElement?.closest(".cm-content");
+  return Boolean(editor?.textContent) && !cell.contains(editor);
+}
+
+/**
+ * Scroll as little as is needed to show a whole output. If it is too high, show its top.
+ * @param {HTMLElement} output
+ * @param {Element} scroller
+ */
+function reveal(output, scroller) {
+  const view = scroller.getBoundingClientRect();
+  // What the cell has printed belongs to it, if there is room.
+  const allOutputs = output.closest(".jp-OutputArea").getBoundingClientRect();
+  const fitsAll = allOutputs.height + MARGIN <= view.height;
+  const box = fitsAll ? allOutputs : output.getBoundingClientRect();
+
+  const roomAbove = box.top - view.top - MARGIN;
+  const hiddenBelow = Math.max(0, box.bottom + MARGIN - view.bottom);
+  const distance = Math.min(roomAbove, hiddenBelow);
+  if (Math.abs(distance) >= 1) scroller.scrollTop += distance;
+}
