@@ -275,6 +275,14 @@ class Attempt:
         if self.challenge.goals and not self.is_decided and not waits_for_move:
             self._lose()
 
+    def preview(self) -> None:
+        """Make the moves of the challenge's preview."""
+        if self.challenge.preview is None:
+            self.challenge.refuse(
+                "it has no preview to draw; add one, as in `preview=lambda attempt: attempt.run(2)`"
+            )
+        self._guarded("preview", self.challenge.preview, self)
+
     def solve(self) -> None:
         """Make the moves of the goal's solution."""
         self._guarded("solution", self.goal.solution, self)

@@ -120,7 +120,8 @@ def release(target: Path | None, week: int | None, self_study: bool, check: bool
     if target is not None:
         handout.check_target(source, target)
 
-    course_status = _report_changes(source.root, release_in_place(source, dry_run=check), check)
+    course_changes = release_in_place(source, dry_run=check, redraw=target is None)
+    course_status = _report_changes(source.root, course_changes, check)
     handout_status = 0
     if target is not None:
         changes = handout.write(source, target, week=week, self_study=self_study, dry_run=check)

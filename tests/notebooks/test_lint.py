@@ -11,6 +11,7 @@ import pytest
 from nbformat import NotebookNode
 
 from labkit.catalog import read_course
+from labkit.course.files.openings import OPENING_ID
 from labkit.course.publish.release import START
 from tests.notebooks.executor import PLAYER, REPOSITORY
 from tests.notebooks.test_glossary import GLOSSARY, entries
@@ -72,7 +73,8 @@ def outputs_in_a_learners_copy(path: Path) -> Iterator[str]:
     if path.is_relative_to(REPOSITORY / "solutions") or path == REPOSITORY / START:
         return
     for cell in read(path).cells:
-        if cell.get("outputs") or cell.get("execution_count") is not None:
+        has_output = cell.get("outputs") and cell.id != OPENING_ID
+        if has_output or cell.get("execution_count") is not None:
             yield f"cell {cell.id} has been run"
 
 

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from labkit.authoring.attempt import Attempt
@@ -15,9 +17,11 @@ from labkit.course.notebook.challenge_game import Game
 from labkit.course.notebook.challenge_view import ChallengeView
 from labkit.course.program.unit_code import finder
 from labkit.display import Card, markup
+from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import main_loop
+from labkit.view.pictures import Picture
 from labkit.view.question import STYLE
 
 _STATIC_HTML = """
@@ -32,7 +36,7 @@ _STATIC_HTML = """
   {{ notice|safe }}
 </div>
 """
-_SOLVED_NOTICE = "<p>In a running notebook, this cluster is live, with a hint and a solution.</p>"
+_SOLVED_NOTICE = "<p>In a running notebook, this cluster is live, and you make the moves.</p>"
 
 
 def challenge(name: str) -> None:
@@ -47,25 +51,60 @@ def challenge(name: str) -> None:
     """
     notebook = sys._getframe(1).f_globals
     unit, named_challenge = _locate(name)
-    game = Game(named_challenge, finder(unit, notebook))
+    find = finder(unit, notebook)
+    game = Game(named_challenge, find)
     loop = main_loop()
     if loop is None:
-        print(_static_card(game.attempt, notice="").text)
+        print(_static_card(game.attempt, find, notice="").text)
     elif sealed.solved():
         from IPython.display import display
 
-        display(_static_card(game.attempt, _SOLVED_NOTICE))  # type: ignore[no-untyped-call]
+        display(_static_card(game.attempt, find, _SOLVED_NOTICE))  # type: ignore[no-untyped-call]
     else:
-        Fallback(ChallengeView(game, loop).box, _static_card(game.attempt, NOTICE))
+        Fallback(ChallengeView(game, loop).box, _static_card(game.attempt, find, NOTICE))
 
 
-def _static_card(attempt: Attempt, notice: str) -> Card:
-    """Return the goals and the first frame, which give nothing away."""
+def preview_of(challenge: Challenge, find: Callable[[str], Any] | None) -> Replay:
+    """Make the short run that a unit's opening picture shows.
+
+    Args:
+        challenge: The challenge on which the unit opens.
+        find: Looks up the unit's classes, if the challenge needs them.
+
+    Raises:
+        LabkitError: There is no preview, or it fails, shows nothing or reaches the first goal.
+    """
+    attempt = Attempt(challenge, find=find)
+    attempt.preview()
+    if attempt.achievement is not None:
+        challenge.refuse(
+            f"its preview gives the first goal away (“{attempt.achievement}”); stop it earlier, or "
+            "make other moves"
+        )
+    if attempt.cluster.now == attempt.start_time:
+        challenge.refuse("no time passes in its preview; call `attempt.run` there")
+    focus = replace(challenge.focus, start=attempt.start_time, outcome=None)
+    return Replay(attempt.cluster, views=challenge.views, **vars(focus))
+
+
+def _static_card(attempt: Attempt, find: Callable[[str], Any], notice: str) -> Card:
+    """Return the goals and a picture, which give nothing away."""
     goals = attempt.challenge.goals
-    focus = attempt.challenge.focus.for_any_run()
-    picture = Replay(attempt.cluster, at=float(attempt.start_time), **vars(focus)).poster()
+    picture = _static_picture(attempt, find).html()
     html = markup(_STATIC_HTML, style=STYLE, goals=goals, picture=picture, notice=notice)
+    if not goals:
+        return Card(str(html), attempt.goal.text)
     return Card(str(html), "Challenge: " + " ".join(goal.text for goal in goals))
+
+
+def _static_picture(attempt: Attempt, find: Callable[[str], Any]) -> Picture:
+    """Return the picture of the challenge's preview, or else its first frame."""
+    if attempt.challenge.preview is not None:
+        # A learner may have changed the unit's classes, so that the preview no longer fits them.
+        with suppress(LabkitError):
+            return preview_of(attempt.challenge, find).opening()
+    focus = attempt.challenge.focus.for_any_run()
+    return Replay(attempt.cluster, at=float(attempt.start_time), **vars(focus)).first_frame()
 
 
 def challenges_of(unit: Unit) -> Sequence[Challenge]:

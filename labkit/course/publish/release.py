@@ -27,6 +27,7 @@ from labkit.course.notebook.overview import course_map
 from labkit.course.notebook.steps import find_step
 from labkit.course.program.imports import GRADED_MODULES, imported_modules
 from labkit.course.program.prerequisites import labs_used_by
+from labkit.course.publish.opening_pictures import add_opening_picture
 from labkit.course.publish.text import START, CourseText, moved
 from labkit.course.publish.walkthrough import for_learners
 from labkit.engine.data.course_modules import is_provided_module
@@ -34,8 +35,13 @@ from labkit.engine.data.course_modules import is_provided_module
 FOLDERS = ("solutions", "exercises", "notebooks")
 
 
-def release(course: Course, dry_run: bool = False) -> Changes:
+def release(course: Course, dry_run: bool = False, *, redraw: bool = False) -> Changes:
     """Update the generated files of the current course in place.
+
+    Args:
+        course: The current course.
+        dry_run: Only report the changes, without making them.
+        redraw: Draw the opening pictures again, even of units whose code has not changed.
 
     Raises:
         CourseError: A solved notebook is unusable, something comes before its prerequisite, or a
@@ -50,7 +56,7 @@ def release(course: Course, dry_run: bool = False) -> Changes:
     given_changes = update(course.root, files, RELEASE_MANIFEST, prune=False, dry_run=dry_run)
 
     for owner in course.entries:
-        files |= generated_files(course, owner)
+        files |= generated_files(course, owner, redraw=redraw)
     files |= start_notebook(course, files)
     changes = update(course.root, files, RELEASE_MANIFEST, dry_run=dry_run)
     return changes._replace(written=sorted({*given_changes.written, *changes.written}))
@@ -91,7 +97,9 @@ def start_notebook(course: Course, files: Files) -> Files:
     return {START: f"{json.dumps(start, ensure_ascii=False, indent=1)}\n".encode()}
 
 
-def generated_files(course: Course, owner: Unit | Lab, week: int | None = None) -> Files:
+def generated_files(
+    course: Course, owner: Unit | Lab, week: int | None = None, *, redraw: bool = False
+) -> Files:
     """Generate the files of a unit or a lab of the current course, as handed out in a week."""
     solved = cells.read(owner.solved)
     if isinstance(owner, Lab):
@@ -110,7 +118,7 @@ def generated_files(course: Course, owner: Unit | Lab, week: int | None = None) 
     if isinstance(owner, Lab):
         texts = _lab_files(owner, solved)
     else:
-        texts = _unit_files(owner, solved)
+        texts = _unit_files(owner, solved, redraw=redraw)
     return _as_files(course, texts)
 
 
@@ -149,10 +157,11 @@ def _given_file(lab: Lab) -> dict[Path, str]:
     return {lab.folder / "given.py": f"{header}\n\n{given}\n"}
 
 
-def _unit_files(unit: Unit, solved: Any) -> dict[Path, str]:
+def _unit_files(unit: Unit, solved: Any, *, redraw: bool) -> dict[Path, str]:
     notebook = cells.without_outputs(solved)
     try:
         sealed_json = for_learners(notebook)
+        add_opening_picture(unit, notebook, redraw=redraw)
     except (cells.CellError, SyntaxError) as error:
         raise CourseError(f"{unit.solved}: {error}") from None
 

@@ -107,7 +107,7 @@ class _Merger:
     def _merge_cell(self, original: Cell, students: Cell, courses: Cell) -> list[Cell]:
         is_unedited = self._knows_original and _content(students) == _content(original)
         is_course_unchanged = self._knows_original and _content(courses) == _content(original)
-        has_own_output = bool(courses.get("outputs"))  # such as the map on the start page
+        has_own_output = bool(courses.get("outputs"))  # a unit's opening, or the course's map
         if is_unedited and (has_own_output or not is_course_unchanged):
             return [courses]
 

@@ -1,0 +1,117 @@
+"""The picture on which a unit opens: how it is released, reused and updated."""
+
+from pathlib import Path
+
+import nbformat
+import pytest
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
+
+from labkit.catalog import Course, Unit, use_course
+from labkit.course.files.openings import OPENING_ID, Opening, stored_opening
+from labkit.course.publish import handout
+from labkit.course.updates import apply_update
+from tests.harness.courses import labkit, replace_in
+from tests.harness.suites import COURSE
+
+MAX_UNIT_BYTES = 100_000
+PREVIEW = "lambda attempt: attempt.run(2.0)"
+CHALLENGES = f"""\
+from dataclasses import replace
+from tests.harness.challenges import COUNTING, drop_one
+
+CHALLENGES = (replace(COUNTING, name="counting", preview={PREVIEW}),)
+"""
+
+
+@pytest.fixture
+def unit(tmp_path: Path) -> Unit:
+    """The only unit of a released course."""
+    root = tmp_path / "course"
+    (root / "solutions").mkdir(parents=True)
+    (root / "course.toml").write_text('units = [{name = "pings"}]')
+    unit = use_course(root).unit("pings")
+    unit.folder.mkdir(parents=True)
+    (unit.folder / "challenges.py").write_text(CHALLENGES)
+    cells = [
+        new_markdown_cell("# Pings"),
+        new_code_cell('challenge("counting")', id=OPENING_ID),
+        new_code_cell("LIMIT = 1"),
+    ]
+    nbformat.write(new_notebook(cells=cells), unit.solved)
+    assert labkit("release").exit_code == 0
+    return unit
+
+
+def edit_challenge(unit: Unit, old: str, new: str) -> Course:
+    replace_in(unit.folder / "challenges.py", old, new)
+    use_course(COURSE.root)  # unloads the old module
+    return use_course(unit.root)
+
+
+def opening_of(file: Path) -> Opening | None:
+    return stored_opening(file.read_bytes())
+
+
+def run_opening(file: Path) -> None:
+    notebook = nbformat.read(file, as_version=4)
+    notebook.cells[1].outputs = [new_output("display_data", {"text/plain": "live"})]
+    nbformat.write(notebook, file)
+
+
+def test_every_stock_unit_opens_on_a_folded_cell_with_a_picture() -> None:
+    for unit in COURSE.units:
+        cell = nbformat.read(unit.notebook, as_version=4).cells[1]
+        assert cell.id == OPENING_ID and cell.metadata.jupyter.source_hidden, unit.name
+        assert opening_of(unit.notebook), unit.name
+
+
+def test_no_stock_unit_is_large() -> None:
+    assert not [unit.name for unit in COURSE.units if unit.notebook.stat().st_size > MAX_UNIT_BYTES]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "problem"),
+    [
+        (PREVIEW, "None", "it has no preview"),
+        (PREVIEW, "drop_one", "gives the first goal away"),
+        (PREVIEW, "lambda attempt: None", "no time passes"),
+        (PREVIEW, "lambda attempt: 1 / 0", "`preview` raised ZeroDivisionError"),
+        ('"counting"', '"other"', "no challenge 'counting'"),
+    ],
+)
+def test_an_unusable_opening_is_refused(unit: Unit, old: str, new: str, problem: str) -> None:
+    edit_challenge(unit, old, new)
+    result = labkit("release")
+    assert result.exit_code == 2
+    assert "pings.ipynb, cell 'opening'" in result.output and problem in result.output
+
+
+def test_a_handout_reuses_the_picture_of_unchanged_code(unit: Unit, monkeypatch) -> None:
+    monkeypatch.delattr("labkit.view.Replay.opening")
+    files = handout.build(use_course(unit.root))
+    assert stored_opening(files["notebooks/01-pings.ipynb"]) == opening_of(unit.notebook)
+
+
+def test_a_release_restores_the_picture_of_a_notebook_that_was_run(unit: Unit) -> None:
+    run_opening(unit.notebook)
+    assert labkit("release").exit_code == 0
+    assert opening_of(unit.notebook)
+
+
+@pytest.mark.parametrize("has_work", [False, True])
+def test_an_update_brings_a_new_picture_and_sees_no_work_in_the_old_one(
+    unit: Unit, tmp_path: Path, has_work: bool
+) -> None:
+    folder = tmp_path / "work"
+    apply_update(folder, handout.build(use_course(unit.root)))
+    file = folder / "notebooks" / unit.notebook.name
+    old_picture = opening_of(file).html
+    run_opening(file)
+    if has_work:
+        replace_in(file, "LIMIT = 1", "LIMIT = 2")
+
+    course = edit_challenge(unit, "run(2.0)", "crash('n3') or attempt.run(3.0)")
+    report = apply_update(folder, handout.build(course))
+    assert opening_of(file).html != old_picture
+    assert ("LIMIT = 2" in file.read_text("utf-8")) == has_work
+    assert bool(report.backup) == has_work
