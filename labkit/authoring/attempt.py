@@ -80,6 +80,20 @@ class InFlight(NamedTuple):
     id: int
 
 
+def messages_in_flight(cluster: Cluster) -> list[InFlight]:
+    """Return the messages in flight in a `cluster`, in the order in which they were sent."""
+    return [
+        InFlight(
+            name=delivery.kind,
+            sender=delivery.sender,
+            receiver=delivery.receiver,
+            message=delivery.envelope.message,
+            id=delivery.id,
+        )
+        for delivery in in_flight(cluster.network)
+    ]
+
+
 class Attempt:
     """A challenge without its view. It can do exactly what a learner with a mouse can.
 
@@ -335,16 +349,7 @@ class Attempt:
 
     def in_flight(self) -> list[InFlight]:
         """Return the messages in flight, in the order in which they were sent."""
-        return [
-            InFlight(
-                name=delivery.kind,
-                sender=delivery.sender,
-                receiver=delivery.receiver,
-                message=delivery.envelope.message,
-                id=delivery.id,
-            )
-            for delivery in in_flight(self.cluster.network)
-        ]
+        return messages_in_flight(self.cluster)
 
     # --- moves
 
