@@ -11,7 +11,7 @@ from typing import Any
 
 from labkit.display import STYLE, markup
 from labkit.engine.trace.trace import Trace
-from labkit.view import assets, shared_player, take_over
+from labkit.view import assets, pictures, shared_player, take_over
 from labkit.view.cited import drawn_values
 from labkit.view.director import Focus, say, story
 from labkit.view.director.drawing_rows import describe_nodes
@@ -207,16 +207,19 @@ class Replay:
         return Picture(self.poster(), self.moment.sentence())
 
     def opening(self) -> Picture:
-        """Return a picture for the top of a unit."""
-        return Picture(self.poster(), self.moment.sentence())
+        """Return a picture that plays the run in about ten seconds, and rests on its last frame."""
+        return pictures.opening(self._footage())
 
     def thumbnail(self) -> Picture:
-        """Return a picture for a list of runs."""
-        return Picture(self.poster(), self.moment.sentence())
+        """Return a tiny picture of the run."""
+        return pictures.thumbnail(self._footage())
 
     def first_frame(self) -> Picture:
-        """Return the moment at which the replay opens."""
-        return Picture(self.poster(), self.moment.sentence())
+        """Return the moment at which the replay opens, which gives nothing away."""
+        return pictures.frame(self._footage(), self.moment)
+
+    def _footage(self) -> pictures.Footage:
+        return pictures.Footage(self._directed_document())
 
     def fragment(self) -> str:
         """Return HTML to embed in a page.
@@ -331,6 +334,23 @@ class Replay:
 
     def player_data(self) -> dict[str, Any]:
         """Return the document with everything else that the player needs."""
+        document = self._directed_document()
+        if self._is_report() and CHARTS.isdisjoint(self.views):
+            document["withheld_views"] = sorted(CHARTS)
+
+        if isinstance(self.at, int):
+            opens_at: dict[str, Any] = {"seq": self.at, "time": 0}
+        else:
+            opens_at = {"seq": None, "time": self.at}
+        return document | {
+            "layout": self.layout,
+            "at": opens_at,
+            "speed": self.speed,
+            "run": self.live,
+        }
+
+    def _directed_document(self) -> dict[str, Any]:
+        """Return the document with its story, and with what is drawn where."""
         document = dict(self.document)
         if "runs" in document:
             document["runs"] = [_with_rounded_times(run) for run in document["runs"]]
@@ -353,20 +373,7 @@ class Replay:
             rows = [row for row in rows if row[1] not in document["drawn_values"]]
             document["story"] = document["story"] | {"drawings": rows}
 
-        if self._is_report() and CHARTS.isdisjoint(self.views):
-            document["withheld_views"] = sorted(CHARTS)
-
-        if isinstance(self.at, int):
-            opens_at: dict[str, Any] = {"seq": self.at, "time": 0}
-        else:
-            opens_at = {"seq": None, "time": self.at}
-        return document | {
-            "layout": self.layout,
-            "at": opens_at,
-            "speed": self.speed,
-            "views": self.views,
-            "run": self.live,
-        }
+        return document | {"views": self.views}
 
 
 def _document_of(run: Any) -> dict[str, Any]:

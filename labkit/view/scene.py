@@ -6,6 +6,7 @@ The frontend's scene.js does the same for the player.
 from __future__ import annotations
 
 from bisect import bisect_right
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -197,35 +198,57 @@ def _was_just_sent(events: Columns, drop_seq: int) -> bool:
     return False
 
 
+def _first_nodes(document: dict[str, Any]) -> dict[str, SceneNode]:
+    drawn = document.get("drawn", {})
+    joined = document.get("joined", ())
+    return {
+        id: SceneNode(id, drawn=drawn.get(id, {})) for id in document["nodes"] if id not in joined
+    }
+
+
 def _nodes_after(document: dict[str, Any], count: int, step_start: int) -> dict[str, SceneNode]:
     """Return the nodes after `count` events. Changes from `step_start` on are marked."""
     events = document["events"]
-    drawn = document.get("drawn", {})
-    joined = document.get("joined", ())
-    nodes = {
-        id: SceneNode(id, drawn=drawn.get(id, {})) for id in document["nodes"] if id not in joined
-    }
+    nodes = _first_nodes(document)
+    for seq, id, node in node_changes(document, count):
+        if node is None:
+            del nodes[id]
+            continue
+        nodes[id] = node
+        if seq >= step_start and events["kind"][seq] == "state":
+            node.changed.update(inner_state(events["data"][seq], node.drawn.get("part")))
+    return nodes
+
+
+def node_changes(
+    document: dict[str, Any], count: int | None = None
+) -> Iterator[tuple[int, str, SceneNode | None]]:
+    """Yield the seq, the id and the node for each of the first `count` events that changes a node.
+
+    The node is None if it was removed. Later events change it in place.
+    """
+    events = document["events"]
+    nodes = _first_nodes(document)
     rows = zip(events["kind"][:count], events["node"], events["data"], strict=False)
     kind: EventKind
     for seq, (kind, id, data) in enumerate(rows):
         node = nodes.get(id)
         if kind == "add":
-            nodes[id] = SceneNode(id, drawn=drawn.get(id, {}))
+            nodes[id] = SceneNode(id, drawn=document.get("drawn", {}).get(id, {}))
         elif node is None:
             continue
         elif kind == "state":
-            values = inner_state(data, node.drawn.get("part"))
-            node.attributes |= values
-            if seq >= step_start:
-                node.changed |= values.keys()
+            node.attributes |= inner_state(data, node.drawn.get("part"))
         elif kind == "start":
             boot = events["id"][seq] or node.boot + 1
             nodes[id] = SceneNode(id, up=True, paused=node.paused, boot=boot, drawn=node.drawn)
         elif kind == "remove":
             del nodes[id]
-        else:
+        elif kind in ("error", "crash") or kind in PAUSED_AFTER:
             _apply_fault(node, kind, data)
-    return nodes
+        else:
+            continue
+        yield seq, id, nodes.get(id)
 
 
 def _apply_fault(node: SceneNode, kind: EventKind, data: Any) -> None:

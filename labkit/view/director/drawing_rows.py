@@ -14,7 +14,8 @@ So a queue or a log costs a constant amount for each step, however long it is.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import takewhile
 from numbers import Real
 from typing import Any
 
@@ -217,15 +218,19 @@ def _splice(old: list[Any], new: list[Any]) -> list[Any]:
     return [dropped, kept, *new[kept:]]
 
 
-def elements_after(rows: Iterable[Row], count: int) -> dict[str, list[ElementData]]:
-    """Return each node's elements after the first `count` events."""
+def element_changes(rows: Iterable[Row]) -> Iterator[tuple[int, str, list[ElementData]]]:
+    """Yield the seq, the node and all of its elements, for each row about a node."""
     elements: dict[str, list[ElementData]] = {}
     for seq, subject, content in rows:
-        if seq >= count:
-            break
         if isinstance(subject, str):
             elements[subject] = _apply_differences(elements.get(subject, []), content)
-    return elements
+            yield seq, subject, elements[subject]
+
+
+def elements_after(rows: Iterable[Row], count: int) -> dict[str, list[ElementData]]:
+    """Return each node's elements after the first `count` events."""
+    earlier_rows = takewhile(lambda row: row[0] < count, rows)
+    return {node: elements for _, node, elements in element_changes(earlier_rows)}
 
 
 def _apply_differences(old: list[ElementData], content: list[Any]) -> list[ElementData]:

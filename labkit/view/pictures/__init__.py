@@ -1,5 +1,11 @@
-"""Pictures of a run that need no script: stills, openings and thumbnails, as SVG."""
+"""Pictures of a run that need no script: stills, openings and thumbnails, as SVG.
 
+All are drawn from a `Footage`, which reads the same data as the player.
+"""
+
+from labkit.view.pictures.footage import Footage
+from labkit.view.pictures.frames import frame, opening
 from labkit.view.pictures.picture import Picture
+from labkit.view.pictures.thumbnails import thumbnail
 
-__all__ = ["Picture"]
+__all__ = ["Footage", "Picture", "frame", "opening", "thumbnail"]

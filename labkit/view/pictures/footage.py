@@ -1,0 +1,324 @@
+"""What there is to draw in a run, read from the data that the player gets."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from labkit.engine.data.kinds import EventKind
+from labkit.engine.trace.state import Event
+from labkit.engine.trace.trace import COLUMNS
+from labkit.view.director import say, short
+from labkit.view.director.colours import TINTS
+from labkit.view.director.default_captions import message_label
+from labkit.view.director.drawing_rows import ElementData, element_changes
+from labkit.view.parts import inner_message
+from labkit.view.scene import SceneNode, node_changes
+
+Value = TypeVar("Value")
+
+COLOUR_BY_LOOK = {"leader": "blue", "candidate": "amber"}
+MAX_CARRIED_LENGTH = 10  # of a value inside a node, as in the player
+
+
+class Instant(NamedTuple):
+    """Just after the event `seq`, or by default after all events of a virtual time."""
+
+    time: float
+    seq: float = math.inf
+
+
+class Track(Generic[Value]):
+    """A value that changes in the course of a run."""
+
+    def __init__(self, initial: Value):
+        self.instants = [Instant(-math.inf)]
+        self.values = [initial]
+
+    def set(self, instant: Instant, value: Value) -> None:
+        if value != self.values[-1]:
+            self.instants.append(instant)
+            self.values.append(value)
+
+    def at(self, instant: Instant) -> Value:
+        return self.values[bisect_right(self.instants, instant) - 1]
+
+    def changes(self, start: Instant, end: Instant) -> dict[float, Value]:
+        """Return the value at `start`, and its changes until `end`, by their virtual times."""
+        indexes = range(bisect_right(self.instants, start), bisect_right(self.instants, end))
+        later_values = {self.instants[index].time: self.values[index] for index in indexes}
+        return {start.time: self.at(start)} | later_values
+
+
+class Appearance(NamedTuple):
+    """How a node or client is drawn. Its `look` is a `SceneNode.look`, "paused" or "absent"."""
+
+    look: str = "member"
+    status: str = ""
+    term: str = ""
+    colour: str | None = None
+
+    @property
+    def details(self) -> list[str]:
+        return [detail for detail in (self.status, self.term) if detail]
+
+
+@dataclass
+class Journey:
+    """The way of one message.
+
+    Attributes:
+        send: The event with which it begins.
+        end: When it arrives or is lost, which may be after the end of the run.
+        reach: The share of the way that it gets.
+    """
+
+    send: Event
+    source: str
+    target: str
+    end: Instant
+    is_lost: bool = False
+    reach: float = 1.0
+
+    @property
+    def start(self) -> Instant:
+        return Instant(self.send.time, self.send.seq)
+
+
+class Beat(NamedTuple):
+    """A caption about one event, with the ids of the messages that it labels."""
+
+    instant: Instant
+    sentence: str
+    kind: str
+    weight: int
+    nodes: list[str]
+    messages: list[int]
+
+
+class Footage:
+    """A run as tracks of what can be seen.
+
+    Args:
+        data: The result of `Replay.player_data`.
+
+    Attributes:
+        violation: The mark of the first violation, if there is one.
+        start: Where the story begins.
+        end: Where it ends: at the violation, or else with the run.
+    """
+
+    def __init__(self, data: dict[str, Any]):
+        self.data = data
+        self.story: dict[str, Any] = data["story"]
+        self.title = str(data.get("title") or "Cluster")
+        self.nodes: list[str] = list(data["nodes"])
+        violations = (mark for mark in data.get("marks") or [] if mark["kind"] == "violation")
+        self.violation = next(violations, None)
+        self.end = Instant(max([data["now"], *data["events"]["time"][-1:]]))
+        if self.violation:
+            self.end = Instant(self.violation["time"])
+        captions = self.story["captions"]
+        self.start = min(Instant(captions[0]["from"]), self.end) if captions else self.end
+
+    def events(self, *kinds: EventKind) -> Iterator[Event]:
+        columns = [self.data["events"][name] for name in COLUMNS]
+        for seq, kind in enumerate(self.data["events"]["kind"]):
+            if kind in kinds:
+                yield Event(seq, *[column[seq] for column in columns])
+
+    def after(self, seq: int) -> Instant:
+        times = self.data["events"]["time"]
+        return Instant(times[max(0, min(seq, len(times) - 1))], seq)
+
+    @cached_property
+    def clients(self) -> list[str]:
+        """The clients that take part in the story."""
+        names = [name for journey in self.journeys for name in (journey.source, journey.target)]
+        names += self.story.get("authors_nodes", [])
+        return [name for name in dict.fromkeys(names) if name not in self.nodes]
+
+    @cached_property
+    def beats(self) -> list[Beat]:
+        """The captions, except those of gaps."""
+        beats = []
+        for caption in self.story["captions"]:
+            instant = Instant(caption.get("at", caption["from"]))
+            if "seq" in caption:
+                instant = self.after(caption["seq"])
+            if caption["kind"] in ("quiet", "same", "violation") or instant > self.end:
+                continue
+            beat = Beat(
+                instant=instant,
+                sentence=say(caption["words"]),
+                kind=caption["kind"],
+                weight=caption["weight"],
+                nodes=caption.get("nodes", []),
+                messages=[id for id, _ in caption.get("messages", [])],
+            )
+            beats.append(beat)
+        return beats
+
+    @cached_property
+    def journeys(self) -> list[Journey]:
+        """The messages that are on their way at some time of the story."""
+        journeys: dict[Any, Journey] = {}
+        for event in self.events("send", "duplicate", "retime", "wait", "deliver", "drop"):
+            if event.kind in ("send", "duplicate"):
+                due = Instant(event.due or event.time)
+                journeys[event.id] = Journey(event, str(event.node), str(event.peer), due)
+            elif event.id in journeys:
+                _continue_journey(journeys[event.id], event)
+        return [
+            journey
+            for journey in journeys.values()
+            if journey.end.time >= self.start.time and journey.start <= self.end
+        ]
+
+    @cached_property
+    def tags(self) -> dict[Any, dict[str, Any]]:
+        """What the author or a caption writes on messages, by their ids."""
+        labels = {
+            id: {"text": label}
+            for caption in self.story["captions"]
+            for id, label in caption.get("messages", [])
+            if label
+        }
+        rows = self.story.get("drawings", [])
+        return labels | {id: tag for _, id, tag in rows if not isinstance(id, str)}
+
+    def label(self, journey: Journey) -> tuple[str, str | None]:
+        """Return the text and the colour of a message."""
+        if (tag := self.tags.get(journey.send.id)) is not None:
+            prefix = "↻ " if tag.get("retry") and "text" in tag else ""
+            return prefix + tag.get("text", ""), tag.get("colour")
+        part = self.data.get("drawn", {}).get(journey.source, {}).get("part")
+        message = inner_message(journey.send.data, part)
+        return message_label(message) if isinstance(message, dict) else "", None
+
+    @cached_property
+    def appearances(self) -> dict[str, Track[Appearance]]:
+        """How each node and client looks."""
+        usual = {client: Track(Appearance()) for client in self.clients}
+        for id in self.nodes:
+            is_absent = id in self.data.get("joined", ())
+            usual[id] = Track(Appearance("absent" if is_absent else "new"))
+        for seq, id, node in node_changes(self.data):
+            usual[id].set(self.after(seq), self._usual_appearance(node))
+        return {id: self._with_watch_labels(id, track) for id, track in usual.items()}
+
+    def _usual_appearance(self, node: SceneNode | None) -> Appearance:
+        if node is None:
+            return Appearance("absent")
+        if not node.up:
+            return Appearance(node.look, node.status)
+        term = "" if node.term is None else f"term {node.term}"
+        if node.paused:
+            return Appearance("paused", "paused", term)
+        status, tint = _carried(node, self.story["carries"].get(node.id, {}))
+        colour = COLOUR_BY_LOOK.get(node.look, None if "watched" in self.story else tint)
+        return Appearance(node.look, short(status or node.role or ""), term, colour)
+
+    def _with_watch_labels(self, id: str, usual: Track[Appearance]) -> Track[Appearance]:
+        labels = Track[tuple[str | None, str | None]]((None, None))
+        for seq, status, colour in self.story.get("watched", {}).get(id, []):
+            labels.set(self.after(seq), (status, colour))
+        track = Track(usual.values[0])
+        for instant in sorted(usual.instants + labels.instants):
+            appearance = usual.at(instant)
+            status, colour = labels.at(instant)
+            if status is not None and appearance.look in ("member", *COLOUR_BY_LOOK):
+                appearance = appearance._replace(status=status, colour=colour or appearance.colour)
+            track.set(instant, appearance)
+        return track
+
+    @cached_property
+    def elements(self) -> dict[str, Track[list[ElementData]]]:
+        """What is drawn at each node. The values that a violation cites are drawn as records."""
+        tracks: dict[str, Track[list[ElementData]]] = defaultdict(lambda: Track([]))
+        for seq, node, elements in element_changes(self.story.get("drawings", [])):
+            tracks[node].set(self.after(seq), elements)
+        for node, changes in self.data["drawn_values"].items():
+            for count, values in changes:
+                items = [{"text": value} for value in values]
+                records = {"kind": "records", "items": items, "count": len(items), "stacked": True}
+                tracks[node].set(self.after(count - 1), [records])
+        return tracks
+
+    def timer(self, node: str, name: str | None) -> Track[tuple[float, float] | None]:
+        """Return when a node's next timer, or the next one of this name, was set and is due."""
+        track = Track[tuple[float, float] | None](None)
+        pending: dict[Any, tuple[float, float]] = {}
+        for event in self.events("set", "cancel", "timer", "crash"):
+            if event.node != node:
+                continue
+            pending.pop(event.id, None)
+            if event.kind == "crash":
+                pending.clear()
+            elif event.kind == "set" and name in (None, str(event.data).rpartition(".")[2]):
+                pending[event.id] = (event.time, event.due or event.time)
+            earliest = min(pending.values(), key=lambda period: period[1], default=None)
+            track.set(self.after(event.seq), earliest)
+        return track
+
+    @cached_property
+    def partitions(self) -> Track[list[list[str]]]:
+        """The sides of the partition."""
+        track = Track[list[list[str]]]([])
+        for event in self.events("partition", "heal"):
+            track.set(self.after(event.seq), event.data if event.kind == "partition" else [])
+        return track
+
+
+def _continue_journey(journey: Journey, event: Event) -> None:
+    due = journey.end.time
+    if event.kind in ("retime", "wait"):
+        journey.end = Instant(event.due or math.inf)
+        return
+    journey.end = Instant(event.time, event.seq)
+    if event.kind == "drop":
+        journey.is_lost = True
+        journey.reach = 1.0 if event.data == "down" else 0.5
+        if event.time == journey.send.time and math.isfinite(due):
+            # The trace has this loss at once, but the story tells of it halfway.
+            journey.end = Instant((event.time + due) / 2)
+
+
+def _carried(node: SceneNode, carry: dict[str, Any]) -> tuple[str, str | None]:
+    """Return the text and the tint of a node's main attribute, as the frontend's colours.js."""
+    attribute = carry.get("of", "")
+    value = node.attributes.get(attribute)
+    if value in (None, "") or attribute == "term":
+        return "", None
+    if carry["kind"] == "fill":
+        held_values = value if isinstance(value, list | dict) else [value]
+        is_filled = carry["has"] in list(held_values) if "has" in carry else bool(value)
+        return "", TINTS[0] if is_filled else None
+
+    name = attribute.replace("_", " ")
+    if isinstance(value, bool):
+        return (f"{name}: yes", TINTS[0]) if value else (f"{name}: no", None)
+    status = f"{name} {short(value, MAX_CARRIED_LENGTH)}"
+    initial_value, *later_values = carry.get("values") or [value]
+    if value == initial_value:
+        return status, None
+    return status, TINTS[later_values.index(value) if value in later_values else 0]
+
+
+def are_separated(sides: list[list[str]], first: str, second: str) -> bool:
+    """Return whether a partition lies between two nodes. A node on no side reaches all."""
+    sides_of_first = {index for index, side in enumerate(sides) if first in side}
+    sides_of_second = {index for index, side in enumerate(sides) if second in side}
+    return bool(sides_of_first and sides_of_second) and sides_of_first.isdisjoint(sides_of_second)
+
+
+def evenly(values: list[Value], limit: int) -> list[Value]:
+    """Return at most `limit` of the values, evenly spread."""
+    if len(values) <= limit:
+        return values
+    return [values[index * len(values) // limit] for index in range(limit)]

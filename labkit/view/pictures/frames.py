@@ -1,0 +1,87 @@
+"""Pictures that look like the player: one frame of a run, or an opening that moves and rests."""
+
+from __future__ import annotations
+
+import math
+
+from labkit.view.director.pacing import MIN_HOLD_SECONDS
+from labkit.view.pictures import svg
+from labkit.view.pictures.floor_plan import Size
+from labkit.view.pictures.footage import Beat, Footage, Instant
+from labkit.view.pictures.picture import Picture
+from labkit.view.pictures.ring import Ring
+from labkit.view.pictures.shot import KEYFRAMES, Shot, pace, visible
+from labkit.view.pictures.stage import Stage
+from labkit.view.pictures.svg import Drawing
+from labkit.view.scene import Scene
+
+MARGIN = 20
+FRAME_WIDTH = 640
+FRAME_HEIGHT = 250
+# With its title and caption, an opening fits below a unit's introduction on a laptop's screen.
+OPENING_WIDTH = 900
+OPENING_STAGE_HEIGHT = 230
+TITLE_SIZE = 20
+CAPTION_SIZE = 15
+# An opening is stored in its notebook. These levels of `Shot.detail` are tried until it fits.
+MAX_OPENING_BYTES = 35_000
+DETAIL_LEVELS = (80, 50, 30, 16, 8)
+
+
+def subject(footage: Footage, shot: Shot, size: Size) -> Drawing:
+    """Draw the ring if that is the view, and otherwise the cluster, between two margins."""
+    room = (size[0] - 2 * MARGIN, size[1])
+    if not footage.nodes:
+        return Drawing("", 0)
+    if ring := Ring.of(footage):
+        drawing = ring.draw(shot, room, before=ring.track.at(footage.start))
+    else:
+        drawing = Stage(footage, shot, room).draw()
+    return Drawing(svg.moved(drawing.shapes, (MARGIN, 0)), drawing.height)
+
+
+def frame(footage: Footage, scene: Scene) -> Picture:
+    """Draw one moment, and nothing of what follows it."""
+    # The player's times are rounded, so that of the scene's last event may be a little later.
+    event_times = footage.data["events"]["time"][: scene.count]
+    instant = Instant(max([scene.time, *event_times[-1:]]), scene.count - 1)
+    drawing = subject(footage, Shot(instant, instant), (FRAME_WIDTH, FRAME_HEIGHT))
+    return svg.card(drawing, FRAME_WIDTH, f"{footage.title}: {scene.sentence()}")
+
+
+def opening(footage: Footage) -> Picture:
+    """Draw a run in motion, below its title and above its captions."""
+    clock = pace(footage)
+    title = svg.paragraph(footage.title, MARGIN, OPENING_WIDTH - 2 * MARGIN, TITLE_SIZE, bold=True)
+    for detail in DETAIL_LEVELS:
+        shot = Shot(footage.start, footage.end, clock, detail)
+        stage = subject(footage, shot, (OPENING_WIDTH, OPENING_STAGE_HEIGHT))
+        captions = _readable_captions(footage, shot)
+        drawing = svg.stack([title, stage, _subtitles(captions)], gap=5)
+        alt = " ".join([footage.title, *(beat.sentence for _, beat, _ in captions)])
+        picture = svg.card(drawing, OPENING_WIDTH, alt, KEYFRAMES)
+        if len(picture.svg.encode()) <= MAX_OPENING_BYTES:
+            break
+    return picture
+
+
+def _readable_captions(footage: Footage, shot: Shot) -> list[tuple[float, Beat, float]]:
+    """Return the captions that there is time to read, each between its two real seconds."""
+    captions = []
+    until = math.inf
+    for beat in reversed(footage.beats):
+        since = shot.second(beat.instant.time)
+        if until - since >= MIN_HOLD_SECONDS:
+            captions.append((since, beat, until))
+            until = since
+    return captions[::-1]
+
+
+def _subtitles(captions: list[tuple[float, Beat, float]]) -> Drawing:
+    shapes = ""
+    height = 0.0
+    for since, beat, until in captions:
+        words = svg.paragraph(beat.sentence, MARGIN, OPENING_WIDTH - 2 * MARGIN, CAPTION_SIZE)
+        shapes += visible(words.shapes, since, until)
+        height = max(height, words.height)
+    return Drawing(svg.tag("g", shapes, fill="muted"), height)

@@ -1,0 +1,149 @@
+"""Draws a hash ring, from the attributes that docs/views.md lists for the view "ring"."""
+
+from __future__ import annotations
+
+import math
+from itertools import cycle
+from typing import Any, NamedTuple
+
+from labkit.engine.data.values import is_number
+from labkit.engine.trace.descriptions import count_of
+from labkit.view.director.colours import TINTS
+from labkit.view.layout import Place
+from labkit.view.pictures import svg
+from labkit.view.pictures.floor_plan import Size
+from labkit.view.pictures.footage import Footage, Track, evenly
+from labkit.view.pictures.shot import Shot
+from labkit.view.pictures.svg import Box, Drawing
+from labkit.view.scene import SceneNode, node_changes
+
+# A ring has more owners than there are tints, and no other use for colours.
+OWNER_COLOURS = (*TINTS, "blue", "amber", "violet", "green")
+ARC_WIDTH = 12
+KEY_INSET = 17
+NAME_OUTSET = 22
+MAX_NAMED_TOKENS = 24
+MAX_KEYS = 80  # of each node; more dots would merge
+ROW_HEIGHT = 30
+BAR_WIDTH = 150
+
+
+class Holding(NamedTuple):
+    """The positions of a node's tokens and of its keys."""
+
+    tokens: list[float]
+    keys: list[float]
+
+
+class Ring:
+    """Who owns which arcs and keys in the course of a run."""
+
+    def __init__(self, footage: Footage):
+        self.track = Track[dict[str, Holding]]({})
+        self._colours = dict(zip(footage.nodes, cycle(OWNER_COLOURS)))
+        declared_size = 0.0
+        highest = 0.0
+        self._most_keys = 1
+        for seq, id, node in node_changes(footage.data):
+            holding = Holding(_numbers(node, "tokens", "tokens"), _numbers(node, "keys", "keys"))
+            self.track.set(footage.after(seq), self.track.values[-1] | {id: holding})
+            declared_size = max([declared_size, *_numbers(node, "space", "ring_size")])
+            highest = max([highest, *holding.tokens, *holding.keys])
+            self._most_keys = max(self._most_keys, len(holding.keys))
+        self._size = declared_size or (1 if highest <= 1 else 2 ** int(highest).bit_length())
+
+    @classmethod
+    def of(cls, footage: Footage) -> Ring | None:
+        """Return the ring of a run that is viewed as one, and has tokens."""
+        if "ring" not in footage.data["views"]:
+            return None
+        ring = cls(footage)
+        return ring if _tokens(ring.track.at(footage.end)) else None
+
+    def draw(self, shot: Shot, room: Size, before: dict[str, Holding]) -> Drawing:
+        """Draw the ring, and beside it how many keys each node has, and had `before`."""
+        width, height = room
+        radius = height / 2 - NAME_OUTSET - 4
+
+        def shapes(holdings: dict[str, Holding]) -> list[str]:
+            ring = [*self.arcs(holdings, radius), *self._keys_and_names(holdings, radius)]
+            return ring + self._bars(holdings, before, left=radius + 130, height=height)
+
+        return Drawing(svg.moved(shot.show(self.track, shapes), (width / 4, height / 2)), height)
+
+    def arcs(self, holdings: dict[str, Holding], radius: float) -> list[str]:
+        """Draw the arcs of each owner around the origin."""
+        tokens = _tokens(holdings)
+        paths = dict.fromkeys(holdings, "")
+        curve = f"A{radius:.0f} {radius:.0f} 0 0 1 "
+        for index, (end, node) in enumerate(tokens):
+            start = tokens[index - 1][0] if index else tokens[-1][0] - self._size
+            # SVG places a long arc badly if its ends are rounded, so it is drawn in quarters.
+            pieces = max(1, math.ceil(4 * (end - start) / self._size))
+            positions = [start + (end - start) * piece / pieces for piece in range(pieces + 1)]
+            places = [self._place(position, radius) for position in positions]
+            paths[node] += "M" + curve.join(f"{x:z.1f} {y:z.1f}" for x, y in places)
+        return [
+            svg.tag("path", d=path, fill="none", stroke=self._colours[node], stroke_width=ARC_WIDTH)
+            for node, path in paths.items()
+            if path
+        ]
+
+    def _place(self, position: float, radius: float) -> Place:
+        angle = math.tau * position / self._size
+        return radius * math.sin(angle), -radius * math.cos(angle)
+
+    def _keys_and_names(self, holdings: dict[str, Holding], radius: float) -> list[str]:
+        shapes = []
+        for node, holding in holdings.items():
+            keys = evenly(holding.keys, MAX_KEYS)
+            places = [self._place(key, radius - KEY_INSET) for key in keys]
+            shapes.append(svg.dots(places, 6, self._colours[node]))
+        tokens = _tokens(holdings)
+        if len(tokens) > MAX_NAMED_TOKENS:
+            return shapes
+        taken: list[Box] = []
+        for position, node in tokens:
+            width = svg.text_width(node, bold=True)
+            x, _ = self._place(position, radius + ARC_WIDTH + width / 2 + 4)
+            _, y = self._place(position, radius + NAME_OUTSET)
+            tick = (self._place(position, radius + 6), self._place(position, radius + ARC_WIDTH))
+            shapes.append(svg.lines([tick], stroke=self._colours[node], stroke_width=2))
+            if svg.claim([(x, y)], width, svg.FONT_SIZE, taken):
+                shapes.append(svg.text(node, (x, y), bold=True, colour=self._colours[node]))
+        return shapes
+
+    def _bars(
+        self, holdings: dict[str, Holding], before: dict[str, Holding], left: float, height: float
+    ) -> list[str]:
+        shapes = []
+        pitch = min(ROW_HEIGHT, height / len(self._colours))
+        for row, (node, colour) in enumerate(self._colours.items()):
+            if not any(holdings.get(node, ())):
+                continue
+            y = (row - (len(self._colours) - 1) / 2) * pitch
+            count = len(holdings[node].keys)
+            earlier_count = len(before[node].keys) if node in before else 0
+            words = count_of(count, "key")
+            if count != earlier_count:
+                words += f" ({count - earlier_count:+})"
+            bar = Box(left, y - 7, left + 2 + BAR_WIDTH * count / self._most_keys, y + 7)
+            shapes += [
+                svg.text(node, (left - 10, y), size=14, bold=True, anchor="end"),
+                svg.rectangle(bar, rx=3, fill=colour),
+                svg.text(words, (bar.right + 8, y), size=14, anchor="start"),
+            ]
+        return shapes
+
+
+def _tokens(holdings: dict[str, Holding]) -> list[tuple[float, str]]:
+    return sorted((token, node) for node, holding in holdings.items() for token in holding.tokens)
+
+
+def _numbers(node: SceneNode | None, meaning: str, usual_name: str) -> list[float]:
+    """Return the numbers in an attribute: itself, its items, or the values of its keys."""
+    value: Any = node.attributes.get(node.drawn.get(meaning, usual_name)) if node else None
+    if isinstance(value, dict):
+        value = list(value.values())
+    items = value if isinstance(value, list) else [value]
+    return [item for item in items if is_number(item)]

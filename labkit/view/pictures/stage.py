@@ -1,0 +1,265 @@
+"""Draws the cluster as the player does: nodes, links, panels, partitions and messages."""
+
+from __future__ import annotations
+
+import math
+from functools import partial
+from itertools import combinations
+
+from labkit.view.director import short
+from labkit.view.layout import Place
+from labkit.view.pictures import svg
+from labkit.view.pictures.floor_plan import FloorPlan, Planner, Size, unit_places, zoom_to_fit
+from labkit.view.pictures.footage import Appearance, Footage, Journey, are_separated, evenly
+from labkit.view.pictures.panels import Panel
+from labkit.view.pictures.partitions import partition_shapes
+from labkit.view.pictures.shot import Shot, arriving, visible
+from labkit.view.pictures.svg import Box, Drawing
+
+# Beyond these numbers the picture would be too crowded to read.
+MAX_DETAILED_NODES = 14  # with more, a node has only its name and its colour
+MAX_NAMED_NODES = 50  # with more, each node is a dot in a grid
+MAX_PANELS = 10
+MAX_LINKS = 66
+MAX_PLAIN_LABELS = 24  # among more messages, only those with a tag have a text
+
+NODE_HEIGHT = 56
+SMALL_NODE_HEIGHT = 28
+NAME_SIZE = 15
+DETAIL_SIZE = 11
+LINE_HEIGHT = 13
+MAX_DETAIL_WIDTH = 84  # a longer status has several lines
+MESSAGE_HEIGHT = 20
+DOT_RADIUS = 5
+LANE_OFFSET = 9  # messages in opposite directions pass each other
+MIN_ZOOM = 0.88  # the picture grows in height rather than make its text smaller than this
+LOSS_SECONDS = 1.2  # for which a lost message stays
+RESTING_SHARES = (
+    0.5,
+    0.3,
+    0.7,
+    0.1,
+    0.9,
+)  # of its way, where a message rests if its place is taken
+CROWN = "m-10 0l-2-9l7 4l5-7l5 7l7-4l-2 9z"
+
+
+def links_of(footage: Footage) -> list[tuple[str, str]]:
+    """Return the links of the topology, and those that messages use."""
+    pairs = [(journey.source, journey.target) for journey in footage.journeys]
+    pairs += footage.data.get("edges") or []
+    if not pairs and len(footage.nodes) <= MAX_DETAILED_NODES:
+        pairs = list(combinations(footage.nodes, 2))
+    links = sorted({(min(pair), max(pair)) for pair in pairs if pair[0] != pair[1]})
+    return links if len(links) <= MAX_LINKS else []
+
+
+class Stage:
+    """The picture of a cluster during a shot, in a room whose height it may exceed."""
+
+    def __init__(self, footage: Footage, shot: Shot, room: Size):
+        self._footage = footage
+        self._shot = shot
+        self._room = room
+        self._ids = [*footage.nodes, *footage.clients]
+        self._links = links_of(footage)
+        panels = {id: Panel(footage, id, shot) for id in self._ids}
+        self._panels = {id: panel for id, panel in panels.items() if panel.height}
+        if len(self._panels) > MAX_PANELS:
+            self._panels = {}
+        self._plan = self._grid_plan() if len(self._ids) > MAX_NAMED_NODES else self._best_plan()
+
+    def draw(self) -> Drawing:
+        plan = self._plan
+        shapes = self._shot.show(self._footage.partitions, self._network)
+        shapes += "".join(_frame(title, box) for title, box in plan.frames.items())
+        shapes += "".join(self._panel(id) for id in plan.panels)
+        for id, box in plan.nodes.items():
+            node = self._shot.show(self._footage.appearances[id], partial(self._node, id))
+            place = f"translate({svg.point(box.centre)})"
+            shapes += svg.tag("g", node, data_node=id, transform=place)
+        shapes += self._messages()
+
+        width, height = self._room
+        bounds = plan.bounds
+        height = max(height, bounds.height * min(MIN_ZOOM, width / bounds.width))
+        zoom = zoom_to_fit(bounds, (width, height))
+        x, y = bounds.centre
+        origin = svg.point((width / 2 - zoom * x, height / 2 - zoom * y))
+        transform = f"translate({origin})scale({zoom:.2f})"
+        return Drawing(svg.tag("g", shapes, transform=transform), height)
+
+    def _grid_plan(self) -> FloorPlan:
+        width, height = self._room
+        columns = math.ceil(math.sqrt(len(self._ids) * width / height))
+        pitch = width // columns
+        diameter = pitch * 2 // 3
+        nodes = {}
+        for index, id in enumerate(self._ids):
+            row, column = divmod(index, columns)
+            nodes[id] = Box.at((column * pitch, row * pitch), diameter, diameter)
+        return FloorPlan(nodes, panels={}, frames={})
+
+    def _best_plan(self) -> FloorPlan:
+        planner = Planner(
+            places=unit_places(self._footage),
+            node_sizes={id: self._node_size(id) for id in self._ids},
+            panel_sizes={id: (panel.width, panel.height) for id, panel in self._panels.items()},
+            links=self._links,
+            groups=self._footage.story.get("groups", {}),
+            room=self._room,
+        )
+        return planner.best_plan()
+
+    def _node_size(self, id: str) -> Size:
+        if len(self._ids) > MAX_DETAILED_NODES:
+            return max(SMALL_NODE_HEIGHT, svg.chip_width(short(id))), SMALL_NODE_HEIGHT
+        versions = [_details(look) for look in self._shot.values(self._footage.appearances[id])]
+        widths = [svg.text_width(line, DETAIL_SIZE) for details in versions for line in details]
+        widths.append(svg.text_width(short(id), NAME_SIZE, bold=True))
+        line_count = 1 + max(map(len, versions))
+        padding = 10 + 4 * line_count  # outer lines reach further into the rounded corners
+        height = max(NODE_HEIGHT, line_count * LINE_HEIGHT + padding)
+        return max(height, max(widths) + padding), height
+
+    def _node(self, id: str, appearance: Appearance) -> list[str]:
+        if appearance.look == "absent":
+            return []
+        size = self._plan.nodes[id]
+        box = Box.at((0, 0), size.width, size.height)
+        rounding = 10 if id in self._footage.clients else box.height / 2
+        shape = svg.rectangle(box, rx=rounding, **node_style(appearance))
+        if appearance.look == "leader":
+            shape += svg.tag("path", d=f"M{svg.point((0, box.top - 1))}{CROWN}", fill="blue")
+        elif appearance.look == "down":
+            shape += svg.cross((box.right - 6, box.top + 6))
+
+        if len(self._ids) <= MAX_DETAILED_NODES:
+            details = _details(appearance)
+            top = -len(details) * LINE_HEIGHT / 2
+            shape += svg.text(short(id), (0, top - 1), size=NAME_SIZE, bold=True)
+            for index, line in enumerate(details, start=1):
+                shape += svg.text(line, (0, top + index * LINE_HEIGHT + 1), size=DETAIL_SIZE)
+        elif len(self._ids) <= MAX_NAMED_NODES:
+            shape += svg.text(short(id), (0, 0))
+        return [shape]
+
+    def _panel(self, id: str) -> str:
+        box = self._plan.panels[id]
+        return svg.moved(self._panels[id].draw(), (box.left, box.top))
+
+    def _network(self, sides: list[list[str]]) -> list[str]:
+        """Draw the partition, the links, and the stems of the panels."""
+        nodes = self._plan.nodes
+        whole: list[tuple[Place, Place]] = []
+        severed: list[tuple[Place, Place]] = []
+        for source, target in self._links:
+            links = severed if are_separated(sides, source, target) else whole
+            links.append((nodes[source].centre, nodes[target].centre))
+        for id, panel in self._plan.panels.items():
+            x, y = nodes[id].centre
+            nearest_x = min(max(x, panel.left), panel.right)
+            nearest_y = min(max(y, panel.top), panel.bottom)
+            whole.append(((x, y), (nearest_x, nearest_y)))
+        shapes = partition_shapes(sides, nodes, has_letters=len(nodes) <= MAX_DETAILED_NODES)
+        shapes += svg.lines(whole, stroke="edge", stroke_width=2.5)
+        return [shapes + svg.lines(severed, stroke="red", stroke_dasharray="2 6")]
+
+    def _messages(self) -> str:
+        shot = self._shot
+        journeys = [
+            journey
+            for journey in self._footage.journeys
+            if journey.start <= shot.end and journey.end > shot.start
+            if journey.source != journey.target
+        ]
+        taken = [*self._plan.nodes.values(), *self._plan.panels.values()]
+        shapes = []
+        for journey in evenly(journeys, shot.detail):
+            words, colour = self._footage.label(journey)
+            if len(journeys) > MAX_PLAIN_LABELS and journey.send.id not in self._footage.tags:
+                words = ""
+            shapes.append(self._message(journey, words, colour, taken))
+        return "".join(shapes)
+
+    def _message(self, journey: Journey, words: str, colour: str | None, taken: list[Box]) -> str:
+        """Draw a message on its way. One that is still there at the end is added to `taken`."""
+        shot = self._shot
+        box = Box.at((0, 0), svg.chip_width(words) + 6, MESSAGE_HEIGHT)
+        route = self._route(journey, box)
+        first_place = svg.between(*route, _progress(journey, shot.start.time))
+        last_place = svg.between(*route, _progress(journey, shot.end.time))
+        since = shot.clock(journey.start.time)
+        arrival = shot.clock(journey.end.time)
+        until = arrival + LOSS_SECONDS if journey.is_lost else arrival
+
+        dot = svg.tag("circle", r=DOT_RADIUS, fill=colour or "muted")
+        shape = svg.chip(words, box, colour, rx=10, stroke_width=1.5) if words else dot
+        if journey.end > shot.end:
+            until = math.inf
+            places = [last_place, *(svg.between(*route, share) for share in RESTING_SHARES)]
+            if free_box := svg.claim(places, box.width, box.height, taken):
+                last_place = free_box.centre
+            else:
+                shape = visible(shape, 0, arrival) + visible(dot, arrival)
+        elif journey.is_lost:
+            wreck = svg.chip(words, box, "red", rx=10, stroke_dasharray="3 2") if words else ""
+            shape += visible(wreck + svg.cross((box.right, box.top) if words else (0, 0)), arrival)
+
+        dx = round(first_place[0] - last_place[0])
+        dy = round(first_place[1] - last_place[1])
+        shape = arriving(shape, f"translate({dx}px,{dy}px)", since, arrival)
+        return visible(svg.moved(shape, last_place), since, until)
+
+    def _route(self, journey: Journey, message: Box) -> tuple[Place, Place]:
+        """Return where a message begins and ends: beside the nodes, on the right of the link."""
+        source = self._plan.nodes[journey.source]
+        target = self._plan.nodes[journey.target]
+        length = math.dist(source.centre, target.centre) or 1
+        dx = (target.centre[0] - source.centre[0]) / length
+        dy = (target.centre[1] - source.centre[1]) / length
+
+        def beside(node: Box, direction: int) -> Place:
+            across = dx / (node.width + message.width)
+            down = dy / (node.height + message.height)
+            touching_distance = 0.5 / (math.hypot(across, down) or 1)
+            # A fifth of even the shortest link is left for the motion.
+            distance = direction * min(touching_distance, 0.4 * length)
+            x, y = node.centre
+            return x + dx * distance - dy * LANE_OFFSET, y + dy * distance + dx * LANE_OFFSET
+
+        return beside(source, 1), beside(target, -1)
+
+
+def node_style(appearance: Appearance) -> dict[str, object]:
+    """Return the SVG attributes of a node's outline."""
+    if appearance.look in ("down", "new", "paused"):
+        return {"fill": "edge", "stroke": "muted", "stroke_dasharray": "3 3"}
+    if appearance.colour is None:
+        return {"fill": "raised", "stroke": "muted", "stroke_width": 1.5}
+    return {
+        "fill": f"pale {appearance.colour}",
+        "stroke": appearance.colour,
+        "stroke_width": 2.5,
+        "stroke_dasharray": "6 3" if appearance.look == "candidate" else None,
+    }
+
+
+def _details(appearance: Appearance) -> list[str]:
+    details = appearance.details
+    return [line for detail in details for line in svg.wrap(detail, MAX_DETAIL_WIDTH, DETAIL_SIZE)]
+
+
+def _progress(journey: Journey, time: float) -> float:
+    if time >= journey.end.time:
+        return journey.reach
+    elapsed = max(0, time - journey.start.time)
+    return journey.reach * elapsed / (journey.end.time - journey.start.time) if elapsed else 0
+
+
+def _frame(title: str, box: Box) -> str:
+    width = svg.text_width(title, bold=True) + 10
+    label = Box.at((box.left + 12 + width / 2, box.top), width, 14)
+    shapes = svg.rectangle(box, rx=12, fill="none", stroke="line")
+    shapes += svg.rectangle(label, fill="page")
+    return shapes + svg.text(title, label.centre, bold=True, colour="muted")

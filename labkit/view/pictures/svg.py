@@ -1,0 +1,296 @@
+"""SVG elements, colours, boxes and the size of text. All lengths are in pixels.
+
+A *shape* is a piece of SVG as a string. Whatever a program wrote enters one only through `text` or
+an attribute of `tag`, which escape it.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from html import escape
+from typing import NamedTuple
+
+from labkit.display import COLOURS
+from labkit.view.layout import Place
+from labkit.view.pictures.picture import Picture
+
+# Nothing can measure text here, so pictures use fonts whose widths are known, and are all the same.
+FONTS = "Helvetica,Arial,Liberation Sans,sans-serif"
+FONT_SIZE = 12
+_LETTERS_BY_WIDTH = {  # in hundredths of the font size
+    23: "ijl'’",
+    28: " !,./:;I[]ft|·",
+    34: '()-r{}"“”',
+    50: "cksvxyzJ",
+    56: "abdeghnopqu0123456789?_#$L–",
+    60: "+<=>FTZ×",
+    67: "ABEKPSVXY&",
+    73: "CDHNRUw",
+    83: "GOQMm",
+}
+_WIDTHS = {letter: width for width, letters in _LETTERS_BY_WIDTH.items() for letter in letters}
+BOLD_WIDTH_RATIO = 1.09
+BASELINE_RATIO = 0.35  # from the middle of a line down to its baseline, relative to the font size
+CHIP_HEIGHT = 18
+CHIP_PADDING = 5
+_FORBIDDEN_IN_XML = re.compile("[\x00-\x1f\ud800-\udfff\ufffe\uffff]")
+
+# The player's colours, on a light and on a dark page.
+_INKS = {name: COLOURS[name][1:] for name in ("text", "muted", "line", "page", "blue", "amber")} | {
+    "red": COLOURS["fault"][1:],
+    "raised": ("#ffffff", "#262b31"),
+    "edge": ("#d9dee4", "#3d444d"),
+    "green": ("#007a58", "#2cc598"),
+    "violet": ("#6a4fd0", "#a893ff"),
+    "tint1": ("#3f7f8c", "#86bfca"),
+    "tint2": ("#a8608a", "#dba3c3"),
+    "tint3": ("#86705a", "#c4ad94"),
+    "tint4": ("#737d35", "#b5bf78"),
+}
+PALE_SHARE = 0.24  # of a colour in its pale form, on which text must stay legible
+
+
+def _diluted(colour: str, background: str) -> str:
+    channels = zip(bytes.fromhex(colour[1:]), bytes.fromhex(background[1:]), strict=True)
+    return "#" + bytes(round(base + PALE_SHARE * (own - base)) for own, base in channels).hex()
+
+
+_PALETTE: dict[str, tuple[str, ...]] = {
+    **_INKS,
+    **{
+        f"pale {name}": tuple(map(_diluted, pair, _INKS["raised"]))
+        for name, pair in _INKS.items()
+        if name != "raised"
+    },
+}
+
+
+class Box(NamedTuple):
+    """A rectangle."""
+
+    left: float
+    top: float
+    right: float
+    bottom: float
+
+    @classmethod
+    def at(cls, centre: Place, width: float, height: float) -> Box:
+        x, y = centre
+        return cls(x - width / 2, y - height / 2, x + width / 2, y + height / 2)
+
+    @classmethod
+    def around(cls, boxes: Iterable[Box]) -> Box:
+        lefts, tops, rights, bottoms = zip(*boxes, strict=True)
+        return cls(min(lefts), min(tops), max(rights), max(bottoms))
+
+    @property
+    def width(self) -> float:
+        return self.right - self.left
+
+    @property
+    def height(self) -> float:
+        return self.bottom - self.top
+
+    @property
+    def centre(self) -> Place:
+        return (self.left + self.right) / 2, (self.top + self.bottom) / 2
+
+    def grown(self, margin: float) -> Box:
+        return Box(self.left - margin, self.top - margin, self.right + margin, self.bottom + margin)
+
+    def overlaps(self, other: Box) -> bool:
+        return (
+            self.left < other.right
+            and other.left < self.right
+            and self.top < other.bottom
+            and other.top < self.bottom
+        )
+
+
+class Drawing(NamedTuple):
+    """Shapes that reach from y = 0 down to `height`."""
+
+    shapes: str
+    height: float
+
+
+def between(start: Place, end: Place, share: float) -> Place:
+    """Return the point at a share of the way from `start` to `end`."""
+    return start[0] + (end[0] - start[0]) * share, start[1] + (end[1] - start[1]) * share
+
+
+def claim(centres: Iterable[Place], width: float, height: float, taken: list[Box]) -> Box | None:
+    """Return a box at the first centre where it is free, if any, and add it to those `taken`."""
+    for centre in centres:
+        box = Box.at(centre, width, height)
+        if not any(map(box.overlaps, taken)):
+            taken.append(box)
+            return box
+    return None
+
+
+def point(place: Place) -> str:
+    """Format a point for a path."""
+    return f"{round(place[0])} {round(place[1])}"
+
+
+def _escaped(words: str) -> str:
+    return escape(_FORBIDDEN_IN_XML.sub(" ", words))
+
+
+def tag(name: str, content: str = "", /, **attributes: object) -> str:
+    """Return an element. `fill` and `stroke` name colours, and None leaves an attribute out."""
+    parts = [name]
+    for attribute, value in attributes.items():
+        if value is None:
+            continue
+        if attribute in ("fill", "stroke") and value != "none":
+            value = _PALETTE[str(value)][0]
+        elif isinstance(value, float):
+            value = f"{round(value * 10) / 10:g}"
+        parts.append(f'{attribute.replace("_", "-")}="{_escaped(str(value))}"')
+    opening = " ".join(parts)
+    return f"<{opening}>{content}</{name}>" if content else f"<{opening}/>"
+
+
+def moved(shapes: str, place: Place) -> str:
+    """Move the origin of some shapes to a place."""
+    return tag("g", shapes, transform=f"translate({point(place)})") if shapes else ""
+
+
+def rectangle(box: Box, **style: object) -> str:
+    """Draw a box."""
+    left, top, right, bottom = map(round, box)
+    return tag("rect", x=left, y=top, width=right - left, height=bottom - top, **style)
+
+
+def lines(pairs: Iterable[tuple[Place, Place]], **style: object) -> str:
+    """Draw straight lines."""
+    path = "".join(f"M{point(start)}L{point(end)}" for start, end in pairs)
+    return tag("path", d=path, **style) if path else ""
+
+
+def dots(centres: Iterable[Place], diameter: int, colour: str) -> str:
+    """Draw discs, as lines without length, which take far fewer bytes than circles."""
+    path = "".join(f"M{point(centre)}h0" for centre in centres)
+    if not path:
+        return ""
+    return tag("path", d=path, stroke=colour, stroke_width=diameter, stroke_linecap="round")
+
+
+def cross(centre: Place) -> str:
+    """Draw the sign of a loss."""
+    return tag("path", d=f"M{point(centre)}m-5-5l10 10m0-10l-10 10", stroke="red", stroke_width=2.5)
+
+
+def text(
+    words: str,
+    place: Place,
+    *,
+    size: int = FONT_SIZE,
+    bold: bool = False,
+    colour: str | None = None,
+    anchor: str | None = None,
+) -> str:
+    """Write one line around a place, or with its `anchor` there: its "start" or its "end"."""
+    if not words:
+        return ""
+    return tag(
+        "text",
+        _escaped(words),
+        x=round(place[0]) or None,
+        y=round(place[1] + size * BASELINE_RATIO),
+        font_size=None if size == FONT_SIZE else size,
+        font_weight=700 if bold else None,
+        fill=colour,
+        text_anchor=anchor,
+    )
+
+
+def text_width(words: str, size: int = FONT_SIZE, *, bold: bool = False) -> int:
+    """Estimate the width of a line. A letter that is not known counts as a square."""
+    width = sum(_WIDTHS.get(letter, 100) for letter in words) * size / 100
+    return round(width * BOLD_WIDTH_RATIO if bold else width)
+
+
+def wrap(words: str, width: float, size: int = FONT_SIZE, *, bold: bool = False) -> list[str]:
+    """Break a text into lines."""
+    rows: list[str] = []
+    for word in words.split():
+        if rows and text_width(f"{rows[-1]} {word}", size, bold=bold) <= width:
+            rows[-1] += f" {word}"
+        else:
+            rows.append(word)
+    return rows
+
+
+def paragraph(words: str, left: float, width: float, size: int, *, bold: bool = False) -> Drawing:
+    """Write a text in as many lines as it needs."""
+    line_height = size + 5
+    rows = wrap(words, width, size, bold=bold)
+    shapes = [
+        text(row, (left, (index + 0.5) * line_height), size=size, bold=bold, anchor="start")
+        for index, row in enumerate(rows)
+    ]
+    return Drawing("".join(shapes), len(rows) * line_height)
+
+
+def stack(drawings: Iterable[Drawing], gap: float) -> Drawing:
+    """Put drawings below each other."""
+    shapes = ""
+    top = 0.0
+    for drawing in drawings:
+        if drawing.shapes:
+            shapes += moved(drawing.shapes, (0, top)) if top else drawing.shapes
+            top += drawing.height + gap
+    return Drawing(shapes, max(0, top - gap))
+
+
+def chip_width(words: str) -> int:
+    """Return the width of a chip that holds a text."""
+    return max(CHIP_HEIGHT, text_width(words) + 2 * CHIP_PADDING)
+
+
+def chip(words: str, box: Box, colour: str | None, **style: object) -> str:
+    """Draw a text in a coloured box."""
+    paint = {"rx": 4, "fill": f"pale {colour or 'line'}", "stroke": colour or "muted"}
+    return rectangle(box, **(paint | style)) + text(words, box.centre)
+
+
+def root(shapes: str, width: int, height: int, **attributes: object) -> str:
+    """Return an SVG document."""
+    return tag(
+        "svg",
+        shapes,
+        xmlns="http://www.w3.org/2000/svg",
+        viewBox=f"0 0 {width} {height}",
+        width=width,
+        height=height,
+        font_size=FONT_SIZE,
+        text_anchor="middle",
+        **attributes,
+    )
+
+
+def card(drawing: Drawing, width: int, alt: str, css: str = "") -> Picture:
+    """Put a drawing on a background of its own, so that it is legible on any page.
+
+    The light colours are plain attributes, which every renderer reads. The dark ones replace them
+    where the browser says that the page is dark.
+    """
+    margin = 14
+    height = round(drawing.height) + 2 * margin
+    shapes = rectangle(Box(0, 0, width, height), rx=12, fill="page")
+    shapes += tag("g", drawing.shapes, transform=f"translate(0 {margin})", fill="text")
+    dark_rules = "".join(
+        f'[data-lk] [{attribute}="{light}"]{{{attribute}:{dark}}}'
+        for light, dark in _PALETTE.values()
+        for attribute in ("fill", "stroke")
+        if f'{attribute}="{light}"' in shapes
+    )
+    style = tag("style", f"{css}@media(prefers-color-scheme:dark){{{dark_rules}}}")
+    document = root(
+        style + shapes, width, height, font_family=FONTS, role="img", aria_label=alt, data_lk=""
+    )
+    return Picture(document, _FORBIDDEN_IN_XML.sub(" ", alt))
