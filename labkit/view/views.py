@@ -47,7 +47,7 @@ DEFAULT_VIEWS = ("cluster",)
 
 # Heights of the rest of the page, in pixels.
 GAP_HEIGHT = 8  # between two views
-CONTROLS_HEIGHT = 140  # the header, the timeline and the row of buttons together
+CONTROLS_HEIGHT = 120  # the header, the timeline and the row of buttons together
 CAPTION_HEIGHT = 115  # the caption, when there is no cluster picture for it to stand beside
 LEGEND_HEIGHT = 26  # the legend of message symbols, which only these views use:
 VIEWS_WITH_LEGEND = frozenset({"spacetime", "table"})

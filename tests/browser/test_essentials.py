@@ -22,7 +22,7 @@ def test_a_saved_page_opens_at_the_violation_and_plays(page: Page, tmp_path):
 
 
 def test_play_advances_the_cluster_and_shows_the_leader(empty_page: Page):
-    empty_page.select_option(".lk-pace", "even 1")
+    empty_page.select_option(".lk-pace", "8")
     empty_page.click(".lk-play")
     expect(empty_page.locator(".lk-node.lk-leader")).to_have_count(1)
     expect(empty_page.locator(".lk-pill-leader")).to_contain_text("leads term 1")

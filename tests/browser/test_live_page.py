@@ -260,7 +260,7 @@ def test_with_reduced_motion_messages_do_not_glide(browser, guard):
     page.keyboard.press("Home")
     page.keyboard.press("n")
     page.wait_for_function("view.find('.lk-flights').spots.length")
-    page.select_option(".lk-pace", "film 4")
+    page.select_option(".lk-pace", "4")
     frames = """() => new Promise(done => {
       const frames = [];
       const look = () => {

@@ -13,7 +13,7 @@ const MIN_COVERING_OPACITY = 0.3;
 /** These are for screen readers, tooltips and closed menus. */
 const UNSEEN = ".lk-aloud, .lk-said, title, option";
 /** An ellipsis in these means "there is more to choose", and not that a text was cut. */
-const CONTROLS = "button, select, .lk-legend, .lk-view-legend";
+const CONTROLS = "button, select, .lk-legend, .lk-picture-legend, .lk-view-legend";
 /** The debugger abbreviates a program's values on purpose, since they can have any length. */
 const ABBREVIATED = ".lk-values, .lk-jump code";
 /** The lines of these shapes spoil a text even if they are drawn beneath it. */

@@ -12,11 +12,8 @@ const TICK_SECONDS = 0.05;
 const MAX_SECONDS = 1200;
 /** While the picture moves, it is inspected again after this many real seconds. */
 const SAMPLE_SECONDS = 1.5;
-/**
- * JupyterLab shows 646 pixels of a notebook in a window of 1366 x 768. This leaves room for a
- * question of three lines above the animation.
- */
-const MAX_PIXELS_TO_PLAY_BUTTON = 560;
+/** JupyterLab shows 529 pixels of a notebook in a window of 1366 x 650, less two margins. */
+const MAX_PIXELS_TO_PLAY_BUTTON = 513;
 
 /**
  * A position of the cursor.

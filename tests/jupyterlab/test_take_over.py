@@ -80,6 +80,6 @@ def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(l
     live.locator(".lk-leader .lk-ring").click()
     live.locator(".lk-inspector .lk-danger").click()
     expect(live.locator(".lk-node.lk-down")).to_have_count(1)
-    live.locator(".lk-pace").select_option("film 4")
+    live.locator(".lk-pace").select_option("4")
     live.locator(".lk-play").click()
     expect(live.locator(".lk-node.lk-leader")).to_have_count(1)

@@ -29,7 +29,7 @@ def test_acting_in_the_past_forks_a_run_that_can_be_compared(lab):
     view.locator(".lk-inspector .lk-danger").click()
     expect(view.locator(".lk-run-button[aria-pressed=true]")).to_contain_text(f"crash {first}")
     expect(view.locator(f".lk-node.lk-down[data-node={first}]")).to_have_count(1)
-    view.locator(".lk-pace").select_option("film 4")
+    view.locator(".lk-pace").select_option("4")
     # The new run plays until the caption of its fault has been read, and then pauses.
     expect(view.locator(".lk-play")).to_have_attribute("aria-label", "Play")
     view.locator(".lk-play").click()

@@ -2,10 +2,10 @@
 import { button } from "./dom.js";
 
 /**
- * The element is laid out at about this size in pixels, and magnified to fill the screen. On a
- * projector with 1080 lines, the smallest text of a picture is then 24 pixels high.
+ * The element is laid out at about this size in pixels, and magnified to fill the screen. Whatever
+ * fits a notebook on a laptop then fits, and a projector with 1080 lines doubles every text.
  */
-const SLIDE = { width: 880, height: 495 };
+const SLIDE = { width: 960, height: 540 };
 
 /**
  * Create the button for an element. It is hidden where the host allows no full screen.

@@ -3,16 +3,20 @@
 /** @import { Box, Point, Position } from "../types.d.ts" */
 
 // All lengths are in pixels.
-const MAX_RADIUS = 46;
+const MAX_RADIUS = 56;
+/** A node grows beyond this radius only while its links stay long enough for a label. */
+const AMPLE_RADIUS = 40;
+const LABELLED_LINK_LENGTH = 130;
+/** A radius is at most this share of the height. Lines of values need room below the nodes. */
+const RADIUS_SHARE = 1 / 7;
+const RADIUS_SHARE_WITH_VALUES = 1 / 9;
 const MIN_RADIUS = 8;
 /** A node with a larger radius has room for words below it, and gets wider margins. */
 const LARGE_RADIUS = 26;
 /** A picture that is wider than this gets wider margins. */
 const WIDE_PICTURE_WIDTH = 560;
 /** The nodes' arrangement is stretched to at most this many times its height. */
-export const MAX_ASPECT_RATIO = 1.9;
-/** Lines of values are wider than a node, so nodes that have them stand further apart. */
-const MAX_ASPECT_RATIO_WITH_VALUES = 2.6;
+const MAX_ASPECT_RATIO = 2.6;
 /** However small the picture, one unit of a position is at least this many pixels. */
 const MIN_SCALE = 20;
 /** Clients stand in a column at this x. */
@@ -44,7 +48,8 @@ const CLIENT_X = 34;
  */
 export function placeNodes(positions, size, clientCount, { hasValues = false } = {}) {
   const contents = { hasClients: clientCount > 0, hasValues };
-  let radius = Math.min(MAX_RADIUS, Math.max(LARGE_RADIUS, size.height / 9));
+  const share = hasValues ? RADIUS_SHARE_WITH_VALUES : RADIUS_SHARE;
+  let radius = Math.min(MAX_RADIUS, Math.max(LARGE_RADIUS, share * size.height));
   let nodes = transformed(positions, fitTransform(size, radius, contents));
   while (radius > MIN_RADIUS && smallestSpacing(nodes) < requiredSpacing(radius)) {
     radius -= 1;
@@ -63,6 +68,7 @@ export function placeNodes(positions, size, clientCount, { hasValues = false } =
  * @param {number} radius
  */
 function requiredSpacing(radius) {
+  if (radius > AMPLE_RADIUS) return 2 * radius + LABELLED_LINK_LENGTH;
   return radius * (radius > LARGE_RADIUS ? 3.1 : 2.5);
 }
 
@@ -87,11 +93,10 @@ function fitTransform({ width, height }, radius, { hasClients, hasValues }) {
   const halfWidth = (width - left) / 2;
   const scaleY = Math.max(MIN_SCALE, (height - top - bottom) / 2);
   const widestScaleX = Math.max(MIN_SCALE, halfWidth - (radius + margin.side));
-  const maxAspectRatio = hasValues ? MAX_ASPECT_RATIO_WITH_VALUES : MAX_ASPECT_RATIO;
   return {
     centreX: left + halfWidth,
     centreY: top + scaleY,
-    scaleX: Math.min(widestScaleX, scaleY * maxAspectRatio),
+    scaleX: Math.min(widestScaleX, scaleY * MAX_ASPECT_RATIO),
     scaleY,
   };
 }

@@ -157,7 +157,10 @@ export function pointerWithin(element, { clientX, clientY }) {
   return { x: (clientX - left) / zoom, y: (clientY - top) / zoom };
 }
 
-/** Return the canvas pixels per CSS pixel. It is at most 2, because larger canvases draw slowly. */
-export function canvasScale() {
-  return Math.min(2, globalThis.devicePixelRatio || 1);
+/**
+ * Return the canvas pixels per CSS pixel. It is at most 2, because larger canvases draw slowly.
+ * @param {HTMLCanvasElement} canvas
+ */
+export function canvasScale(canvas) {
+  return Math.min(2, (globalThis.devicePixelRatio || 1) * zoomOf(canvas));
 }

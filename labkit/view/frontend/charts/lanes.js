@@ -15,6 +15,7 @@ import {
 } from "./axis.js";
 import { html, setAttribute, setChildren, setText, svg } from "../base/dom.js";
 import { clamp } from "../base/numbers.js";
+import { pointerWithin } from "../base/page.js";
 
 /** @import { Trace } from "../data/trace.js" */
 /** @import { Child, Scene } from "../types.d.ts" */
@@ -317,7 +318,7 @@ export class Lanes {
 
   /** @param {PointerEvent} event */
   _seekToPointer(event) {
-    const pointerX = event.clientX - this._picture.getBoundingClientRect().left;
+    const pointerX = pointerWithin(this._picture, event).x;
     const x = clamp(pointerX, this._gutter, this._width - RIGHT_MARGIN);
     this._options.seek(this._windowStart + (x - this._gutter) / this._pixelsPerSecond);
   }

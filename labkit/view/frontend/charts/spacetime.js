@@ -17,7 +17,7 @@ import {
 import { isNodeEvent, lightConeOf } from "../data/causality.js";
 import { html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { clamp, upperBound } from "../base/numbers.js";
-import { canvasScale } from "../base/page.js";
+import { canvasScale, pointerWithin } from "../base/page.js";
 import { messageLines, paintPeriod, strokeLines, SYMBOL_OVERHANG_FRACTION } from "./spacepaint.js";
 import { clip, describeEvent, messageFields, plural, repr } from "../base/words.js";
 
@@ -168,7 +168,7 @@ export class SpaceTime {
     this._rowHeight = (this._height - AXIS_HEIGHT - TOP_MARGIN) / Math.max(1, rows.length);
     this._rowY = new Map(rows.map((id, i) => [id, TOP_MARGIN + this._rowHeight * (i + 0.5)]));
 
-    this._pixelRatio = canvasScale();
+    this._pixelRatio = canvasScale(this._canvas);
     this._canvas.width = Math.round(width * this._pixelRatio);
     this._canvas.height = Math.round(this._height * this._pixelRatio);
     this._canvas.style.height = `${this._height}px`;
@@ -612,8 +612,7 @@ export class SpaceTime {
    * @returns {Point}
    */
   _pointOf(event) {
-    const { left, top } = this._canvas.getBoundingClientRect();
-    return { x: event.clientX - left, y: event.clientY - top };
+    return pointerWithin(this._canvas, event);
   }
 
   /**

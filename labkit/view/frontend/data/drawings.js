@@ -91,8 +91,16 @@ export class Drawings {
    * @param {string} id
    */
   replacesBadge(id) {
-    if (this.authorsNodes.includes(id)) return true;
-    return [...this.demands.get(id)?.values() ?? []].some(({ kind }) => kind === "queue");
+    return this.authorsNodes.includes(id) || this.everDraws(id, "queue");
+  }
+
+  /**
+   * Return whether a node has an element of a kind at any time.
+   * @param {string} id
+   * @param {DrawnElement["kind"]} kind
+   */
+  everDraws(id, kind) {
+    return [...this.demands.get(id)?.values() ?? []].some((demand) => demand.kind === kind);
   }
 
   /**

@@ -5,6 +5,7 @@
        Bob:     R(x)nil  R(x)1
 */
 import { classes, focusedElement, html, setChildren } from "../base/dom.js";
+import { joinNotebook } from "../base/notebook.js";
 
 /** @import { WidgetModel } from "../types.d.ts" */
 
@@ -500,12 +501,9 @@ function dropdown(label, options, currentValue, onpick) {
 export default {
   /** @param {{model: Model, el: HTMLElement}} widget */
   render({ model, el }) {
-    const root = html(
-      "div",
-      { class: "labkit-editor", "data-lm-suppress-shortcuts": "true" },
-      html("style", {}, model.get("_css")),
-    );
+    const root = html("div", { class: "labkit-editor" }, html("style", {}, model.get("_css")));
     el.append(root);
+    joinNotebook(root);
     const editor = new Editor(model, root);
     const redraw = () => editor.draw();
     model.on("change:verdicts change:error", redraw);

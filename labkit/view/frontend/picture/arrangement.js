@@ -16,12 +16,12 @@ import {
   union,
 } from "../base/boxes.js";
 import { elementSize } from "./element_sizes.js";
-import { MAX_ASPECT_RATIO, smallestSpacing } from "../base/geometry.js";
+import { smallestSpacing } from "../base/geometry.js";
 
 /** @import { Box, Demand, ElementSize, Limits, Point, Position } from "../types.d.ts" */
 
 // All lengths are in pixels.
-const RADII = [37, 34, 31, 28, 24, 20, 16, 12, 9];
+const RADII = [46, 40, 37, 34, 31, 28, 24, 20, 16, 12, 9];
 const PANEL_WIDTHS = [460, 380, 300, 240, 195, 170, 150, 130, 100];
 const PANEL_ROWS = [9, 6, 4, 3, 2, 1];
 /** The widths of panels that are only rows of squares. */
@@ -30,6 +30,8 @@ const MAX_CLIENT_PANEL_WIDTH = 180;
 
 export const ELEMENT_GAP = 4;
 const PANEL_CLEARANCE = 5;
+/** The nodes spread over at most this many heights of the stage, or a ring would become flat. */
+const MAX_SPREAD = 1.9;
 const STAGE_MARGIN = 5;
 const FRAME_PADDING = 3;
 /** A frame's title stands on its upper edge, and takes half of this on each side of it. */
@@ -400,7 +402,7 @@ function spread(nodes, extents, stage) {
   const scaleY = Math.min(largestScale(ys, height), height / 2);
   const scaleX = Math.min(
     largestScale(xs, stage.right - stage.left),
-    MAX_ASPECT_RATIO * height / 2,
+    MAX_SPREAD * height / 2,
   );
   const originX = centredOrigin(xs, scaleX, (stage.left + stage.right) / 2);
   const originY = centredOrigin(ys, scaleY, (stage.top + stage.bottom) / 2);

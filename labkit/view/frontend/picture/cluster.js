@@ -493,12 +493,13 @@ export class Picture {
       // A fill needs no room, and would mislead if only the nodes without lines had it.
       const hasCarry = !hasValueLines || film.carries[id]?.kind === "fill";
       const hasBadge = node.badge && !film.drawings.replacesBadge(id);
+      const hasCountdown = this._panels.has(id) && film.drawings.everDraws(id, "countdown");
       shape.draw(node, {
         badge: hasBadge ? badgeText(this.trace.drawn[id].badge, node.badge) : "",
         elementsText: this._panels.get(id)?.description ?? "",
         carry: hasCarry ? film.carries[id] : undefined,
         appearance: node.up && hasColours ? appearanceOf(film, id, scene.count, node) : {},
-        hasRoomForTimer: scene.nodes.length <= MAX_NODES_WITH_TIMERS,
+        showsTimer: !hasCountdown && scene.nodes.length <= MAX_NODES_WITH_TIMERS,
         needsName: isOfFailure && scene.nodes.length <= MAX_NAMED_NODES,
         isCause: causeNodes.has(id),
         isSelected: selected?.type === "node" && selected.id === id,

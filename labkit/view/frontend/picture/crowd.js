@@ -4,7 +4,7 @@
  */
 import { html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { clamp } from "../base/numbers.js";
-import { canvasScale } from "../base/page.js";
+import { canvasScale, pointerWithin } from "../base/page.js";
 import { plural } from "../base/words.js";
 
 /** @import { Trace } from "../data/trace.js" */
@@ -113,7 +113,7 @@ export class Crowd {
    */
   resize(width, totalHeight) {
     const height = Math.max(MIN_CANVAS_HEIGHT, totalHeight - TOOLBAR_HEIGHT);
-    const scale = canvasScale();
+    const scale = canvasScale(this.canvas);
     this._size = { width, height, scale };
     this.canvas.width = Math.round(width * scale);
     this.canvas.height = Math.round(height * scale);
@@ -187,9 +187,9 @@ export class Crowd {
    */
   _nodeAt(event) {
     const { columns, cellSize, left, top } = this._grid;
-    const box = this.canvas.getBoundingClientRect();
-    const column = Math.floor((event.clientX - box.left - left) / cellSize);
-    const row = Math.floor((event.clientY - box.top - top) / cellSize);
+    const { x, y } = pointerWithin(this.canvas, event);
+    const column = Math.floor((x - left) / cellSize);
+    const row = Math.floor((y - top) / cellSize);
     if (column < 0 || column >= columns || row < 0) return undefined;
     return this.trace.nodes[row * columns + column];
   }

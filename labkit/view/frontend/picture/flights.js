@@ -51,7 +51,7 @@ export class Flights {
    * @param {number} height
    */
   resize(width, height) {
-    this._scale = canvasScale();
+    this._scale = canvasScale(this.canvas);
     this.canvas.width = Math.round(width * this._scale);
     this.canvas.height = Math.round(height * this._scale);
   }

@@ -6,8 +6,8 @@ import { measureText, MIN_FONT_SIZE } from "../base/measure.js";
 import { clamp } from "../base/numbers.js";
 
 // Sizes in pixels.
-const MAX_NAME_FONT_SIZE = 20;
-const MAX_DETAIL_FONT_SIZE = 13;
+const MAX_NAME_FONT_SIZE = 24;
+const MAX_DETAIL_FONT_SIZE = 16;
 /** The space between a text and the outline. */
 const PADDING = 3;
 /** The smallest radii that are high enough for a name, for one detail below it, and for two. */

@@ -54,7 +54,7 @@ const MAX_ARC_TURNS = 0.9999;
  * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
  * @property {boolean} isMarked Whether the violation is about it.
  * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
- * @property {boolean} hasRoomForTimer Whether the cluster is small enough for timers to be drawn.
+ * @property {boolean} showsTimer False in a large cluster, and if a countdown stands in for it.
  * @property {boolean} needsName Whether its name is drawn even if it does not fit.
  * @property {string | undefined} pendingText Such as "crashing…".
  * @property {string} sideLetters Its sides of the partition, if the sides are intermingled.
@@ -200,8 +200,8 @@ export class NodeShape {
    * @param {SceneNode} node
    * @param {NodeContext} context
    */
-  _drawTimer({ timer }, { hasRoomForTimer }) {
-    const isShown = Boolean(timer) && hasRoomForTimer && this.radius >= MIN_RADIUS_FOR_TIMER;
+  _drawTimer({ timer }, { showsTimer }) {
+    const isShown = Boolean(timer) && showsTimer && this.radius >= MIN_RADIUS_FOR_TIMER;
     let path = "";
     if (isShown && timer.fraction > MIN_ARC_TURNS) {
       path = arcPath(this, TIMER_DISTANCE, 0, Math.min(timer.fraction, MAX_ARC_TURNS));

@@ -10,10 +10,8 @@ import { formatGroups, plural } from "../base/words.js";
 /** @import { Player } from "./player.js" */
 /** @import { Direction } from "../types.d.ts" */
 
-/** The multiples of the film's own pace that the pace menu offers. */
-const PACE_FACTORS = [0.5, 1, 2, 4];
-/** The constant speeds that the pace menu offers, in virtual seconds per real second. */
-const CONSTANT_SPEEDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10];
+/** The multiples of an animation's own pace that the pace menu offers. */
+const PACE_FACTORS = [0.25, 0.5, 1, 2, 4, 8];
 
 export class Controls {
   /** What the play button was last drawn to do. */
@@ -118,14 +116,12 @@ export class Controls {
   }
 
   /**
-   * Choose the next faster (1) or slower (-1) option within the pace menu's current group.
+   * Choose the next faster (1) or slower (-1) option of the pace menu.
    * @param {Direction} direction
    */
   changePace(direction) {
-    const [currentOption] = this.paceMenu.selectedOptions;
-    const options = [...currentOption.parentElement.querySelectorAll("option")];
-    const index = clamp(options.indexOf(currentOption) + direction, 0, options.length - 1);
-    this.paceMenu.value = options[index].value;
+    const { paceMenu } = this;
+    paceMenu.selectedIndex = clamp(paceMenu.selectedIndex + direction, 0, paceMenu.length - 1);
     this._applyPace();
   }
 
@@ -157,9 +153,7 @@ export class Controls {
   }
 
   _applyPace() {
-    const [kind, value] = this.paceMenu.value.split(" ");
-    if (kind === "film") this.player.setPace(null, Number(value));
-    else this.player.setPace(Number(value));
+    this.player.setPace(Number(this.paceMenu.value));
   }
 
   _drawFaultRow() {
@@ -281,29 +275,12 @@ function playAction({ playing, advancesByClick, isOver }) {
   return advancesByClick && !isOver ? "Next" : "Play";
 }
 
-/**
- * Create the menu of paces. An option's value is "film <factor>" or "even <speed>".
- * @param {Player} player
- */
-function createPaceMenu({ speed: currentSpeed, paceFactor }) {
-  const filmOptions = PACE_FACTORS.map((factor) =>
-    html("option", { value: `film ${factor}` }, `speed ${factor}×`)
+/** @param {Player} player */
+function createPaceMenu({ paceFactor }) {
+  const options = PACE_FACTORS.map((factor) =>
+    html("option", { value: factor, selected: factor === paceFactor }, `speed ${factor}×`)
   );
-
-  const speeds = new Set(CONSTANT_SPEEDS);
-  if (currentSpeed !== null) speeds.add(currentSpeed);
-  const constantOptions = [...speeds]
-    .sort((a, b) => a - b)
-    .map((speed) => html("option", { value: `even ${speed}` }, `constant ${speed}×`));
-
-  const menu = html(
-    "select",
-    { class: "lk-pace", title: "Playback speed", "aria-label": "Pace" },
-    html("optgroup", { label: "With time to read each caption" }, filmOptions),
-    html("optgroup", { label: "Constant speed: virtual seconds per real second" }, constantOptions),
-  );
-  menu.value = currentSpeed === null ? `film ${paceFactor}` : `even ${currentSpeed}`;
-  return menu;
+  return html("select", { class: "lk-pace", "aria-label": "Playback speed" }, options);
 }
 
 /**

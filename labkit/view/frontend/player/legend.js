@@ -1,4 +1,4 @@
-/* The legend below the views, which explains the symbols of messages and timers. */
+/* The legends, which explain the symbols of messages and timers. */
 import { html, setChildren, svg } from "../base/dom.js";
 import { outline } from "../base/glyphs.js";
 
@@ -8,6 +8,36 @@ import { outline } from "../base/glyphs.js";
 const MAX_MESSAGE_TYPES = 8;
 const MAX_TIMER_NAMES = 2;
 
+/** Beside the picture: the types of the messages that it has so far shown without a label. */
+export class PictureLegend {
+  element = html("div", { class: "lk-picture-legend" });
+  /** @type {Set<string>} */
+  _types = new Set();
+  _drawnKey = "";
+
+  /** @param {Trace} trace */
+  constructor(trace) {
+    this.trace = trace;
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {Map<string, Glyph>} glyphs
+   */
+  draw({ flights }, glyphs) {
+    const { film, id: messageIds } = this.trace;
+    for (const { seq, name } of flights) {
+      const id = messageIds[seq];
+      if (!film.labels.has(id) && !film.drawings.tags.has(id)) this._types.add(name);
+    }
+    const key = `${this._types.size} ${glyphs.size}`;
+    if (key === this._drawnKey) return;
+    this._drawnKey = key;
+    setChildren(this.element, messageEntries([...this._types], glyphs));
+  }
+}
+
+/** Below the views that draw every message as a symbol. */
 export class Legend {
   /** @param {Trace} trace */
   constructor(trace) {
@@ -28,14 +58,7 @@ export class Legend {
     if (key === this.drawnKey) return;
     this.drawnKey = key;
 
-    const entries = types
-      .slice(0, MAX_MESSAGE_TYPES)
-      .map((type) => symbolEntry(messageSymbol(glyphs.get(type)), type));
-    const omittedTypes = types.slice(MAX_MESSAGE_TYPES);
-    if (omittedTypes.length) {
-      const title = omittedTypes.join(", ");
-      entries.push(html("span", { class: "lk-sign", title }, `and ${omittedTypes.length} more`));
-    }
+    const entries = messageEntries(types, glyphs);
     if (types.length) {
       const cross = svg("path", { d: "M-5 -5L5 5M5 -5L-5 5", class: "lk-x-sign" });
       entries.push(symbolEntry(cross, "lost"));
@@ -54,6 +77,22 @@ export class Legend {
     }
     setChildren(this.element, entries);
   }
+}
+
+/**
+ * @param {string[]} types
+ * @param {Map<string, Glyph>} glyphs
+ */
+function messageEntries(types, glyphs) {
+  const entries = types
+    .slice(0, MAX_MESSAGE_TYPES)
+    .map((type) => symbolEntry(messageSymbol(glyphs.get(type)), type));
+  const omittedTypes = types.slice(MAX_MESSAGE_TYPES);
+  if (omittedTypes.length) {
+    const title = omittedTypes.join(", ");
+    entries.push(html("span", { class: "lk-sign", title }, `and ${omittedTypes.length} more`));
+  }
+  return entries;
 }
 
 /** @param {Glyph} glyph */

@@ -38,7 +38,7 @@ export class Playback extends Steps {
   isLagging = false;
   /** Whether the cursor jumps instead of moving continuously. See `showsStills`. */
   reducedMotion = false;
-  /** Multiplies the film's own pace. */
+  /** Multiplies the film's own pace, or the constant speed. */
   paceFactor = 1;
   /** The latest time that the cursor has reached. */
   furthestTime = 0;
@@ -72,7 +72,8 @@ export class Playback extends Steps {
   /**
    * @param {Trace} trace
    * @param {KernelPort | null} port
-   * @param {number | null} speed As for `setPace`.
+   * @param {number | null} speed A constant speed in virtual seconds per real second, or null for
+   *   the film's own pace.
    */
   constructor(trace, port, speed) {
     super(trace, port);
@@ -94,7 +95,7 @@ export class Playback extends Steps {
 
   /** The playback speed at the cursor, in virtual seconds per real second. */
   get rate() {
-    return this.speed ?? this.film.rate(this.time) * this.paceFactor;
+    return (this.speed ?? this.film.rate(this.time)) * this.paceFactor;
   }
 
   /** The caption to show. During playback, one that would only flash by is left out. */
@@ -193,13 +194,8 @@ export class Playback extends Steps {
     else this.play();
   }
 
-  /**
-   * @param {number | null} speed A constant speed in virtual seconds per real second, or null for
-   *   the film's own pace.
-   * @param {number} [paceFactor] Multiplies the film's own pace.
-   */
-  setPace(speed, paceFactor = 1) {
-    this.speed = speed;
+  /** @param {number} paceFactor */
+  setPace(paceFactor) {
     this.paceFactor = paceFactor;
     this.refresh();
   }
@@ -298,7 +294,7 @@ export class Playback extends Steps {
    */
   _timeAfter(time, elapsedSeconds) {
     const { film } = this;
-    if (!this._followsFilm) return time + elapsedSeconds * this.speed;
+    if (!this._followsFilm) return time + elapsedSeconds * this.rate;
 
     if (this._position === null || this._positionVersion !== film.version) {
       this._position = film.position(time);

@@ -6,7 +6,7 @@ import { Comparison } from "./compare.js";
 import { Controls } from "./controls.js";
 import { Debugger } from "./debugger/debugger.js";
 import { StepRecord } from "./debugger/record.js";
-import { html, setAttribute, setChildren, setText } from "../base/dom.js";
+import { focusedElement, html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { Frame } from "./frame.js";
 import { fullScreenButton } from "../base/full_screen.js";
 import { assignGlyphs } from "../base/glyphs.js";
@@ -14,7 +14,7 @@ import { Header } from "./header.js";
 import { Inspector } from "./inspector.js";
 import { handleKey, KEY_SUMMARY } from "./keys.js";
 import { MESSAGE_ACTIONS } from "../base/kinds.js";
-import { Legend } from "./legend.js";
+import { Legend, PictureLegend } from "./legend.js";
 import { upperBound } from "../base/numbers.js";
 import { watchSize, watchTheme, watchVisibility } from "../base/page.js";
 import { Playback } from "./playback.js";
@@ -45,8 +45,8 @@ const MAX_FRAME_SECONDS = 0.1;
  * @property {RunTree | null} [session] The tree of runs to which this run belongs.
  * @property {number} [run] This run's number in that tree.
  * @property {boolean} [isSteered] Whether it is the view of a debugging session.
- * @property {number | null} [speed] As for `setPace`.
- * @property {number} [paceFactor] As for `setPace`.
+ * @property {number | null} [speed] As for `Playback`.
+ * @property {number} [paceFactor] As for `Playback`.
  * @property {string[] | null} [views] The names of the views to open.
  * @property {(names: string[]) => void} [onviews] Called when the reader opens or closes a view.
  * @property {Bookmark[]} [bookmarks] The bookmarks of all runs. The player modifies this list.
@@ -104,6 +104,7 @@ export class Player extends Playback {
     this.comparison = new Comparison(this);
     this.runs = this.session ? new RunStrip(this.session) : null;
     this.legend = new Legend(trace);
+    this.pictureLegend = new PictureLegend(trace);
     this.liveRegion = html("div", { class: "lk-aloud", "aria-live": "polite" });
     const record = new StepRecord(trace);
     const hasDebugger = record.steps.length > 0 && trace.layout !== "minimal";
@@ -111,9 +112,12 @@ export class Player extends Playback {
     this.debugger = hasDebugger ? new Debugger(this, record) : null;
     this.frame = new Frame(trace, this._viewHandlers(), {
       names: options.views,
-      sidebar: this.debugger
-        ? [this.debugger.list.element]
-        : [this.captionPanel.element, this.inspector.element, this.controls.faultRow],
+      sidebar: this.debugger ? [this.debugger.list.element] : [
+        this.captionPanel.element,
+        this.inspector.element,
+        this.pictureLegend.element,
+        this.controls.faultRow,
+      ],
       onchange: options.onviews,
     });
     this._assemblePage();
@@ -139,6 +143,11 @@ export class Player extends Playback {
   /** Whether the reader is looking at a single step. What is shown must then be about that step. */
   get isAtStep() {
     return !this.playing && (this.isSteered || Boolean(this.debugger));
+  }
+
+  /** Whether it has the switches for single events and for waiting at each caption. */
+  get _hasStudyTools() {
+    return !this.debugger && this.trace.layout !== "minimal" && this.offers("advanced");
   }
 
   /** @returns {Handlers} */
@@ -183,8 +192,8 @@ export class Player extends Playback {
         "div",
         { class: "lk-doors" },
         frame.menu.element,
-        this.debugger?.keysButton ?? controls.stepToggle,
-        this.debugger ? null : controls.clickSwitch,
+        this.debugger?.keysButton,
+        this._hasStudyTools && [controls.stepToggle, controls.clickSwitch],
         controls.paceMenu,
       ),
       controls.stepToolbar,
@@ -338,8 +347,8 @@ export class Player extends Playback {
 
   /** @param {boolean} isOn Whether playback waits at each caption until Next is pressed. */
   setAdvancesByClick(isOn) {
-    // A debugger has no captions, and the minimal layout has no switch to turn this off again.
-    this.advancesByClick = isOn && !this.debugger && this.trace.layout !== "minimal";
+    // Without the switch, the reader could not turn this off again.
+    this.advancesByClick = isOn && this._hasStudyTools;
     this.refresh();
   }
 
@@ -514,6 +523,7 @@ export class Player extends Playback {
    * @param {number} [timestamp] The frame's timestamp in milliseconds.
    */
   draw(drawAll, timestamp = performance.now()) {
+    const oldFocus = this._focusedPart();
     this.scene = this._sceneAtCursor();
     if (!this.debugger) this.captionPanel.draw();
     this._drawTimeline();
@@ -540,8 +550,21 @@ export class Player extends Playback {
     const needsLegend = this.frame.names.some((name) => VIEWS.get(name).usesLegend);
     this.legend.element.hidden = !needsLegend;
     if (needsLegend) this.legend.draw(this.scene, emphasis.glyphs);
+    this.pictureLegend.element.hidden = needsLegend || !this.frame.names.includes("cluster");
+    this.pictureLegend.draw(this.scene, emphasis.glyphs);
 
+    // If the focused button has just vanished, the player's keys would otherwise stop working.
+    const hasVanished = oldFocus && (!oldFocus.isConnected || oldFocus.closest("[hidden]"));
+    if (hasVanished && [null, oldFocus].includes(this._focusedPart())) {
+      this.root.focus({ preventScroll: true });
+    }
     this._announceCaption();
+  }
+
+  /** Return the element of this player that has the focus, or null. */
+  _focusedPart() {
+    const element = focusedElement(this.root);
+    return this.root.contains(element) ? element : null;
   }
 
   _sceneAtCursor() {

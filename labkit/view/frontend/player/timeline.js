@@ -176,7 +176,7 @@ export class Timeline {
     const blockCount = this._chapters.length + (isOpenEnded ? 1 : 0);
     while (track.children.length > blockCount) track.lastChild.remove();
     while (track.children.length < blockCount) {
-      track.append(html("div", {}, html("b"), html("small")));
+      track.append(html("div", {}, html("b")));
     }
 
     for (const [index, chapter] of this._chapters.entries()) {
@@ -187,7 +187,6 @@ export class Timeline {
         kind: "open",
         weight: 1,
         heading: "what comes next",
-        subheading: "keep playing, or make a move",
       });
     }
   }
@@ -200,17 +199,12 @@ export class Timeline {
     const firstCaption = this.film.captions[chapter.first];
     const name = formatPhrase(chapter.name).replace(/\.$/, "");
     let heading = name;
-    let subheading = formatSeconds(chapter.at, 2);
     const fitsViolation = this._namesViolation && name.length <= MAX_VIOLATION_LENGTH;
     if (firstCaption.kind === "violation" && !fitsViolation) heading = "Violation";
     const isOrdinary = !["fault", "violation"].includes(firstCaption.kind);
     if (isOrdinary && !this._namesSteps) heading = `from ${formatSeconds(chapter.from)}`;
-    if (isGap(firstCaption)) {
-      // A gap is headed only by the first value of its phrase, which is usually its duration.
-      heading = formatPhrase(["{}", chapter.name[1] ?? ""]);
-      subheading = "";
-    }
-    fillBlock(block, { kind: firstCaption.kind, weight: chapter.seconds, heading, subheading });
+    if (isGap(firstCaption)) heading = "time\npasses";
+    fillBlock(block, { kind: firstCaption.kind, weight: chapter.seconds, heading });
     setAttribute(block, "title", `${name} · ${formatSeconds(chapter.at)}`);
   }
 
@@ -274,8 +268,8 @@ export class Timeline {
  * @param {DOMRect} edges Those of the timeline.
  */
 function findCut(block, edges) {
-  // Some layouts leave out a line. It then has no rectangle.
-  const lines = [...block.children].flatMap((line) => [...line.getClientRects()]);
+  // The minimal layout leaves out the name, which then has no rectangle.
+  const lines = [...block.firstElementChild.getClientRects()];
   const box = block.getBoundingClientRect();
   const widthInSight = Math.min(box.right, edges.right) - Math.max(box.left, edges.left);
   const fitsWord = widthInSight >= MIN_WIDTH_FOR_WORD;
@@ -290,14 +284,13 @@ function findCut(block, edges) {
 
 /**
  * @param {HTMLElement} block
- * @param {{kind: string, weight: number, heading: string, subheading: string}} content `weight` is
- *   the block's share of the track's width.
+ * @param {{kind: string, weight: number, heading: string}} content `weight` is the block's
+ *   share of the track's width.
  */
-function fillBlock(block, { kind, weight, heading, subheading }) {
+function fillBlock(block, { kind, weight, heading }) {
   setAttribute(block, "class", `lk-chapter lk-chapter-${kind}`);
   block.style.flexGrow = weight.toFixed(2);
   setText(block.firstChild, inTwoLines(heading));
-  setText(block.lastChild, subheading);
 }
 
 /**

@@ -60,9 +60,8 @@ export class RunTree {
     const { speed, paceFactor, selected, unit } = this.player;
     const views = this.player.frame.names;
     this.player.dispose();
-    const player = this._openPlayer(run, { speed, views });
+    const player = this._openPlayer(run, { speed, paceFactor, views });
     player.unit = unit;
-    player.paceFactor = paceFactor;
     player.select(selected);
     if (toEnd) player.goNow();
     else player.seek(time, count);
