@@ -7,16 +7,28 @@ again and repeating the earlier moves, whatever an author's action has done to t
 from __future__ import annotations
 
 import inspect
+import math
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from labkit.authoring.challenge import Challenge, Goal, Loss
+from labkit.authoring.challenge import Challenge, Goal, Loss, Parameter
 from labkit.cluster import Cluster
 from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, controls_for
 from labkit.engine.data.tracebacks import program_stack
 from labkit.engine.faults.message_faults import in_flight
+from labkit.engine.runtime.process import Process
 from labkit.errors import LabkitError
+
+# A run ends this many virtual seconds after its cluster has become idle. So the last step can be
+# seen, and further moves can be made at its instant, such as a restart after a crash.
+IDLE_SECONDS = 0.02
+# Under a heavy load, a run ends before its horizon if this many events follow the last move.
+MAX_UNATTENDED_EVENTS = 100_000
+# Times that are closer than this are one instant. A fault at time 0 moves the clock by less.
+_SAME_INSTANT_SECONDS = 1e-9
+# These moves are recorded and repeated like the others, but the learner does not make them.
+_AUTOMATIC_VERBS = ("say", "reseed")
 
 # The options that the view's controls can give to a fault. The other faults have none.
 _OFFERED_OPTIONS = {
@@ -49,7 +61,7 @@ class Move(NamedTuple):
 
     Attributes:
         time: The virtual time.
-        verb: "set", "press", "say", or the name of a fault.
+        verb: "set", "press", "say", "reseed", or the name of a fault.
         args: The positional arguments.
         options: The keyword arguments.
         event_count: The number of events before it.
@@ -115,6 +127,8 @@ class Attempt:
         lost_at: The virtual time at which it was lost, or None.
         prompt: What `Goal.turn` returns at present.
         turns: The moments at which a new prompt has appeared.
+        end_time: The virtual time at which the run ends without another move, as far as is known.
+        luck: Which variant of its random numbers the cluster draws. It is 0 until `reseed`.
 
     Raises:
         LabkitError: One of the challenge's functions has failed. The methods raise it too, and
@@ -181,8 +195,16 @@ class Attempt:
         self.lost_at: float | None = None
         self.prompt: str | None = None
         self.turns: list[Turn] = []
+        self.luck = 0
+        self._attend()
+
+    def _attend(self) -> None:
+        """Put off the end of the run, and judge it anew: a move may count without any event."""
+        self.end_time = self.cluster.now + self.challenge.horizon
+        self._attended_events = len(self.cluster.trace)
         self._judged_events = -1
-        self.advance(cluster.now)
+        self._is_prompt_stale = True
+        self.cluster.advance(self.cluster.now, self._judge)
 
     # --- running
 
@@ -209,53 +231,81 @@ class Attempt:
         if seconds is None:
             seconds = self.challenge.horizon if limit is None else limit
 
-        def should_stop(cluster: Cluster) -> bool:
-            self._judge()
-            return until is not None and bool(until(cluster))
-
-        has_stopped = self.cluster.run(until=should_stop, limit=seconds)
-        self.advance(self.cluster.now)
+        has_stopped = self.advance(
+            self.cluster.now + seconds, until=lambda: until is not None and until(self.cluster)
+        )
+        self.cluster.run(0)  # This prints the nodes' errors.
         return None if until is None else has_stopped
 
-    def advance(self, to: float) -> None:
-        """Run up to the virtual time `to`, and take all steps at that time."""
-        self.cluster.advance(to, self._judge)
+    def advance(self, to: float, until: Callable[[], object] = lambda: False) -> bool:
+        """Run up to a virtual time, and take all steps at that time.
 
-    def advance_until_achieved(self, to: float) -> None:
-        """Like `advance`, but stop after the instant at which the goal is first reached."""
+        Args:
+            to: That time.
+            until: A condition that stops the run earlier, after the instant at which it holds.
 
-        def is_achieved() -> bool:
+        Returns:
+            Whether `until` became true.
+        """
+        cluster = self.cluster
+        has_stopped = bool(until())
+
+        def should_stop() -> bool:
+            nonlocal has_stopped
             self._judge()
-            return self.achievement is not None
+            has_stopped = has_stopped or bool(until())
+            return has_stopped or cluster.now < self.end_time < target
 
-        if self.achievement is None:
-            self.cluster.advance(to, is_achieved)
-            to = self.cluster.now
-        self.advance(to)
+        # The run halts at its end, which may come closer on the way, so that it is judged there.
+        while cluster.now < to and not has_stopped:
+            target = to if self.has_ended else min(to, self.end_time)
+            cluster.advance(target, should_stop)
+        cluster.advance(cluster.now, self._judge)
+        return has_stopped
 
     def _judge(self) -> bool:
-        """Note a win, a loss or a turn. Return False, so that the cluster runs on."""
-        # Judging only after an event makes the verdict independent of where the run was paused.
+        """Note a win, a loss, a turn or the end. Return False, so that the cluster runs on."""
+        # Asking only after an event makes the verdict independent of where the run was paused.
         event_count = len(self.cluster.trace)
-        if self.is_decided or event_count == self._judged_events:
-            return False
-        self._judged_events = event_count
+        if event_count != self._judged_events and not self.is_decided:
+            self._judged_events = event_count
+            self._is_prompt_stale = True
+            self._judge_step()
+        if self.cluster.loop.is_instant_over:
+            self._judge_instant()
+        return False
 
+    def _judge_step(self) -> None:
         sentence = self._ask("reached", self.goal.reached)
         if sentence and not isinstance(sentence, str):
             self.challenge.refuse(f"`reached` must return a sentence or None, not {sentence!r}")
         if sentence:
             self.achievement = sentence
             self.achieved_at = self.cluster.now
-            self.achieved_after = event_count
+            self.achieved_after = len(self.cluster.trace)
+            self.prompt = None
         elif self.goal.is_lost is not None and self._ask("is_lost", self.goal.is_lost):
             self._lose()
-        elif self.goal.turn is not None:
-            prompt = self._ask("turn", self.goal.turn)
-            if prompt and prompt != self.prompt:
-                self.turns.append(Turn(time=self.cluster.now, prompt=prompt))
+
+    def _judge_instant(self) -> None:
+        unattended_events = len(self.cluster.trace) - self._attended_events
+        if self.is_idle or unattended_events > MAX_UNATTENDED_EVENTS:
+            self.end_time = min(self.end_time, self.cluster.now + IDLE_SECONDS)
+        if self.is_decided or not self.challenge.goals:
+            return
+        if self._is_prompt_stale:
+            self._update_prompt()
+        if self.has_ended and not self.is_waiting:
+            self._lose()
+
+    def _update_prompt(self) -> None:
+        self._is_prompt_stale = False
+        prompt = self._ask("turn", self.goal.turn) if self.goal.turn else None
+        if not prompt or not self.can_move:
+            self.prompt = None
+        elif prompt != self.prompt:
             self.prompt = prompt
-        return False
+            self.turns.append(Turn(time=self.cluster.now, prompt=prompt))
 
     def _lose(self) -> None:
         loss = "The run ended before the goal was reached."
@@ -265,29 +315,19 @@ class Attempt:
             self.challenge.refuse(f"`why_lost` must return a Loss or a sentence, not {loss!r}")
         self.loss = Loss(loss) if isinstance(loss, str) else loss
         self.lost_at = self.cluster.now
+        self.prompt = None
 
     def next_turn(self) -> str | None:
         """Run to where the picture pauses next, and return the prompt, or None if there is none."""
         turn_count = len(self.turns)
-        self._run_unattended(until=lambda: len(self.turns) > turn_count)
+        self.advance(
+            math.inf, lambda: self.is_decided or self.has_ended or len(self.turns) > turn_count
+        )
         return self.prompt if len(self.turns) > turn_count else None
 
     def finish(self) -> None:
         """Run without further moves, until the attempt is decided or has to wait for a move."""
-        self._run_unattended(until=lambda: False)
-
-    def _run_unattended(self, until: Callable[[], bool]) -> None:
-        def should_stop(cluster: Cluster) -> bool:
-            return self.is_decided or until() or not cluster.loop.heap
-
-        attended_until = self.moves[-1].time if self.moves else self.start_time
-        seconds_left = attended_until + self.challenge.horizon - self.cluster.now
-        if seconds_left > 0:
-            self.run(until=should_stop, limit=seconds_left)
-
-        waits_for_move = until() or (self.prompt and not self.cluster.loop.heap)
-        if self.challenge.goals and not self.is_decided and not waits_for_move:
-            self._lose()
+        self.advance(math.inf, lambda: self.is_decided or self.has_ended)
 
     def preview(self) -> None:
         """Make the moves of the challenge's preview."""
@@ -316,12 +356,78 @@ class Attempt:
         copy.advance(time)
         return copy
 
+    def before_loss(self) -> Attempt:
+        """Return a new attempt that stands at the deciding moment of this lost one."""
+        if self.loss is None or self.lost_at is None:
+            raise LabkitError("this attempt is not lost")
+        time = self.loss.rewind_to
+        if time is None:
+            move_times = [move.time for move in self.own_moves if move.time <= self.lost_at]
+            time = max(move_times, default=self.start_time)
+
+        earlier_moves = [move for move in self.moves if move.time < time - _SAME_INSTANT_SECONDS]
+        copy = self.rewound(time, len(earlier_moves))
+        # The author's moment may be too late for moves that nobody foresaw.
+        return self.rewound(self.start_time, 0) if copy.is_decided else copy
+
     # --- reading
 
     @property
     def is_decided(self) -> bool:
         """Whether the attempt is won or lost."""
         return self.achievement is not None or self.loss is not None
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the run has reached its `end_time`."""
+        return self.cluster.now >= self.end_time
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether nothing more can happen without a move."""
+        for due, _, callback, argument in self.cluster.loop.pending():
+            owner = getattr(callback, "__self__", None)
+            if not isinstance(owner, Process) or not owner.ignores(callback, argument, due):
+                return False
+        return True
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether the cluster is idle, and the learner is asked for a move."""
+        if not self.is_idle:
+            return False
+        return self.prompt is not None if self.challenge.goals else self.can_move
+
+    @property
+    def can_move(self) -> bool:
+        """Whether any move is possible at this moment, other than starting again."""
+        if any(self.can_press(label) for label in self.actions):
+            return True
+        if any(parameter.apply or not self.own_moves for parameter in self.parameters):
+            return True
+        return any(self._has_target(control) for control in self.controls)
+
+    def _has_target(self, control: str) -> bool:
+        if control in MESSAGE_ACTIONS:
+            return bool(in_flight(self.cluster.network))
+        return control == "restart" or any(map(self.cluster.up, self.cluster.ids))
+
+    @property
+    def own_moves(self) -> list[Move]:
+        """The moves so far, without remarks and changes of luck."""
+        return [move for move in self.moves if move.verb not in _AUTOMATIC_VERBS]
+
+    @property
+    def actions(self) -> list[str]:
+        """The labels of the challenge's actions that the goal allows."""
+        labels = [action.label for action in self.challenge.actions]
+        return [label for label in labels if label not in self.goal.forbids]
+
+    @property
+    def parameters(self) -> list[Parameter]:
+        """The challenge's parameters that the goal does not fix."""
+        fixed = self.goal.settings
+        return [parameter for parameter in self.challenge.parameters if parameter.name not in fixed]
 
     @property
     def controls(self) -> list[str]:
@@ -364,6 +470,10 @@ class Attempt:
     def say(self, sentence: str) -> None:
         """Show a `sentence` as a caption at this moment of "Show me"."""
         self.make("say", sentence)
+
+    def reseed(self, luck: int) -> None:
+        """Draw other random numbers from now on. The same `luck` gives the same ones."""
+        self.make("reseed", luck)
 
     def crash(self, id: str) -> None:
         """Crash the node `id`."""
@@ -436,11 +546,22 @@ class Attempt:
             self._press(move)
         elif verb == "say":
             self.moves.append(move)
+        elif verb == "reseed":
+            self._reseed(move)
         else:
             self._inject(move)
 
-        self._judged_events = -1  # A move may reach the goal without any event.
-        self.advance(self.cluster.now)
+        if move in self.own_moves[-1:]:  # A parameter that keeps its value makes no move.
+            self._attend()
+
+    def _reseed(self, move: Move) -> None:
+        (self.luck,) = move.args
+        network = self.cluster.network
+        network.reseed(self.luck)
+        for id, machine in network.machines.items():
+            if isinstance(machine.process, Process):
+                machine.process.reseed(f"{network.stream_seed}/node/{id}")
+        self.moves.append(move)
 
     def _set(self, move: Move) -> None:
         name, value = move.args
@@ -472,7 +593,7 @@ class Attempt:
 
     def _log(self, move: Move) -> None:
         """Keep a move that one of the author's functions has carried out."""
-        if self.cluster.now - move.time > 1e-9:  # A fault at time 0 moves the clock by less.
+        if self.cluster.now - move.time > _SAME_INSTANT_SECONDS:
             self.challenge.refuse(
                 f"{move.args[0]!r} ran the cluster, which only the view may do; to send a request "
                 "without waiting, use `invoke` instead of `call`"
@@ -515,7 +636,7 @@ class Attempt:
     def _ask(self, role: str, function: Callable[..., Any]) -> Any:
         """Call a function with the cluster, and with the parameters that it names."""
         wanted = _parameter_names(function)[1:]
-        available = {"moves": [move for move in self.moves if move.verb != "say"], **self.values}
+        available = {"moves": self.own_moves, **self.values}
         values = {name: available[name] for name in wanted if name in available}
         return self._guarded(role, function, self.cluster, **values)
 

@@ -15,7 +15,7 @@ from labkit.view.views import DEFAULT_VIEWS, chosen
 
 CONTROLS = tuple(action for action, row in FAULTS.items() if row.verb)
 
-# More sliders than this do not fit in one row on a laptop's screen.
+# More parameters than this do not fit in one row on a laptop's screen.
 MAX_PARAMETERS = 3
 
 
@@ -28,7 +28,8 @@ class Loss:
         rewind_to: The virtual time of the deciding moment, at which another move could still win.
             By default it is the time of the last move. Moves at that time are taken back.
         is_bad_luck: Whether the same moves could win with other random numbers. The next try then
-            gets other ones.
+            gets other ones, from the moment at which it begins. Timers that are already set, and
+            messages in flight, keep their times.
 
     Example:
         >>> loss = Loss("The vote was split. Try the same again.", is_bad_luck=True)
@@ -56,7 +57,8 @@ class Goal:
         settings: The parameters that this goal fixes, with their values.
         forbids: The challenge's controls, and the labels of its actions, that it does not offer.
         turn: Returns a prompt if the learner may have to act now, and otherwise None. The picture
-            pauses whenever a new prompt appears. It is called like `reached`.
+            pauses whenever a new prompt appears. It is called like `reached`, but only after the
+            last step of an instant. A prompt is ignored while no move is possible.
         is_lost: Returns whether the attempt has failed. It is called like `reached`. An attempt
             is also lost at the challenge's horizon, and when the cluster is idle without a prompt.
         why_lost: Returns the `Loss`, or only its reason. It is called like `reached`, but only
@@ -105,11 +107,11 @@ class Action:
 
 @dataclass(frozen=True)
 class Parameter:
-    """A slider for one argument of a challenge's cluster.
+    """A row of buttons for one argument of a challenge's cluster.
 
     Attributes:
         name: The argument's name.
-        label: The slider's text.
+        label: The text in front of the buttons.
         values: The values to choose from, in order.
         default: The value at the start.
         unit: What follows the value, such as "s".
@@ -151,7 +153,7 @@ class Challenge:
             "slow", "clock", "partition", "link" (cut and repair), and for single messages "drop",
             "delay", "duplicate" and "deliver".
         actions: The buttons.
-        parameters: The sliders, at most three.
+        parameters: The settings that the learner may change, at most three.
         focus: How the cluster is drawn and captioned.
         views: The names of the views to show.
         speed: A constant rate of playback, in virtual seconds per real second. By default,
@@ -226,7 +228,7 @@ class Challenge:
         self.refuse(f"there is no action {label!r}; it has {labels}")
 
     def check_value(self, name: str, value: Any) -> None:
-        """Raise LabkitError unless the slider of the parameter `name` offers this `value`."""
+        """Raise LabkitError unless the parameter `name` offers this `value`."""
         values = self.parameter(name).values
         if value not in values:
             self.refuse(f"{name} cannot be {value!r}; its values are {_listing(values)}")

@@ -283,7 +283,7 @@ class Cluster(FaultInjection, display.Displayable):
         machine.boots += 1
         self._record("start", machine.id, id=machine.boots)
         machine.store.boot()
-        process = self._launch(self, machine, _node_seed(self.seed, machine))
+        process = self._launch(self, machine, _node_seed(self.network.stream_seed, machine))
         machine.run(process)
         process.boot()
 
@@ -715,7 +715,7 @@ class Cluster(FaultInjection, display.Displayable):
             )
 
 
-def _node_seed(seed: int, machine: Machine) -> str:
+def _node_seed(seed: str, machine: Machine) -> str:
     """Return the seed for the random numbers of a machine's current boot.
 
     It is a hash, so that a node cannot work out the seed of the whole run.

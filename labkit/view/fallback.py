@@ -14,25 +14,20 @@ from labkit.view.widget_recovery import start_widget_recovery
 
 NOTICE = (
     '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">'
-    "Static version. For the interactive one, run the notebook up to here. If this line remains, "
-    "the page cannot load widgets. The Jupyter server may lack the package <code>anywidget</code>, "
-    "or have a content security policy that forbids them, which only its administrator can change. "
-    "VS Code may need the internet to load them.</p>"
+    "This is a saved copy. Run the cell to bring it to life.</p>"
 )
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
-# In a box, such as a challenge's, one child may fail while the others load.
 _ERROR = ".jupyter-widgets-error-widget"
 _OUTPUT = ".jp-OutputArea-child"
-_HAS_WIDGET = f":has(.labkit-widget > *):not(:has({_ERROR}))"
+# After a restart of the kernel, a widget stays on the page, dead, with the icon of a broken link.
+_DISCONNECTED = ".jupyter-widgets-disconnected"
+_HAS_WIDGET = f":has(.labkit-widget:not({_DISCONNECTED}) > *):not(:has({_ERROR}))"
 _FAILED_WIDGET_OUTPUT = f"{_OUTPUT}:not({_HAS_WIDGET}):has(+ {_OUTPUT} .labkit-fallback)"
 _UNNEEDED_FALLBACK_OUTPUT = f"{_OUTPUT}{_HAS_WIDGET} + {_OUTPUT}:has(.labkit-fallback)"
 _JUPYTERLAB_STYLE = f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT}{{display:none}}"
 # VS Code puts every widget on white, even in a dark theme, where our text is light.
 _VS_CODE_STYLE = (
-    ".cell-output-ipywidget-background:has(.labkit-widget){background:transparent!important;"
-    "--jp-widgets-color:var(--vscode-editor-foreground);"
-    "--jp-widgets-label-color:var(--vscode-editor-foreground);"
-    "--jp-widgets-readout-color:var(--vscode-editor-foreground)}"
+    ".cell-output-ipywidget-background:has(.labkit-widget){background:transparent!important}"
 )
 
 
@@ -67,9 +62,9 @@ class Fallback:
         # Other hosts lay out their outputs differently, so there the widget is found by its name.
         widget = f".{self._css_class}"
         other_hosts_style = (
-            f"body:has({widget} > *):not(:has({widget} {_ERROR})) "
+            f"body:has({widget}:not({_DISCONNECTED}) > *):not(:has({widget} {_ERROR})) "
             f'[data-widget="{self._css_class}"]{{display:none}}'
-            f"{widget}:has({_ERROR}){{display:none}}"
+            f"{widget}:is({_DISCONNECTED},:has({_ERROR})){{display:none}}"
         )
         html = (
             f'<div class="labkit-fallback" data-widget="{self._css_class}">'

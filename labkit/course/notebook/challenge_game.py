@@ -4,53 +4,77 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from dataclasses import replace
+from functools import wraps
 from typing import Any, NamedTuple
 
-from labkit.authoring.attempt import Attempt, Move
+from labkit.authoring.attempt import IDLE_SECONDS, Attempt, Move
 from labkit.authoring.challenge import Challenge
+from labkit.cluster import Cluster
 from labkit.course.notebook import progress
 from labkit.engine.data.kinds import MESSAGE_ACTIONS, NODE_ACTIONS
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
-from labkit.view.live import OUTCOME_DELAY
 
 # An impossible goal is explained after this many attempts, or after this many moves in all of them.
 # By then the learner has had several ideas, and has not yet given up.
 ATTEMPTS_BEFORE_EXPLANATION = 3
 MOVES_BEFORE_EXPLANATION = 10
-# Under a heavy load, the run ends before its horizon if this many events follow the last move.
-MAX_UNATTENDED_EVENTS = 100_000
+# A rehearsal is cut short after this many steps. More would noticeably delay the opening of a goal.
+MAX_REHEARSED_STEPS = 400
 
 
 class Reading(NamedTuple):
-    """The status line, and whether each action is enabled, from a virtual time on."""
+    """What the view shows besides the picture, from a virtual time on.
+
+    Attributes:
+        time: That time.
+        status: The status line.
+        prompt: The prompt, if there is one.
+        enabled: Whether each of the attempt's actions can be pressed.
+        choices: For each of the attempt's parameters, the position of its value.
+    """
 
     time: float
     status: str
+    prompt: str | None
     enabled: list[bool]
+    choices: list[int]
 
 
 class Stop(NamedTuple):
-    """A moment at which the picture pauses.
+    """A moment at which the picture stops, and says why.
 
     Attributes:
-        kind: "reached", "impossible", "idle" if nothing can happen without a move, or "over".
+        kind: "reached", "lost", "impossible", "waiting" for a move, or "over".
         time: The virtual time.
-        heading: The small line above the sentences.
-        sentences: The headline, and what follows it.
+        heading: The verdict, in a few words.
+        text: Its reason.
     """
 
     kind: str
     time: float
     heading: str
-    sentences: tuple[str, ...]
+    text: str
+
+
+class Rehearsal(NamedTuple):
+    """What trying out a goal has shown.
+
+    Attributes:
+        traces: Some typical runs. The picture keeps room for whatever appears in them.
+        starts_by_itself: Whether the picture can move while the learner is still reading.
+    """
+
+    traces: list[Trace]
+    starts_by_itself: bool
 
 
 class Game:
-    """The state of a challenge's view, apart from its widgets.
+    """The state of a challenge's view, apart from its widget.
 
     Args:
         challenge: The challenge.
@@ -63,6 +87,7 @@ class Game:
         script: The moves that "Show me" has yet to make.
         explanation: Why the goal is impossible, once that may be said, or else "".
         notice: What the learner should know about the latest move, or "".
+        has_new_prompt: Whether the latest move has brought up a new prompt.
     """
 
     def __init__(self, challenge: Challenge, find: Callable[[str], Any] | None = None):
@@ -79,9 +104,11 @@ class Game:
         self.notice = ""
         self._own_values = attempt.initial_values
         self.script: deque[Move] = deque()
+        self._is_scripted = False
         self._script_end: float | None = None
         self._has_uncounted_moves = False
         self._is_achievement_seen = False
+        self.has_new_prompt = False
         self._read()
 
     def choose_goal(self, goal_index: int) -> None:
@@ -90,38 +117,68 @@ class Game:
         self.explanation = ""
         self._attempt_count = 0
         self._move_count = 0
+        self._luck = 0
 
     def start_again(self) -> None:
         """Begin a new attempt, with the parameters with which the learner's last one began."""
+        self._begin_own(self._own_values)
+
+    def _begin_own(self, values: Mapping[str, Any]) -> None:
+        attempt = self._new_attempt(values)
+        self._renew_luck(attempt)
         self._count_attempt()
-        self._begin(self._new_attempt(self._own_values))
+        self._begin(attempt)
 
     def show_solution(self) -> None:
         """Begin an attempt that makes the solution's moves as it runs."""
         solved = self._new_attempt({})
         solved.solve()
+        self.play(solved.initial_values, solved.moves)
+        self._script_end = solved.cluster.now + IDLE_SECONDS
+
+    def play(self, values: Mapping[str, Any], moves: Iterable[Move]) -> None:
+        """Begin an attempt with these parameter `values`, which makes the `moves` as it runs."""
         own_values = self._own_values
-        self._begin(self._new_attempt(solved.initial_values))
+        self._begin(self._new_attempt(values))
         self._own_values = own_values
         self.is_helped = True
-        self.script = deque(solved.moves)
-        self._script_end = solved.cluster.now
+        self.script = deque(moves)
+        self._is_scripted = True
 
-    def rehearse(self) -> list[Trace]:
-        """Return a run in which each button is pressed, and the run of each goal's solution."""
-        plans: list[tuple[int, Callable[[Attempt], None]]] = [(0, _press_every_button)]
-        plans += [(goal_index, Attempt.solve) for goal_index in range(len(self.challenge.goals))]
-        traces = []
-        for goal_index, play in plans:
+    def rehearse(self) -> Rehearsal:
+        """Try out the current goal, unseen."""
+        challenge = self.challenge
+        typical_play = Attempt.solve if challenge.goals else challenge.preview or Attempt.finish
+        typical = self._rehearse(typical_play)
+        traces = [typical.cluster.trace]
+        if typical.actions:
+            traces.append(self._rehearse(_press_every_button).cluster.trace)
+        return Rehearsal(traces=traces, starts_by_itself=_is_safe_to_start(typical))
+
+    def _rehearse(self, play: Callable[[Attempt], object]) -> Attempt:
+        @wraps(self.challenge.cluster)
+        def build_with_budget(**arguments: Any) -> Cluster:
+            cluster = self.challenge.cluster(**arguments)
+            loop = cluster.loop
+            steps = loop.steps_taken + MAX_REHEARSED_STEPS
+            cluster.limit(steps, seconds=loop.step_cpu_limit, still=loop.standstill_limit)
+            return cluster
+
+        challenge = replace(self.challenge, cluster=build_with_budget)
+        with quietly():
+            attempt = Attempt(challenge, self.attempt.goal_index, find=self._find)
             # It may fail on the learner's code, which is reported when the learner gets that far.
-            with quietly(), suppress(LabkitError):
-                attempt = Attempt(self.challenge, goal_index, find=self._find)
+            with suppress(LabkitError):
                 play(attempt)
-                traces.append(attempt.cluster.trace)
-        return traces
+        return attempt
 
     def _new_attempt(self, values: Mapping[str, Any]) -> Attempt:
         return Attempt(self.challenge, self.attempt.goal_index, values=values, find=self._find)
+
+    def _renew_luck(self, attempt: Attempt) -> None:
+        """Keep random numbers that have defeated a right idea from doing so again."""
+        if attempt.luck != self._luck:
+            attempt.reseed(self._luck)
 
     # --- moving and running
 
@@ -130,6 +187,9 @@ class Game:
 
         Args:
             wanted: The move. Its `time` and `event_count` are those of the picture on screen.
+
+        Raises:
+            LabkitError: The move is not possible at that moment.
         """
         attempt = self.attempt
         if wanted.verb == "set" and self.challenge.parameter(wanted.args[0]).apply is None:
@@ -144,25 +204,39 @@ class Game:
         takes_moves_back = len(kept_moves) < len(attempt.moves)
         if takes_moves_back or time < attempt.cluster.now:
             attempt = attempt.rewound(time, len(kept_moves))
+        if attempt.loss is not None:
+            raise LabkitError("This attempt is over. Rewind, or start again.")
         was_achieved = attempt.achievement is not None
+        turn_count = len(attempt.turns)
+        self._renew_luck(attempt)
         attempt.make(wanted.verb, *wanted.args, **wanted.options)
 
         if takes_moves_back:
             self._count_attempt()
+        self._resume(attempt)
+        self.has_new_prompt = len(attempt.turns) > turn_count
+        self._is_achievement_seen = self._is_achievement_seen and was_achieved
+        self._count_move()
+
+    def rewind(self) -> None:
+        """Go back to the deciding moment of a lost attempt."""
+        attempt = self.attempt.before_loss()
+        self._renew_luck(attempt)
+        self._resume(attempt)
+
+    def _resume(self, attempt: Attempt) -> None:
+        """Go on with an attempt that has the same past as the one on screen."""
         self.attempt = attempt
-        self.readings = [reading for reading in self.readings if reading.time <= time]
+        self.readings = [reading for reading in self.readings if reading.time < attempt.cluster.now]
         self.notice = ""
         self.script.clear()
+        self._is_scripted = False
         self._script_end = None
-        self._is_achievement_seen = self._is_achievement_seen and was_achieved
         self._read()
-        self._count_move()
 
     def _restart_with(self, name: str, value: Any, *, time: float) -> None:
         """Change a parameter that cannot be applied to a running cluster."""
-        attempt = self._new_attempt(self.attempt.values_at(time) | {name: value})
-        self._count_attempt()
-        self._begin(attempt)
+        self._begin_own(self.attempt.values_at(time) | {name: value})
         parameter = self.challenge.parameter(name)
         self.notice = f"{parameter.label} is now {parameter.text(value)}: the cluster starts again."
         self._count_move()
@@ -176,19 +250,21 @@ class Game:
             attempt.make(move.verb, *move.args, **move.options)
             self._read()
 
-        target = min(limit, self._end().time)
-        if self.script:
-            target = min(target, self.script[0].time)
+        target = min(limit, self.script[0].time if self.script else self._end_time())
         # Playback stands still at single steps, so each needs a reading. At a constant speed it
         # does not, and there may be thousands of steps in a second.
         if self.challenge.speed is None and cluster.loop.heap:
             target = min(target, cluster.loop.heap[0][0])
         if target <= cluster.now:
             return False
-        # The picture pauses at the goal, and just after the last event of an idle cluster. A
-        # reading with a later time is not shown there, and could leave every button disabled.
+
+        # The picture pauses wherever one of these changes, and needs a reading of that moment.
+        def milestones() -> tuple[object, ...]:
+            return attempt.is_decided, attempt.prompt, attempt.end_time
+
         event_count = len(cluster.trace)
-        attempt.advance_until_achieved(target)
+        earlier_milestones = milestones()
+        attempt.advance(target, until=lambda: milestones() != earlier_milestones)
         if len(cluster.trace) > event_count:
             self._read(since=cluster.trace[-1].time)
         else:
@@ -201,55 +277,68 @@ class Game:
         reading = Reading(
             time=attempt.cluster.now if since is None else since,
             status=attempt.status,
-            enabled=[attempt.can_press(action.label) for action in self.challenge.actions],
+            prompt=attempt.prompt,
+            enabled=[attempt.can_press(label) for label in attempt.actions],
+            choices=[
+                parameter.values.index(attempt.values[parameter.name])
+                for parameter in attempt.parameters
+            ],
         )
         if not self.readings or reading[1:] != self.readings[-1][1:]:
             self.readings.append(reading)
 
     # --- stops
 
+    def turn_times(self) -> list[float]:
+        """Return when the picture pauses for a prompt, although the cluster could run on."""
+        attempt = self.attempt
+        if self._is_scripted:
+            return []
+        times = [turn.time for turn in attempt.turns]
+        if attempt.is_waiting:  # The stop that follows at once has the same prompt.
+            return [time for time in times if time + IDLE_SECONDS < attempt.end_time]
+        return times
+
     def next_stop(self) -> Stop | None:
-        """Return where the picture must pause, as far as the run has got."""
+        """Return where the picture must stop, as far as the run has got."""
         attempt = self.attempt
-        end = self._end()
-        has_ended = attempt.cluster.now >= end.time and not self.script
+        end_time = self._end_time()
+        has_ended = attempt.cluster.now >= end_time and not self.script
         if attempt.achievement is None or attempt.achieved_at is None:
-            return end if has_ended else None
-        if self._is_achievement_seen and has_ended and end.time > attempt.achieved_at:
-            if self.is_helped:
-                return end
+            return self._end(end_time) if has_ended else None
+
+        heading = "Shown to you" if self.is_helped else "✓ Goal reached"
+        if self._is_achievement_seen and has_ended and end_time > attempt.achieved_at:
             # The sentence about the goal may no longer describe the picture, but the goal counts.
-            return end._replace(heading="✓ Goal reached earlier")
-        return self._achievement(attempt.achievement, attempt.achieved_at)
+            return Stop("over", end_time, f"{heading} earlier", "The run ends here.")
+        return Stop("reached", attempt.achieved_at, heading, attempt.achievement)
 
-    def _achievement(self, sentence: str, time: float) -> Stop:
-        if self.is_helped:
-            advice = "To do it yourself, press “Start again”."
-            return Stop("reached", time, "Shown to you", (sentence, advice))
-        return Stop("reached", time, "✓ Goal reached", (sentence,))
-
-    def _end(self) -> Stop:
-        """Return where the run ends unless somebody acts."""
+    def _end_time(self) -> float:
+        """Return the virtual time beyond which the picture does not go, unless somebody acts."""
         attempt = self.attempt
-        cluster = attempt.cluster
         if self._script_end is not None:
-            time = self._script_end + OUTCOME_DELAY
-            if attempt.goal.impossible:
-                return Stop("impossible", time, "The closest attempt", ("It cannot be done.",))
-            return Stop("over", time, "Your turn", ("Press “Start again”, and do it yourself.",))
+            return self._script_end
+        if attempt.lost_at is not None:
+            return attempt.lost_at
+        is_untouched = attempt.cluster.now == attempt.start_time and not attempt.own_moves
+        if is_untouched and attempt.is_waiting:
+            return attempt.start_time
+        return attempt.end_time
 
-        last_move = attempt.moves[-1] if attempt.moves else None
-        attended_until = last_move.time if last_move else attempt.start_time
-        if not cluster.loop.heap:
-            last_event = cluster.trace[-1].time
-            time = max(attended_until, last_event) + OUTCOME_DELAY
-            return Stop("idle", time, "Your move", ("Nothing more happens until you act.",))
-
-        time = attended_until + self.challenge.horizon
-        if len(cluster.trace) - (last_move.event_count if last_move else 0) > MAX_UNATTENDED_EVENTS:
-            time = min(time, cluster.now)
-        advice = "Make a move, go back on the timeline, or start again."
-        return Stop("over", time, "Your move", ("The cluster waits for you.", advice))
+    def _end(self, time: float) -> Stop:
+        """Return what the view says at the end of a run that has not reached its goal."""
+        attempt = self.attempt
+        if self._script_end is not None and attempt.goal.impossible:
+            reason = attempt.loss.reason if attempt.loss else ""
+            return Stop("impossible", time, "The closest attempt", reason)
+        if attempt.loss is not None:
+            heading = "✗ Bad luck" if attempt.loss.is_bad_luck else "✗ Goal missed"
+            return Stop("lost", time, heading, attempt.loss.reason)
+        if attempt.is_waiting:
+            return Stop("waiting", time, "Your move", attempt.prompt or "")
+        if attempt.can_move:
+            return Stop("waiting", time, "Your move", "The cluster is paused until you act.")
+        return Stop("over", time, "The run is over", "")
 
     def arrive(self) -> None:
         """Note that the picture has reached the next stop."""
@@ -263,14 +352,18 @@ class Game:
                 self.notice = progress.save(record)
         elif stop.kind == "impossible":
             self.explanation = self.attempt.goal.impossible
-        elif stop.kind == "over":
+        elif self.attempt.loss is not None:
             self._count_attempt()
+            if self.attempt.loss.is_bad_luck:
+                self._luck = self.attempt.luck + 1
 
     @property
-    def was_reached(self) -> bool:
-        """Whether the learner has ever reached the current goal."""
-        record = progress.load(progress.ReachedGoal, self.challenge.name, self.attempt.goal.text)
-        return record is not None
+    def reached_goals(self) -> list[bool]:
+        """For each goal, whether the learner has ever reached it."""
+        return [
+            progress.load(progress.ReachedGoal, self.challenge.name, goal.text) is not None
+            for goal in self.challenge.goals
+        ]
 
     # --- the learner's effort
 
@@ -291,9 +384,19 @@ class Game:
 
 
 def _press_every_button(attempt: Attempt) -> None:
-    for action in attempt.challenge.actions:
-        if attempt.can_press(action.label):
-            attempt.press(action.label)
+    for label in attempt.actions:
+        if attempt.can_press(label):
+            attempt.press(label)
+
+
+def _is_safe_to_start(solved: Attempt) -> bool:
+    """Return whether there is nothing to lose, or the solution does nothing before a pause."""
+    if not solved.challenge.goals:
+        return True
+    if not solved.turns:
+        return False
+    pause = solved.turns[0].time
+    return pause > solved.start_time and all(move.time >= pause for move in solved.own_moves)
 
 
 def _time_of(wanted: Move, trace: Trace) -> float:

@@ -1,8 +1,8 @@
-"""The widgets of a challenge: its goal, its sliders, and a live view of the attempt.
+"""The widget of a challenge: a live view of the attempt, with its goal, moves and verdict.
 
-The kernel runs ahead of the picture, so the browser says at which moment each move is made, even
-that of a slider. The attempt is rewound to that moment and becomes a new run of the live view,
-which replaces the old one. The browser's side is `frontend/live/challenge.js`.
+The kernel runs ahead of the picture, so the browser says at which moment each move is made. The
+attempt is rewound to that moment and becomes a new run of the live view, which replaces the old
+one. The browser's side is `frontend/live/challenge.js`.
 """
 
 from __future__ import annotations
@@ -10,15 +10,11 @@ from __future__ import annotations
 import asyncio
 import time
 from dataclasses import replace
-from functools import partial
 from typing import Any
-
-from ipywidgets import HTML, HBox, Layout, SelectionSlider, VBox
 
 from labkit.authoring.attempt import Move
 from labkit.authoring.challenge import Parameter
 from labkit.course.notebook.challenge_game import Game
-from labkit.display import markup
 from labkit.engine.trace.trace import Trace
 from labkit.view import assets
 from labkit.view.director import Director, Focus
@@ -26,30 +22,25 @@ from labkit.view.layout import Place
 from labkit.view.live import ADVANCE_BUDGET_SECONDS, ADVANCE_PARTS, LiveView
 from labkit.view.runs import Branch
 
-# What a slider needs besides its label and its longest value.
-SLIDER_TRACK_PIXELS = 150
-# Drawing a longer solution in advance would noticeably delay the opening of its challenge.
-MAX_REHEARSED_EVENTS = 5_000
-
-_GOAL_HTML = """
-<div class="labkit-goal" style="font:16px/1.35 system-ui,sans-serif;margin:2px 0">
-  {% if was_reached %}<span role="img" aria-label="Reached">✓</span> {% endif %}
-  Goal{% if count > 1 %} {{ number }} of {{ count }}{% endif %}: <b>{{ text }}</b>
-</div>
-"""
-
 
 def _rehearsal(trace: Trace, focus: Focus) -> dict[str, Any]:
     """Return what a run brings into the picture, which keeps room for it from the start."""
     senders = dict.fromkeys(event.node for event in trace.select("send"))
     clients = [sender for sender in senders if sender not in trace.nodes]
-    story = {}
-    if len(trace) <= MAX_REHEARSED_EVENTS:
-        story = Director(trace, focus).since()
+    story = Director(trace, focus).since()
     return {
         "clients": clients,
         "drawings": story.get("drawings", []),
         "watched": story.get("watched", {}),
+    }
+
+
+def _described(parameter: Parameter) -> dict[str, Any]:
+    return {
+        "name": parameter.name,
+        "label": parameter.label,
+        "texts": [parameter.text(value) for value in parameter.values],
+        "restarts": parameter.apply is None,
     }
 
 
@@ -59,10 +50,6 @@ class ChallengeView(LiveView):
     Args:
         game: The challenge and its current attempt.
         loop: The kernel's event loop.
-
-    Attributes:
-        sliders: The slider of each parameter, by name. Its value is a position among the values.
-        box: What to display: the goal, the sliders and this view.
     """
 
     def __init__(self, game: Game, loop: asyncio.AbstractEventLoop):
@@ -76,66 +63,13 @@ class ChallengeView(LiveView):
             views=challenge.views,
             focus=replace(challenge.focus, outcome=None),
         )
-        rehearsals = [_rehearsal(trace, self._focus) for trace in game.rehearse()]
-        self.header = self.header | {"is_challenge": True, "rehearsals": rehearsals}
+        self.header = self.header | {"is_challenge": True}
         self._css += assets.challenge_style()
         self._readings_sent = 0
         self._marked_moves = 0
-        self._is_moving_sliders = False
-
-        self._goal = HTML()
-        self.sliders = {slider.name: self._create_slider(slider) for slider in challenge.parameters}
-        row = HBox(list(self.sliders.values()), layout=Layout(flex_flow="row wrap"))
-        self.box = VBox([self._goal, row, self])
-        self._draw_goal()
-        self._draw_sliders(game.attempt.start_time)
 
     def __repr__(self) -> str:
         return f"The challenge {self._game.challenge.name!r}"
-
-    # --- the goal and the sliders
-
-    def _draw_goal(self) -> None:
-        attempt = self._game.attempt
-        html = markup(
-            _GOAL_HTML,
-            was_reached=self._game.was_reached,
-            number=attempt.goal_index + 1,
-            count=len(attempt.challenge.goals),
-            text=attempt.goal.text,
-        )
-        self._goal.value = str(html)
-
-    def _create_slider(self, parameter: Parameter) -> SelectionSlider:
-        texts = [parameter.text(value) for value in parameter.values]
-        slider = SelectionSlider(
-            options=[(text, position) for position, text in enumerate(texts)],
-            continuous_update=False,
-            style={"description_width": "initial"},
-            layout=Layout(margin="0 12px 0 0"),
-        )
-        slider.observe(partial(self._on_slider, parameter.name), "value")
-        return slider
-
-    def _on_slider(self, name: str, change: dict[str, Any]) -> None:
-        if not self._is_moving_sliders:
-            self.send({"type": "slid", "name": name, "position": change["new"]})
-
-    def _draw_sliders(self, at: float) -> None:
-        """Show the values that the parameters have at a virtual time."""
-        attempt = self._game.attempt
-        values = attempt.values_at(at)
-        self._is_moving_sliders = True
-        try:
-            for parameter in attempt.challenge.parameters:
-                slider = self.sliders[parameter.name]
-                slider.value = list(parameter.values).index(values[parameter.name])
-                slider.disabled = parameter.name in attempt.goal.settings
-                slider.description = parameter.label + (" (fixed)" if slider.disabled else "")
-                characters = len(slider.description) + max(len(text) for text, _ in slider.options)
-                slider.layout.width = f"calc({characters}ch + {SLIDER_TRACK_PIXELS}px)"
-        finally:
-            self._is_moving_sliders = False
 
     # --- requests
 
@@ -143,6 +77,7 @@ class ChallengeView(LiveView):
         """Handle a request from the player, unless it is about a run that has been replaced."""
         kind = message.get("type")
         if kind == "hello":
+            self._introduce_goal()
             self._replace_run(shared=0)
             return
         if message.get("run") != self._shown_run:
@@ -150,16 +85,12 @@ class ChallengeView(LiveView):
 
         if kind in ("pull", "advance"):
             super().answer(message)
-        elif kind == "cursor":
-            self._draw_sliders(float(message["time"]))
         elif kind == "arrived":
             self._game.arrive()
-            self._draw_goal()
             self.send({"type": "notes", "notes": self._notes()})
-        elif kind in ("move", "again", "solution", "next"):
+        elif kind in ("move", "rewind", "again", "solution", "goal"):
             error = self._try_action(self._carry_out, message)
             if error is not None:
-                self._draw_sliders(float(message["time"]))
                 self.send({"type": "refused", "error": error})
 
     def _carry_out(self, request: dict[str, Any]) -> None:
@@ -167,12 +98,15 @@ class ChallengeView(LiveView):
         shared = 0
         if request["type"] == "move":
             shared = self._move(request)
+        elif request["type"] == "rewind":
+            game.rewind()
         elif request["type"] == "again":
             game.start_again()
         elif request["type"] == "solution":
             game.show_solution()
         else:
-            game.choose_goal((game.attempt.goal_index + 1) % len(game.challenge.goals))
+            game.choose_goal(request["index"])
+            self._introduce_goal()
         self._replace_run(shared)
 
     def _move(self, request: dict[str, Any]) -> int:
@@ -196,7 +130,7 @@ class ChallengeView(LiveView):
             wanted = wanted._replace(time=cluster.now, event_count=len(cluster.trace))
         game.move(wanted)
 
-        has_restarted = not game.attempt.moves
+        has_restarted = not game.attempt.own_moves
         return 0 if has_restarted else min(request["count"], game.attempt.moves[-1].event_count)
 
     def _replace_run(self, shared: int) -> None:
@@ -215,9 +149,6 @@ class ChallengeView(LiveView):
         self._focus = replace(self._focus, start=attempt.start_time)
         self._readings_sent = 0
 
-        at = attempt.cluster.now
-        self._draw_goal()
-        self._draw_sliders(at)
         header = attempt.cluster.trace.header()
         header.pop("marks", None)
         del header["title"]  # The view keeps the one that it was opened with.
@@ -227,33 +158,44 @@ class ChallengeView(LiveView):
                 "run": self._shown_run,
                 "header": header,
                 "shared": shared,
-                "time": at,
-                "offer": self._offer(),
+                "time": attempt.cluster.now,
+                "is_helped": game.is_helped,
+                "is_idle": attempt.is_idle,
+                "has_new_prompt": game.has_new_prompt,
+                "remarks": [
+                    {"time": move.time, "count": move.event_count, "text": move.args[0]}
+                    for move in game.script
+                    if move.verb == "say"
+                ],
                 "notes": self._notes(),
             }
         )
 
-    def _offer(self) -> dict[str, Any]:
-        challenge = self._game.challenge
+    def _introduce_goal(self) -> None:
+        """Tell the player what all attempts at the current goal have in common."""
         attempt = self._game.attempt
-        return {
-            "controls": list(challenge.controls),
-            "actions": [action.label for action in challenge.actions],
-            "delay": challenge.delay,
-            "has_sliders": any(not slider.disabled for slider in self.sliders.values()),
+        rehearsal = self._game.rehearse()
+        offer = {
+            "text": attempt.goal.text,
             "hint": attempt.goal.hint,
             "goal": attempt.goal_index,
-            "goal_count": len(challenge.goals),
-            "is_helped": self._game.is_helped,
-            "remarks": [
-                {"time": move.time, "count": move.event_count, "text": move.args[0]}
-                for move in self._game.script
-                if move.verb == "say"
-            ],
+            "goal_count": len(attempt.challenge.goals),
+            "controls": attempt.controls,
+            "actions": attempt.actions,
+            "parameters": [_described(parameter) for parameter in attempt.parameters],
+            "delay": attempt.challenge.delay,
+            "starts_by_itself": rehearsal.starts_by_itself,
+            "rehearsals": [_rehearsal(trace, self._focus) for trace in rehearsal.traces],
         }
+        self.send({"type": "offer", "offer": offer})
 
-    def _notes(self) -> dict[str, str]:
-        return {"explanation": self._game.explanation, "notice": self._game.notice}
+    def _notes(self) -> dict[str, Any]:
+        game = self._game
+        return {
+            "explanation": game.explanation,
+            "notice": game.notice,
+            "reached": game.reached_goals,
+        }
 
     # --- the run
 
@@ -283,7 +225,7 @@ class ChallengeView(LiveView):
 
         extra["marks"] = []  # They are there for the captions only.
         extra["readings"] = [reading._asdict() for reading in game.readings[self._readings_sent :]]
-        extra["changes"] = [move.time for move in moves if move.verb == "set"]
+        extra["turns"] = game.turn_times()
         self._readings_sent = len(game.readings)
         super()._send_events(run, request, error=error, **extra)
 
@@ -308,7 +250,7 @@ class ChallengeView(LiveView):
             "kind": stop.kind,
             "from": stop.time,
             "heading": stop.heading,
-            "phrases": [["{}", sentence] for sentence in stop.sentences],
+            "phrases": [["{}", stop.text]],
         }
         if stop.kind == "reached":
             outcome["to"] = stop.time  # The learner may play on, to see what follows.

@@ -61,7 +61,7 @@ def challenge(name: str) -> None:
 
         display(_static_card(game.attempt, find, _SOLVED_NOTICE))  # type: ignore[no-untyped-call]
     else:
-        Fallback(ChallengeView(game, loop).box, _static_card(game.attempt, find, NOTICE))
+        Fallback(ChallengeView(game, loop), _static_card(game.attempt, find, NOTICE))
 
 
 def preview_of(challenge: Challenge, find: Callable[[str], Any] | None) -> Replay:

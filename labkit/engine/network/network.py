@@ -119,6 +119,8 @@ class Network:
     def __init__(self, seed: int, latency: Latency, loop: VirtualLoop, trace: Trace | None):
         latencies.check(latency)
         self.seed = seed
+        self.stream_seed = str(seed)  # Signatures depend on `seed`, so `reseed` changes only this.
+        self._streams: dict[str, random.Random] = {}
         self.loop = loop
         self.latency = latency
         self.traced = trace is not None
@@ -384,7 +386,14 @@ class Network:
 
     def stream(self, name: str) -> random.Random:
         """Return a random number generator that is seeded from the run's seed and `name`."""
-        return random.Random(f"{self.seed}/{name}")
+        self._streams[name] = random.Random(f"{self.stream_seed}/{name}")
+        return self._streams[name]
+
+    def reseed(self, variant: int) -> None:
+        """Let all present and future streams yield another `variant` of their random numbers."""
+        self.stream_seed = f"{self.seed}/variant {variant}"
+        for name, stream in self._streams.items():
+            stream.seed(f"{self.stream_seed}/{name}")
 
     def disturb(self, ids: Iterable[str]) -> None:
         """Route these machines' messages through links, schedulers and triggers from now on."""

@@ -222,6 +222,15 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._last_high_entry_number += 1
         heappush(self.heap, (due, self._last_high_entry_number, callback, argument))
 
+    def pending(self) -> Iterator[Entry]:
+        """Yield the future steps, in no particular order."""
+        return (entry for entry in self.heap if entry[1] != _END_ENTRY_NUMBER)
+
+    @property
+    def is_instant_over(self) -> bool:
+        """Whether all steps at the present time have been taken."""
+        return not self.heap or self.heap[0][:2] >= (self.now, _END_ENTRY_NUMBER)
+
     def advance(self, until: float, steps: int, stop: Callable[[], bool] | None = None) -> int:
         """Take all steps that are due up to a time.
 

@@ -293,6 +293,18 @@ class Process:
             return None
         return argument.due == due
 
+    def ignores(self, callback: Callable[[Any], Any], argument: Any, due: float) -> bool:
+        """Return whether one of its heap entries will do nothing, as a cancelled timer does."""
+        if not self.alive:
+            return True
+        if callback == self.expire:
+            return not self.awaits_reply(argument)
+        if callback == self.resume:
+            return argument.finished
+        if callback == self.run_handle:
+            return argument.cancelled()
+        return self.awaits(callback, argument, due) is False
+
     def late(self, callback: Callable[[Any], Any], argument: Any, due: float) -> None:
         """Run a callback that was due earlier, while the node was paused, slow or blocked."""
         if callback == self.fire:
@@ -387,6 +399,14 @@ class Process:
         self._waiters_by_call.clear()
         self._inbox_waiters.clear()
         self._discard_callbacks()  # The tasks' `finally` blocks may have scheduled new ones.
+
+    def reseed(self, seed: str) -> None:
+        """Draw the random numbers of the node and its parts from another `seed` from now on."""
+        self.random.seed(seed)
+        self.streams.module.seed(f"{seed}/random module")
+        self.parts.seed = seed
+        for path, part in self.parts.items():
+            part.random.seed(f"{seed}/{path}")
 
     def _discard_callbacks(self) -> None:
         self.loop.ready.clear()

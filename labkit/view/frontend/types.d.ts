@@ -386,8 +386,8 @@ export interface Outcome {
   to?: number;
   /** The headline, followed by the details. */
   phrases: Phrase[];
-  /** In a challenge: why the picture stops, and the small line above the headline. */
-  kind?: "reached" | "impossible" | "idle" | "over";
+  /** In a challenge: why the picture stops, and its verdict in a few words. */
+  kind?: "reached" | "lost" | "impossible" | "waiting" | "over";
   heading?: string;
   /** In a challenge: how many events had happened when the goal was reached. */
   count?: number;
@@ -670,6 +670,8 @@ export interface Emphasis {
   selected: Selection | null;
   /** Whether the reader is invited to click on messages, so that none may be drawn small. */
   areMessagesTargets?: boolean;
+  /** Whether the picture stands still for that, so that each needs a place and a label. */
+  isChoosingMessage?: boolean;
   /** The nodes, and the messages by the seq of their send, that the current violation concerns. */
   marked: { nodes: Set<string>; flights: Set<number> };
   /** The symbol of each message type. */
@@ -836,8 +838,8 @@ export interface EventsMessage {
   error: string | null;
   /** In a challenge: the readings that are new. */
   readings?: Reading[];
-  /** In a challenge: all times at which a parameter changes. */
-  changes?: number[];
+  /** In a challenge: all times at which the picture pauses for a prompt. */
+  turns?: number[];
   /** In answer to "hello": the time at which the view opens. */
   open_at?: number;
   /** In answer to "hello": whether the cursor stays there, instead of playing on to the end. */
@@ -874,7 +876,10 @@ export interface ForkedMessage {
 export interface Reading {
   time: number;
   status: string;
+  prompt: string | null;
   enabled: boolean[];
+  /** For each parameter, the position of its value. */
+  choices: number[];
 }
 
 /** What the learner can do in an attempt at a challenge. */
@@ -884,16 +889,25 @@ export interface ChallengeOffer {
   actions: string[];
   /** The virtual seconds that the control "delay" suggests. */
   delay: number;
-  /** Whether any slider can be moved. */
-  has_sliders: boolean;
+  parameters: ChallengeParameter[];
+  /** The goal, or the question of a cluster without goals. */
+  text: string;
   hint: string;
   /** The position of the goal among the challenge's goals, from 0, and their number. */
   goal: number;
   goal_count: number;
-  /** Whether the attempt began as "Show me". */
-  is_helped: boolean;
-  /** What "Show me" says, each at a time and after a number of events. */
-  remarks: { time: number; count: number; text: string }[];
+  /** Whether the picture can move while the learner is still reading. */
+  starts_by_itself: boolean;
+  rehearsals: Rehearsal[];
+}
+
+export interface ChallengeParameter {
+  name: string;
+  label: string;
+  /** Its values, as the learner reads them. */
+  texts: string[];
+  /** Whether a change restarts the cluster. */
+  restarts: boolean;
 }
 
 /** The texts below a challenge's timeline. Each may be empty. */
@@ -902,6 +916,8 @@ export interface ChallengeNotes {
   explanation: string;
   /** What the learner should know about the latest move. */
   notice: string;
+  /** For each goal, whether the learner has ever reached it. */
+  reached: boolean[];
 }
 
 /** A new run of a challenge, which replaces the current one. */
@@ -913,7 +929,14 @@ export interface AttemptMessage {
   shared: number;
   /** Where the cursor goes. */
   time: number;
-  offer: ChallengeOffer;
+  /** Whether the attempt began as "Show me". */
+  is_helped: boolean;
+  /** Whether nothing more can happen without a move. */
+  is_idle: boolean;
+  /** Whether the latest move has brought up a new prompt. */
+  has_new_prompt: boolean;
+  /** What "Show me" says, each at a time and after a number of events. */
+  remarks: { time: number; count: number; text: string }[];
   notes: ChallengeNotes;
 }
 
@@ -926,7 +949,7 @@ export interface Rehearsal extends Pick<Story, "drawings" | "watched"> {
 export type ChallengeMessage =
   & { run?: undefined }
   & (
-    | { type: "slid"; name: string; position: number }
+    | { type: "offer"; offer: ChallengeOffer }
     | { type: "notes"; notes: ChallengeNotes }
     | { type: "refused"; error: string }
   );

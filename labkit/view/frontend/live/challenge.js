@@ -28,10 +28,10 @@ const REMARK_SECONDS_PER_WORD = 0.3;
 /**
  * @typedef {object} Request
  * @property {object} message What is sent to the kernel, apart from the moment on screen.
- * @property {boolean} thenPlay Whether the new run plays at once.
+ * @property {boolean} [thenPlay] Whether the new run plays on. By default, it does if that is safe.
  */
 
-class ChallengePlayer extends Player {
+export class ChallengePlayer extends Player {
   /** Whether playback was paused only so that the learner can choose a move. */
   isHeld = false;
   /** How many remarks of "Show me" have been shown, and the real seconds left to read the last. */
@@ -51,9 +51,35 @@ class ChallengePlayer extends Player {
     return this.challenge.offer?.controls.includes(control) ?? false;
   }
 
+  /** The stop at the cursor, or null. */
+  get stop() {
+    return this.film.outcomeAt(this.time);
+  }
+
+  get isLost() {
+    return ["lost", "impossible"].includes(this.stop?.kind);
+  }
+
+  /** @override */
+  whyNoFaults() {
+    return this.isLost ? "this attempt is over" : null;
+  }
+
+  get _messageControls() {
+    return [...MESSAGE_ACTIONS].filter((control) => this.offers(control));
+  }
+
   /** @override */
   get areMessagesTargets() {
-    return [...MESSAGE_ACTIONS].some((control) => this.offers(control));
+    return this._messageControls.length > 0;
+  }
+
+  /**
+   * While the picture is held for a click, the messages must stay under the pointer.
+   * @override
+   */
+  get isChoosingMessage() {
+    return this.areMessagesTargets && !this.playing && !this.isHeld && !this.isLost;
   }
 
   /**
@@ -65,8 +91,8 @@ class ChallengePlayer extends Player {
   }
 
   /** @override */
-  get openingWords() {
-    return ["The challenge begins.", "You can act while the cluster runs, or while it is paused."];
+  get isNarrated() {
+    return false;
   }
 
   /** @override */
@@ -81,28 +107,30 @@ class ChallengePlayer extends Player {
    * @override
    */
   fault(action, args, options = {}) {
-    // One message is rarely enough, so the picture stays still for the next.
-    const thenPlay = this.isUnderWay && !MESSAGE_ACTIONS.has(action);
+    // Disturbing one message is rarely enough, so the picture stays still for the next.
+    const disturbsMessage = MESSAGE_ACTIONS.has(action) && action !== "deliver";
+    const thenPlay = this.isUnderWay && !disturbsMessage;
     this.challenge.move({ verb: action, args, options }, thenPlay);
   }
 
   /** Whether the learner wants the run to go on, even if it stands still at present. */
   get isUnderWay() {
-    const stop = this.film.outcomeAt(this.time);
-    return this.playing || this.isHeld || (stop !== null && stop.kind !== "reached");
+    return this.playing || this.isHeld || (this.stop !== null && this.stop.kind !== "reached");
   }
 
+  /**
+   * A challenge pauses at its turns, whatever the learner has chosen for animations.
+   * @override
+   */
+  setAdvancesByClick() {}
+
   get _remarks() {
-    return this.challenge.offer?.remarks ?? [];
+    return this.challenge.attempt?.remarks ?? [];
   }
 
   /** What "Show me" says at the cursor, if anything. */
   get remark() {
-    const remark = this._remarks[this._remarkCount - 1];
-    const stop = this.film.outcomeAt(this.time);
-    // At the end, an earlier remark such as "Now restart it." would seem to ask for a move.
-    const isOutdated = remark && stop && remark.time < stop.from;
-    return isOutdated ? undefined : remark?.text;
+    return this._remarks[this._remarkCount - 1]?.text;
   }
 
   /**
@@ -131,7 +159,7 @@ class ChallengePlayer extends Player {
     }
     const index = this._remarkCount;
     const remark = this._remarks[index];
-    if (!remark || remark.time > this.time) this._advanceToGoal(elapsedSeconds);
+    if (!remark || remark.time > this.time) this._advanceToPause(elapsedSeconds);
     if (!remark || remark.time > this.time) return;
 
     // If this frame has also reached a stop, playback has paused. A remark before it comes first.
@@ -141,23 +169,24 @@ class ChallengePlayer extends Player {
   }
 
   /**
-   * Move on by one frame. At the goal, leave out the later steps of its instant, which may undo it.
+   * Move on by one frame, but not beyond a turn or the goal.
    * @param {number} elapsedSeconds
    */
-  _advanceToGoal(elapsedSeconds) {
+  _advanceToPause(elapsedSeconds) {
     const previousTime = this.time;
     super.advanceCursor(elapsedSeconds);
-    const stop = this.film.outcomeAt(this.time);
-    if (stop?.kind === "reached" && this.time > previousTime) this.seek(this.time, stop.count);
+    const turn = this.challenge.turnTimes.find((time) => time > previousTime + TIME_EPSILON);
+    if (turn !== undefined && turn <= this.time + TIME_EPSILON) {
+      this.seek(turn);
+      this.pause();
+    } else if (this.stop?.kind === "reached" && this.time > previousTime) {
+      this.seek(this.time, this.stop.count); // The later steps of this instant may undo the goal.
+    }
   }
 
-  /** @param {ChallengeOffer["remarks"][number]} remark */
+  /** @param {AttemptMessage["remarks"][number]} remark */
   _stopAtRemark({ time, count, text }) {
     this.seek(time, count);
-    if (this.advancesByClick) {
-      this.pause();
-      return;
-    }
     this.play();
     this._readingSeconds = REMARK_SECONDS + REMARK_SECONDS_PER_WORD * text.split(" ").length;
   }
@@ -181,9 +210,22 @@ class ChallengePlayer extends Player {
    * @override
    */
   select(selected) {
+    if (selected?.type === "message" && this._isDeliveredByClick(selected.id)) {
+      this.fault("deliver", [this.trace.id[selected.id]]);
+      return;
+    }
     if (selected) this.hold();
     super.select(this._targetOf(selected));
     if (!selected && this.isHeld && !this.isChoosingPartition) this.play();
+  }
+
+  /**
+   * A puzzle about the order of messages takes a dozen deliveries, which need no menu.
+   * @param {number} send
+   */
+  _isDeliveredByClick(send) {
+    const isOnlyControl = this.offers("deliver") && this._messageControls.length === 1;
+    return isOnlyControl && !this.isLost && this.trace.world(this.count).flying.has(send);
   }
 
   /**
@@ -215,19 +257,19 @@ class ChallengePlayer extends Player {
 export class ChallengeSession extends Session {
   /** @type {ChallengeOffer | undefined} What the learner can do, once the kernel has said so. */
   offer;
+  /** @type {AttemptMessage | undefined} What the kernel has said about the run on screen. */
+  attempt;
+  /** @type {number[]} When the picture pauses for a prompt. */
+  turnTimes = [];
   /** @type {Reading[]} */
   _readings = [];
-  /** @type {number[]} The times at which a parameter changes. */
-  _changeTimes = [];
-  /** How many of those changes the sliders show. */
-  _shownChangeCount = 0;
   /** Identifies the last stop of which the kernel has been told. */
   _reportedStop = "";
   /** @type {Request[]} The first is with the kernel, and the others wait for its new run. */
   _requests = [];
   /** @type {AttemptMessage | null} The new run, until all its events are here. */
   _next = null;
-  /** @type {Trace["placements"]} All runs share them, so that a move leaves the nodes in place. */
+  /** @type {Trace["placements"]} A goal's runs share them, so that the nodes stay in place. */
   _placements = new Map();
 
   /**
@@ -239,26 +281,13 @@ export class ChallengeSession extends Session {
     root.classList.add("lk-challenge");
     this.panel = new ChallengePanel(this);
     model.on("msg:custom", this._receiveChallenge);
-    document.addEventListener("focusin", this._leaveKeysToSlider);
   }
 
   /** @override */
   close() {
     this.model.off("msg:custom", this._receiveChallenge);
-    document.removeEventListener("focusin", this._leaveKeysToSlider);
     super.close();
   }
-
-  /**
-   * Notebook 7 takes the arrow keys as its shortcuts, unless the focused element itself objects.
-   * ipywidgets creates a slider's handle whenever it likes, so it is marked when it gets the focus.
-   * @type {(event: FocusEvent) => void}
-   */
-  _leaveKeysToSlider = ({ target }) => {
-    if (target instanceof Element && target.matches(".labkit-widget [role=slider]")) {
-      target.setAttribute("data-lm-suppress-shortcuts", "true");
-    }
-  };
 
   get _player() {
     return /** @type {ChallengePlayer} */ (this.player);
@@ -278,20 +307,37 @@ export class ChallengeSession extends Session {
   /**
    * Make a move at the moment on screen.
    * @param {{verb: string, args: Value[], options?: Values}} move
-   * @param {boolean} thenPlay
+   * @param {Request["thenPlay"]} thenPlay
    */
   move({ verb, args, options = {} }, thenPlay) {
     this._request({ message: { type: "move", verb, args, options }, thenPlay });
   }
 
-  /** @param {"again" | "solution" | "next"} type */
-  begin(type) {
-    this._request({ message: { type }, thenPlay: type === "solution" });
+  /**
+   * @param {string} name
+   * @param {number} position That of the new value.
+   * @param {boolean} restarts Whether the change restarts the cluster.
+   */
+  setParameter(name, position, restarts) {
+    const thenPlay = restarts ? undefined : this._player.isUnderWay;
+    this.move({ verb: "set", args: [name, position] }, thenPlay);
   }
 
-  /** Pause for a click on the picture, so that it hits what was under the pointer. */
-  hold() {
-    this._player.hold();
+  /** @param {number} index */
+  chooseGoal(index) {
+    this._request({ message: { type: "goal", index } });
+  }
+
+  showSolution() {
+    this._request({ message: { type: "solution" }, thenPlay: true });
+  }
+
+  /**
+   * Go back to the start or to the deciding moment, and wait there for another idea.
+   * @param {"again" | "rewind"} type
+   */
+  goBack(type) {
+    this._request({ message: { type }, thenPlay: false });
   }
 
   /** @param {Request} request */
@@ -315,13 +361,23 @@ export class ChallengeSession extends Session {
 
   _finishRequest() {
     const request = this._requests.shift();
-    const isAtStop = Boolean(this.player.film.outcomeAt(this.player.time));
     if (this._requests.length) {
       this._requests[0].thenPlay ||= request.thenPlay;
       this._sendRequest();
-    } else if (request?.thenPlay && !isAtStop) {
+    } else if (this._playsAfter(request)) {
       this.player.play();
     }
+  }
+
+  /** @param {Request | undefined} request There is none for the first run. */
+  _playsAfter(request) {
+    const { stop, reducedMotion } = this._player;
+    const { is_idle: isIdle, has_new_prompt: hasNewPrompt } = this.attempt;
+    if (stop) return false;
+    // An idle cluster with nothing to lose is a moment away from its stop, and needs no "Continue".
+    if (isIdle && (this._reading.prompt || !this.offer.goal_count)) return true;
+    if (hasNewPrompt) return false;
+    return request?.thenPlay ?? (this.offer.starts_by_itself && !reducedMotion);
   }
 
   /* --- The kernel's answers --- */
@@ -332,11 +388,13 @@ export class ChallengeSession extends Session {
       this._prepareRun(message);
     } else if (message.type === "events") {
       this._receiveEvents(message);
-    } else if (message.type === "slid") {
-      const args = [message.name, message.position];
-      this.move({ verb: "set", args }, this._player.isUnderWay);
+    } else if (message.type === "offer") {
+      this.offer = message.offer;
+      this.attempt = undefined;
+      this._placements = new Map();
     } else if (message.type === "notes") {
       this.panel.setNotes(message.notes);
+      this.player.refresh();
     } else if (message.type === "refused") {
       this._requests = [];
       this.player.showAlert(message.error);
@@ -347,7 +405,7 @@ export class ChallengeSession extends Session {
   /** @param {AttemptMessage} message */
   _prepareRun(message) {
     const { run, header, shared } = message;
-    const trace = new Trace({ ...this.header, ...header, now: 0 });
+    const trace = new Trace({ ...this.header, ...header, rehearsals: this.offer.rehearsals, now: 0 });
     trace.placements = this._placements;
     // A second view of the same challenge may have missed a run.
     if (run === this.current + 1) trace.append(this.player.trace.columns(shared));
@@ -358,64 +416,56 @@ export class ChallengeSession extends Session {
   }
 
   /** @param {EventsMessage} message */
-  _receiveEvents({ run, length, readings, changes }) {
+  _receiveEvents({ run, length, readings, turns }) {
     if (run !== (this._next?.run ?? this.current)) return;
     this._readings.push(...readings);
-    this._changeTimes = changes;
+    this.turnTimes = turns;
     if (this._next && this.trace(run).length >= length) this._showNextRun();
   }
 
   _showNextRun() {
-    const { run, time, offer, notes } = this._next;
+    const { run, time, notes } = this._next;
     const oldRun = this.current;
-    const { speed, paceFactor, advancesByClick, selected, controls } = this.player;
+    const { speed, paceFactor, selected } = this.player;
     const oldFocus = focusedElement(this.root);
     const hadFocus = this.root.contains(oldFocus);
+    this.attempt = this._next;
     this._next = null;
-    this.offer = offer;
 
     this.player.dispose();
     const player = this._openPlayer(run, { speed, paceFactor });
     this._traces.delete(oldRun);
     this._ports.delete(oldRun);
-    player.setAdvancesByClick(advancesByClick);
-    player.controls.setStepping(controls.isStepping);
     player.seek(time);
-    this._shownChangeCount = this._changeCountAtCursor();
     this._reportedStop = "";
 
-    this.panel.mount(player);
+    this.panel.mount(this._player);
     this.panel.setNotes(notes);
+    this._finishRequest();
     player.draw(true);
     if (hadFocus) this.panel.restoreFocus(oldFocus, selected);
-    this._finishRequest();
   }
 
   /* --- Following the cursor --- */
 
+  /** The reading at the cursor. */
+  get _reading() {
+    const latestTime = this.player.time + TIME_EPSILON;
+    return this._readings.findLast(({ time }) => time <= latestTime) ?? this._readings[0];
+  }
+
   /** @override */
   onDrawn() {
-    if (!this.offer || this._next) return;
+    // While a request is under way the picture is paused, which the panel need not show.
+    if (!this.attempt || this._next || this._requests.length) return;
+    this.panel.draw(this._reading);
+
     const { time, film } = this.player;
-    const reading = this._readings.findLast((candidate) => candidate.time <= time + TIME_EPSILON);
-    this.panel.draw(reading ?? this._readings[0], this._player.remark);
-    if (this._requests.length) return;
-
-    const changeCount = this._changeCountAtCursor();
-    if (changeCount !== this._shownChangeCount) {
-      this._shownChangeCount = changeCount;
-      this.model.send({ type: "cursor", run: this.current, time: time + TIME_EPSILON });
-    }
-
     const stop = film.outcome;
     const stopKey = `${stop?.kind} ${stop?.from}`;
     if (stop && time >= stop.from - TIME_EPSILON && stopKey !== this._reportedStop) {
       this._reportedStop = stopKey;
       this.model.send({ type: "arrived", run: this.current });
     }
-  }
-
-  _changeCountAtCursor() {
-    return this._changeTimes.filter((time) => time <= this.player.time + TIME_EPSILON).length;
   }
 }

@@ -1,9 +1,12 @@
-/* What a challenge adds to the player: a line of instructions, its buttons, and its notes. */
+/* What a challenge adds to the player: its goal, its moves, the verdict, and what to do next. */
+import { MoveRow } from "./challenge_moves.js";
 import { button, html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { FAULTS } from "../base/kinds.js";
 import { clamp } from "../base/numbers.js";
+import { zoomOf } from "../base/page.js";
+import { formatPhrase } from "../base/words.js";
 
-/** @import { ChallengeSession } from "./challenge.js" */
+/** @import { ChallengePlayer, ChallengeSession } from "./challenge.js" */
 /** @import { Player } from "../player/player.js" */
 /** @import { ChallengeNotes, ChallengeOffer, Reading, Selection } from "../types.d.ts" */
 
@@ -15,16 +18,26 @@ const MENU_GAP = 8;
 const MESSAGE_RADIUS = 14;
 
 export class ChallengePanel {
-  instructions = html("span", { class: "lk-instructions" });
+  goal = html("p", { class: "lk-goal" });
+  goalButtons = html("div", { class: "lk-goals", role: "group", "aria-label": "Goals" });
+  heading = html("b", { class: "lk-card-heading" });
+  text = html("p", { class: "lk-card-text" });
+  /** Holds the verdict, the prompt, or a remark of "Show me". */
+  card = html("div", { class: "lk-card", role: "status" }, this.heading, this.text);
   status = html("p", { class: "lk-status" });
-  actions = html("div", { class: "lk-actions", role: "group", "aria-label": "Actions" });
+  instructions = html("p", { class: "lk-instructions" });
   messages = html("div", { class: "lk-flying", role: "group", "aria-label": "Messages in flight" });
   hint = html("p", { class: "lk-note-hint", hidden: true });
   explanation = html("p", { class: "lk-note-impossible", hidden: true });
   notice = html("p", { hidden: true });
 
-  /** These identify the goal and the messages for which the panel was last drawn. */
-  _goal = -1;
+  /** @type {ChallengePlayer} Set by `mount`. */
+  player;
+  /** @type {MoveRow} Set by `mount`. */
+  moves;
+  /** @type {ChallengeOffer | undefined} The offer for which the panel was last drawn. */
+  _offer;
+  /** Identifies the messages for which it was last drawn. */
   _messagesKey = "";
   /** Why the goal is impossible, once the learner has been told. */
   _reason = "";
@@ -32,18 +45,22 @@ export class ChallengePanel {
   /** @param {ChallengeSession} session */
   constructor(session) {
     this.session = session;
+    this.primaryButton = button({
+      text: "Continue",
+      kind: "lk-primary lk-next-step",
+      onclick: () => this._nextStep()?.take(),
+    });
     this.hintButton = button({
       text: "Hint",
       onclick: () => this._showHint(Boolean(this.hint.hidden)),
     });
-    this.nextButton = button({ text: "Next goal", onclick: () => session.begin("next") });
+    this.solutionButton = button({ text: "Show me", onclick: () => session.showSolution() });
     this.toolbar = html(
       "div",
       { class: "lk-challenge-bar", role: "toolbar", "aria-label": "Challenge" },
       this.hintButton,
-      button({ text: "Show me", onclick: () => session.begin("solution") }),
-      button({ text: "Start again", onclick: () => session.begin("again") }),
-      this.nextButton,
+      this.solutionButton,
+      button({ text: "Start again", onclick: () => session.goBack("again") }),
     );
     const notes = [this.notice, this.explanation, this.hint];
     this.notes = html("div", { class: "lk-notes", "aria-live": "polite" }, notes);
@@ -51,43 +68,50 @@ export class ChallengePanel {
 
   /**
    * Put the panel's parts into the player of a new run.
-   * @param {Player} player
+   * @param {ChallengePlayer} player
    */
   mount(player) {
-    const { offer } = this.session;
-    if (offer.goal !== this._goal) this._drawGoal(offer);
+    const { header, captionPanel, frame, root } = player;
+    this.player = player;
+    if (this.session.offer !== this._offer) this._drawGoal(this.session.offer);
     this._messagesKey = "";
+    this.messages.replaceChildren();
 
-    player.header.element.prepend(this.instructions);
-    player.captionPanel.element.after(this.status, this.messages);
-    player.controls.faultRow.before(this.actions);
-    player.root.classList.toggle("lk-has-links", player.offers("link"));
-    const doors = player.root.querySelector(".lk-doors");
-    doors.prepend(this.toolbar);
-    doors.after(this.notes);
-    player.frame.stage.addEventListener("pointerdown", ({ target }) => {
-      if (/** @type {Element} */ (target).closest(".lk-picture")) this.session.hold();
+    header.element.prepend(this.goalButtons, this.goal);
+    const words = html(
+      "div",
+      { class: "lk-commentary", role: "group", "aria-label": "Commentary", tabindex: 0 },
+      [this.card, this.notes, captionPanel.element, this.status, this.instructions, this.messages],
+    );
+    frame.sidebar.prepend(words, this.primaryButton);
+    setChildren(this.moves.faults, player.controls.faultRow);
+    frame.stage.after(this.moves.element);
+    player.timeline.element.after(this.toolbar);
+    root.classList.toggle("lk-has-links", player.offers("link"));
+    // The picture pauses for a click, so that it hits what was under the pointer.
+    frame.stage.addEventListener("pointerdown", ({ target }) => {
+      if (/** @type {Element} */ (target).closest(".lk-picture")) player.hold();
     });
   }
 
   /** @param {ChallengeOffer} offer */
-  _drawGoal({ goal, goal_count: goalCount, hint, actions }) {
-    this._goal = goal;
-    setText(this.hint, `Hint: ${hint}`);
+  _drawGoal(offer) {
+    const { text, hint, goal, goal_count: goalCount } = offer;
+    this._offer = offer;
+    this.moves = new MoveRow(this.session);
+    setText(this.goal, text);
+    setChildren(this.hint, html("b", {}, "Hint. "), hint);
     this._showHint(false);
-    this.nextButton.hidden = goalCount < 2;
-    setText(this.nextButton.lastChild, goal + 1 < goalCount ? "Next goal" : "First goal");
-    setChildren(this.actions, actions.map((label) => this._actionButton(label)));
-  }
+    for (const element of [this.goalButtons, this.hintButton, this.solutionButton]) {
+      element.hidden = !goalCount;
+    }
 
-  /** @param {string} label */
-  _actionButton(label) {
-    const press = () => {
-      if (element.getAttribute("aria-disabled") === "true") return;
-      this.session.move({ verb: "press", args: [label] }, true);
-    };
-    const element = button({ text: label, kind: "lk-primary", onclick: press });
-    return element;
+    const buttons = Array.from({ length: goalCount }, (_, index) => {
+      const element = button({ onclick: () => this.session.chooseGoal(index) });
+      setAttribute(element, "aria-current", index === goal);
+      return element;
+    });
+    setChildren(this.goalButtons, "Goal", buttons);
   }
 
   /** @param {boolean} isShown */
@@ -99,7 +123,7 @@ export class ChallengePanel {
   }
 
   /** @param {ChallengeNotes} notes */
-  setNotes({ explanation, notice }) {
+  setNotes({ explanation, notice, reached }) {
     if (explanation !== this._reason) {
       this._reason = explanation;
       this._showHint(false);
@@ -107,6 +131,13 @@ export class ChallengePanel {
     setChildren(this.explanation, html("b", {}, "This goal is impossible. "), explanation);
     this.notice.hidden = !notice;
     setText(this.notice, notice);
+
+    for (const [index, element] of [...this.goalButtons.children].entries()) {
+      const name = `Goal ${index + 1}`;
+      setText(element, reached[index] ? "✓" : String(index + 1));
+      setAttribute(element, "aria-label", reached[index] ? `${name}, reached` : name);
+      element.classList.toggle("lk-reached", reached[index]);
+    }
   }
 
   /**
@@ -115,43 +146,88 @@ export class ChallengePanel {
    * @param {Selection | null} oldSelection
    */
   restoreFocus(oldFocus, oldSelection) {
-    const { player } = this.session;
-    const target = oldFocus.isConnected ? oldFocus : player.controls.playButton;
+    const { controls, frame } = this.player;
+    const wasInList = oldFocus.matches(".lk-chip");
+    const nextInList = wasInList ? this.messages.querySelector("button") : null;
+    const candidates = [oldFocus, nextInList, this.primaryButton, controls.playButton];
+    const target = candidates.find((element) => element?.isConnected && !element.hidden);
     target.focus({ preventScroll: true });
-    if (oldSelection?.type === "node") player.frame.focusNode(oldSelection.id);
+    if (oldSelection?.type === "node") frame.focusNode(oldSelection.id);
   }
 
-  /**
-   * @param {Reading | undefined} reading The one at the cursor.
-   * @param {string | undefined} remark What "Show me" says there.
-   */
-  draw(reading, remark) {
-    const { player, offer } = this.session;
-    setText(this.instructions, remark ?? describeMoves(offer, player));
-    this.instructions.classList.toggle("lk-remark", Boolean(remark));
-    this.status.hidden = !reading?.status;
-    setText(this.status, reading?.status ?? "");
-    for (const [index, element] of [...this.actions.children].entries()) {
-      setAttribute(element, "aria-disabled", !reading?.enabled[index]);
-    }
+  /** @param {Reading} reading The one at the cursor. */
+  draw(reading) {
+    const { player } = this;
+    const { kind, heading = "", text = "" } = this._situation(reading);
+    setAttribute(player.root, "data-situation", kind);
+    this.card.hidden = !heading;
+    setText(this.heading, heading);
+    setText(this.text, text);
+    setText(this.status, reading.status);
 
-    const stop = player.film.outcomeAt(player.time);
-    const hasSucceeded = stop?.kind === "reached" && !offer.is_helped;
-    player.root.classList.toggle("lk-succeeded", hasSucceeded);
-    this.nextButton.classList.toggle(
-      "lk-primary",
-      hasSucceeded && offer.goal + 1 < offer.goal_count,
-    );
-
-    this._drawMessages();
+    const invitesMove = kind === "turn" || kind === "running";
+    setText(this.instructions, invitesMove ? describeMoves(this._offer, reading, player) : "");
+    this.moves.draw(reading, player.isLost);
+    this._drawPrimaryButton();
+    this._drawMessages(invitesMove && player.isChoosingMessage);
     if (player.selected) placeMenu(player);
   }
 
-  /** List the messages in flight while the picture stands still, for those who cannot hit one. */
-  _drawMessages() {
-    const { player } = this.session;
+  /**
+   * Return what the card says. Without a heading, there is no card.
+   * @param {Reading} reading
+   * @returns {{kind: string, heading?: string, text?: string}}
+   */
+  _situation({ prompt }) {
+    const { stop, remark, playing, isHeld } = this.player;
+    if (stop) {
+      const isShown = stop.kind === "reached" && this.session.attempt.is_helped;
+      const words = { heading: stop.heading, text: formatPhrase(stop.phrases[0]) };
+      if (stop.kind === "waiting") return { kind: "turn", ...words };
+      return { kind: isShown ? "shown" : stop.kind, ...words };
+    }
+    if (remark) return { kind: "remark", heading: "Watch", text: remark };
+    if (prompt && !playing && !isHeld) return { kind: "turn", heading: "Your move", text: prompt };
+    return { kind: "running" };
+  }
+
+  /** @returns {{text: string, take: () => void} | null} What the primary button does, if shown. */
+  _nextStep() {
+    const { player, session } = this;
+    const { stop } = player;
+    if (player.playing || stop?.kind === "waiting") return null;
+    if (!stop) return { text: "Continue", take: () => player.play() };
+
+    const { goal, goal_count: goalCount } = this._offer;
+    const again = () => session.goBack("again");
+    if (!goalCount) return { text: "Once more", take: again };
+    if (!this._reason) {
+      if (session.attempt.is_helped) return { text: "Try it yourself", take: again };
+      if (stop.kind === "lost") return { text: "Rewind", take: () => session.goBack("rewind") };
+    }
+    if (goal + 1 === goalCount) return null;
+    return { text: "Next goal", take: () => session.chooseGoal(goal + 1) };
+  }
+
+  _drawPrimaryButton() {
+    const { primaryButton } = this;
+    const { playButton } = this.player.controls;
+    const step = this._nextStep();
+    // The focus goes back and forth between the two buttons, so that Enter always leads on.
+    const [from, to] = step ? [playButton, primaryButton] : [primaryButton, playButton];
+    const passesFocus = primaryButton.hidden === Boolean(step) && from.matches(":focus");
+    primaryButton.hidden = !step;
+    if (step) setText(primaryButton.lastChild, step.text);
+    if (passesFocus) to.focus({ preventScroll: true });
+  }
+
+  /**
+   * List the messages in flight, for those who cannot hit one in the picture.
+   * @param {boolean} isListed
+   */
+  _drawMessages(isListed) {
+    const { player } = this;
     const { trace } = player;
-    const isListed = !player.playing && player.areMessagesTargets;
     const sends = isListed ? [...trace.world(player.count).flying] : [];
     this.messages.hidden = !sends.length;
     if (String(sends) === this._messagesKey) return;
@@ -167,20 +243,22 @@ export class ChallengePanel {
       const text = `${name}: ${trace.node[send]} → ${trace.peer[send]}`;
       return button({ text, kind: "lk-chip", onclick });
     });
-    setChildren(this.messages, html("small", {}, "In flight:"), buttons);
+    setChildren(this.messages, buttons);
   }
 }
 
 /**
  * Return the line of instructions.
  * @param {ChallengeOffer} offer
+ * @param {Reading} reading
  * @param {Player} player
  */
-function describeMoves({ controls, actions, has_sliders: hasSliders }, player) {
+function describeMoves({ controls, parameters }, { enabled }, player) {
   if (player.isChoosingPartition) return "Click the nodes on one side, and then press Split.";
 
   const clicks = [];
-  for (const target of ["node", "message", "link"]) {
+  const hasMessages = player.playing || player.trace.world(player.count).flying.size > 0;
+  for (const target of hasMessages ? ["message", "node", "link"] : ["node", "link"]) {
     const verbs = controls
       .filter((control) => FAULTS[control].target === target)
       .map((control) => FAULTS[control].verb);
@@ -190,9 +268,10 @@ function describeMoves({ controls, actions, has_sliders: hasSliders }, player) {
   const sentences = [];
   if (clicks.length) sentences.push(`Click ${clicks.join(", ")}.`);
   if (controls.includes("partition")) sentences.push("Drag a line between nodes to split them.");
-  if (!sentences.length && actions.length) sentences.push("Press a blue button.");
-  if (!controls.length && hasSliders) sentences.push("Move a slider at any time.");
-  sentences.push("▶ runs the cluster.");
+  if (enabled.includes(true)) {
+    sentences.push(sentences.length ? "Or press a button below." : "Press a button below.");
+  }
+  if (!sentences.length && parameters.length) sentences.push("Choose a setting below.");
   return sentences.join(" ");
 }
 
@@ -210,12 +289,14 @@ function placeMenu(player) {
   const menu = player.inspector.element;
   const stage = player.frame.stage.getBoundingClientRect();
   const target = boxOfSelection(player) ?? stage;
+  const { width, height } = menu.getBoundingClientRect();
+  const zoom = zoomOf(player.frame.stage);
 
   let left = target.right + MENU_GAP;
-  if (left + menu.offsetWidth > stage.right) left = target.left - MENU_GAP - menu.offsetWidth;
-  const top = target.top + (target.height - menu.offsetHeight) / 2;
-  menu.style.left = `${clamp(left - stage.left, 0, stage.width - menu.offsetWidth)}px`;
-  menu.style.top = `${clamp(top - stage.top, 0, stage.height - menu.offsetHeight)}px`;
+  if (left + width > stage.right) left = target.left - MENU_GAP - width;
+  const top = target.top + (target.height - height) / 2;
+  menu.style.left = `${clamp(left - stage.left, 0, stage.width - width) / zoom}px`;
+  menu.style.top = `${clamp(top - stage.top, 0, stage.height - height) / zoom}px`;
 }
 
 /**
@@ -243,5 +324,6 @@ function boxOfSelection({ selected, frame: { stage } }) {
   const spot = canvas?.spots.find(({ seq }) => seq === selected.id);
   if (!spot) return undefined;
   const { left, top } = canvas.getBoundingClientRect();
-  return boxAround(left + spot.x, top + spot.y);
+  const zoom = zoomOf(stage);
+  return boxAround(left + spot.x * zoom, top + spot.y * zoom);
 }

@@ -14,6 +14,7 @@ import { clamp } from "../base/numbers.js";
 import { drawFrame, PanelShape } from "./panels.js";
 import { areSeparated, planPartition } from "../data/partition.js";
 import { planFloor } from "./floor_plan.js";
+import { awayFromNodes, separated } from "./targets.js";
 import { ValueLines } from "./value_lines.js";
 import { linkSettings } from "../data/world.js";
 
@@ -423,7 +424,7 @@ export class Picture {
    * @param {Scene} scene
    * @param {Emphasis} emphasis
    */
-  _labelsOf({ flights, step: [stepStart] }, { film, isAtStep, causes }) {
+  _labelsOf({ flights, step: [stepStart] }, { film, isAtStep, isChoosingMessage, causes }) {
     const { trace } = this;
     /** @param {number} send */
     const linkOf = (send) => [trace.node[send], trace.peer[send]].sort().join();
@@ -441,6 +442,7 @@ export class Picture {
       if (isAtStep && (seq < stepStart || linksWithArrows.has(linkOf(seq)))) continue;
       const text = film.labels.get(trace.id[seq]);
       if (text !== undefined) texts.set(seq, { text });
+      else if (isChoosingMessage) texts.set(seq, { text: trace.name(seq) });
     }
     return texts;
   }
@@ -589,6 +591,11 @@ export class Picture {
    * @param {Map<number, Label>} labels
    */
   _drawFlights({ flights }, emphasis, labels) {
+    if (emphasis.areMessagesTargets) flights = awayFromNodes(flights);
+    if (emphasis.isChoosingMessage) {
+      flights = separated(flights, this);
+      emphasis = { ...emphasis, reducedMotion: false }; // That would put them all in the middle.
+    }
     /** @type {Set<number>} */
     let labelledSeqs = new Set();
     if (this.spacing > MIN_SPACING_FOR_LABELS * this.radius) {

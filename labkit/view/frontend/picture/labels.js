@@ -51,7 +51,7 @@ export class Labels {
    * @param {Emphasis} emphasis
    * @returns {Set<number>} The sends whose labels take the place of their symbols.
    */
-  draw(flights, labels, geometry, { glyphs, reducedMotion }) {
+  draw(flights, labels, geometry, { glyphs, reducedMotion, isChoosingMessage }) {
     const { centres } = geometry;
     // Labels that are visible already are placed first, so that they do not flicker.
     /** @param {Flight} flight */
@@ -75,14 +75,16 @@ export class Labels {
       const text = labelText(label);
       const senderAndText = `${flight.from} ${text}`;
       // A caption's broadcast needs only one label.
-      if (!label.isTag && sendersAndTexts.has(senderAndText)) continue;
+      if (!label.isTag && !isChoosingMessage && sendersAndTexts.has(senderAndText)) continue;
 
       const size = {
         width: measureText(text, fontSize, FONT_WEIGHT) + 1.3 * fontSize,
         height: Math.round(1.8 * fontSize),
       };
       const spot = messageSpot(flight, geometry, reducedMotion);
-      const place = findPlace(spot, size, geometry, obstacles, this._shown.get(seq)?.detour);
+      // A still picture has no further frames in which a label could slide back to its message.
+      const lastDetour = isChoosingMessage ? undefined : this._shown.get(seq)?.detour;
+      const place = findPlace(spot, size, geometry, obstacles, lastDetour);
       if (!place) continue;
 
       obstacles.push(place.box);

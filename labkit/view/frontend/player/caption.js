@@ -64,7 +64,8 @@ export class CaptionPanel {
     const { film, time, trace, isLagging } = this.player;
     const caption = this._shownCaption();
     const isViolation = caption?.kind === "violation";
-    const outcome = isViolation || this._shownMark() ? null : film.outcomeAt(time);
+    const showsOutcome = this.player.isNarrated && !isViolation && !this._shownMark();
+    const outcome = showsOutcome ? film.outcomeAt(time) : null;
     const keyMessage = isViolation || outcome ? -1 : this._keyMessage();
     this.element.hidden = this.player.isAtStep && !outcome && !this._isAboutLastStep(caption);
 
@@ -81,7 +82,7 @@ export class CaptionPanel {
     this.element.classList.toggle("lk-outcome", Boolean(outcome));
     this.element.classList.toggle("lk-outdated", isOutdated);
     if (outcome) {
-      this._drawText(outcome.heading ?? "Outcome", outcome.phrases.map(formatPhrase));
+      this._drawText("Outcome", outcome.phrases.map(formatPhrase));
     } else if (isViolation && trace.layout === "compact") {
       // This layout is for reports, which have the verdict above the player.
       this._drawText("", ["Violated here", describeStep(trace, trace.stepAt(this.player.count))]);
@@ -245,7 +246,7 @@ export class CaptionPanel {
     this.headline.classList.toggle("lk-long", headline.length > LONG_HEADLINE_LENGTH);
     // No-break spaces keep "x = 7" on one line.
     setChildren(this.headline, this._withLeadingName(headline.replaceAll(" = ", "\u00a0=\u00a0")));
-    if (this.player.isLagging) {
+    if (this.player.isLagging && this.player.isNarrated) {
       setChildren(this.explanation, "The animation is waiting for the simulation to catch up.");
     } else {
       setChildren(this.explanation, this._withLeadingName(explanation.join(" ")));
@@ -270,7 +271,7 @@ export class CaptionPanel {
   _sentences(caption) {
     const { film, port, trace } = this.player;
     if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
-    if (this.player.openingWords) return this.player.openingWords;
+    if (!this.player.isNarrated) return [""];
     if (!film.captions.length) {
       const hint = port ? "Press play to run the cluster." : "This trace is empty.";
       // A recording that is taken over at its first frame has skipped the run's beginning.

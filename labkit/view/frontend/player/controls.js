@@ -184,7 +184,7 @@ export class Controls {
     );
     if (focusedName) {
       /** @type {HTMLElement | null} */
-      const replacement = faultRow.querySelector(`[data-name="${focusedName}"]`);
+      const replacement = faultRow.querySelector(`[data-name="${focusedName}"]:enabled`);
       (replacement ?? faultRow.querySelector("button"))?.focus();
     }
   }
@@ -209,10 +209,11 @@ export class Controls {
       title: "Heal the partition",
       onclick: () => player.fault("heal", []),
     });
+    healButton.disabled = !canHeal; // If it came and went, the buttons beside it would jump.
     return [
       player.offers("partition") && partitionButton,
       player.offers("advanced") && allLinksButton,
-      canHeal && (player.offers("partition") || player.offers("link")) && healButton,
+      (player.offers("partition") || player.offers("link")) && healButton,
     ];
   }
 

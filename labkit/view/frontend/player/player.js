@@ -275,9 +275,14 @@ export class Player extends Playback {
     return false;
   }
 
-  /** @returns {string[] | null} What stands in for the usual words before the first caption. */
-  get openingWords() {
-    return null;
+  /** Whether the picture stands still for that, so that each message needs a place and a label. */
+  get isChoosingMessage() {
+    return false;
+  }
+
+  /** Whether the caption also comments on the playback: its start, any lag, and its outcome. */
+  get isNarrated() {
+    return true;
   }
 
   /** The virtual seconds by which the reader is invited to delay a message. */
@@ -590,6 +595,7 @@ export class Player extends Playback {
       playing: this.playing,
       isAtStep: this.isAtStep,
       areMessagesTargets: this.areMessagesTargets,
+      isChoosingMessage: this.isChoosingMessage,
       glyphs: this._currentGlyphs(),
       marked: findMarked(this.trace, this.scene),
       caption: film.captions[film.indexAt(this.time)],
