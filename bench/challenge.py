@@ -1,7 +1,7 @@
 """`python -m bench.challenge`: pictures of a challenge's view, without starting JupyterLab.
 
-For each goal it takes one picture of the opening, one of each remark of "Show me", and one of the
-end. The sliders are missing, because only Jupyter can draw them.
+For each goal it takes a picture of the opening, of each prompt and the verdict if nobody acts,
+and of each remark and the end of "Show me".
 """
 
 import argparse
@@ -32,17 +32,28 @@ def _photograph_goal(page: Page, view: ChallengePage, prefix: str) -> None:
         view.box.screenshot(path=files[-1])
         print(files[-1], flush=True)
 
+    def photograph_each_card() -> None:
+        """Play on until the run stops for good."""
+        shown_cards = {""}
+        while not view.box.locator(".lk-alert").is_visible():
+            page.wait_for_timeout(POLL_MILLISECONDS)
+            is_paused = view.button("Play").is_visible()
+            card = view.card.inner_text()
+            if card not in shown_cards:
+                shown_cards.add(card)
+                photograph()
+            if is_paused and not view.button("Continue").is_visible():
+                return
+            if is_paused:
+                view.play()
+        photograph()
+
     photograph()
-    view.press("Show me")
-    shown_remarks: list[str] = []
-    while not view.box.locator(".lk-outcome, .lk-alert:visible").count():
-        remarks = view.box.locator(".lk-remark").all_inner_texts()
-        if remarks != shown_remarks:
-            shown_remarks = remarks
-            photograph()
-        page.wait_for_timeout(POLL_MILLISECONDS)
-    page.wait_for_timeout(POLL_MILLISECONDS)  # for the explanation of an impossible goal
-    photograph()
+    view.hurry()
+    photograph_each_card()
+    if view.button("Show me").is_visible():
+        view.press("Show me")
+        photograph_each_card()
 
 
 def main() -> None:
@@ -63,10 +74,11 @@ def main() -> None:
         sys.exit("Chromium is not installed: `labkit doctor` says how to get it")
 
     unit, challenge = challenges[options.name]
+    goal_count = len(challenge.goals) or 1
     options.out.mkdir(parents=True, exist_ok=True)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=chromium, args=CHROMIUM_FLAGS)
-        for number in [options.goal] if options.goal else range(1, len(challenge.goals) + 1):
+        for number in [options.goal] if options.goal else range(1, goal_count + 1):
             page = browser.new_page(viewport=VIEWPORT)
             page.emulate_media(color_scheme="dark" if options.dark else "light")
             game = Game(challenge, finder(unit))

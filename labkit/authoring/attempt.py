@@ -203,7 +203,6 @@ class Attempt:
         self.end_time = self.cluster.now + self.challenge.horizon
         self._attended_events = len(self.cluster.trace)
         self._judged_events = -1
-        self._is_prompt_stale = True
         self.cluster.advance(self.cluster.now, self._judge)
 
     # --- running
@@ -269,13 +268,13 @@ class Attempt:
         event_count = len(self.cluster.trace)
         if event_count != self._judged_events and not self.is_decided:
             self._judged_events = event_count
-            self._is_prompt_stale = True
             self._judge_step()
         if self.cluster.loop.is_instant_over:
             self._judge_instant()
         return False
 
     def _judge_step(self) -> None:
+        self._is_instant_unjudged = True
         sentence = self._ask("reached", self.goal.reached)
         if sentence and not isinstance(sentence, str):
             self.challenge.refuse(f"`reached` must return a sentence or None, not {sentence!r}")
@@ -284,22 +283,28 @@ class Attempt:
             self.achieved_at = self.cluster.now
             self.achieved_after = len(self.cluster.trace)
             self.prompt = None
-        elif self.goal.is_lost is not None and self._ask("is_lost", self.goal.is_lost):
-            self._lose()
 
     def _judge_instant(self) -> None:
-        unattended_events = len(self.cluster.trace) - self._attended_events
-        if self.is_idle or unattended_events > MAX_UNATTENDED_EVENTS:
-            self.end_time = min(self.end_time, self.cluster.now + IDLE_SECONDS)
-        if self.is_decided or not self.challenge.goals:
+        cluster = self.cluster
+        is_overloaded = len(cluster.trace) - self._attended_events > MAX_UNATTENDED_EVENTS
+        early_end = cluster.now + IDLE_SECONDS
+        comes_to_rest = early_end < self.end_time and (cluster.is_idle or is_overloaded)
+        if comes_to_rest:
+            self.end_time = early_end
+        # A goal may depend on idleness or on the time, which change without any event.
+        if (comes_to_rest or cluster.now == self.end_time) and not self.is_decided:
+            self._judge_step()
+        if self.is_decided or not self._is_instant_unjudged or not self.challenge.goals:
             return
-        if self._is_prompt_stale:
-            self._update_prompt()
-        if self.has_ended and not self.is_waiting:
+
+        self._is_instant_unjudged = False
+        is_hopeless = self.goal.is_lost is not None and self._ask("is_lost", self.goal.is_lost)
+        if is_hopeless or (self.has_ended and not self.is_waiting):
             self._lose()
+        elif not self.has_ended:
+            self._update_prompt()
 
     def _update_prompt(self) -> None:
-        self._is_prompt_stale = False
         prompt = self._ask("turn", self.goal.turn) if self.goal.turn else None
         if not prompt or not self.can_move:
             self.prompt = None
@@ -383,18 +388,9 @@ class Attempt:
         return self.cluster.now >= self.end_time
 
     @property
-    def is_idle(self) -> bool:
-        """Whether nothing more can happen without a move."""
-        for due, _, callback, argument in self.cluster.loop.pending():
-            owner = getattr(callback, "__self__", None)
-            if not isinstance(owner, Process) or not owner.ignores(callback, argument, due):
-                return False
-        return True
-
-    @property
     def is_waiting(self) -> bool:
         """Whether the cluster is idle, and the learner is asked for a move."""
-        if not self.is_idle:
+        if not self.cluster.is_idle:
             return False
         return self.prompt is not None if self.challenge.goals else self.can_move
 

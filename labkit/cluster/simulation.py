@@ -624,6 +624,15 @@ class Cluster(FaultInjection, display.Displayable):
 
     # --- observing
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether nothing more can happen without a request or a fault from outside."""
+        for due, _, callback, argument in self.loop.pending():
+            owner = getattr(callback, "__self__", None)
+            if not isinstance(owner, Process) or not owner.ignores(callback, argument, due):
+                return False
+        return self.started
+
     def up(self, id: str) -> bool:
         """Return whether the node `id` is running, that is, has booted and not crashed since."""
         return self.network.machines[self.check_id(id)].process is not None

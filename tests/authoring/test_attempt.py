@@ -5,14 +5,11 @@ from random import Random
 
 import pytest
 
-from labkit.authoring import Action, Attempt, Parameter
+from labkit import Cluster, Node, on
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter
 from labkit.errors import LabkitError
-from tests.harness.challenges import COUNTING, counts
+from tests.harness.challenges import COUNTING, ONE_CHANCE, Ping, counts, with_goal
 from tests.harness.random_moves import attack
-
-
-def with_goal(**changes):
-    return replace(COUNTING, goals=(replace(COUNTING.goals[0], **changes),))
 
 
 def test_a_goal_is_reached_at_the_step_that_reaches_it_and_stays_reached():
@@ -100,3 +97,85 @@ def test_an_action_must_not_run_the_cluster():
     attempt = Attempt(replace(COUNTING, actions=(Action("Wait", lambda cluster: cluster.run(1)),)))
     with pytest.raises(LabkitError, match="'Wait' ran the cluster"):
         attempt.press("Wait")
+
+
+@pytest.mark.parametrize(
+    ("challenge", "crashed", "lost_at"),
+    [(COUNTING, "n3", 6.1), (COUNTING, "n1", 1.52), (ONE_CHANCE, "n3", 2.5)],
+    ids=["horizon", "idle", "hopeless"],
+)
+@pytest.mark.parametrize("stride", [0.07, 100.0])
+def test_an_attempt_is_lost_at_the_same_moment_however_it_is_run(
+    challenge, crashed, lost_at, stride
+):
+    attempt = Attempt(challenge)
+    attempt.crash(crashed)
+    while attempt.cluster.now < 7:
+        attempt.run(stride)
+    assert attempt.lost_at == pytest.approx(lost_at)
+    assert attempt.rewound(attempt.lost_at).lost_at == attempt.lost_at
+
+
+class Asker(Node):
+    """Leaves a cancelled timer and the timeout of an answered call on the heap."""
+
+    async def start(self):
+        self.after(20.0, print).cancel()
+        await self.call(self.peers[0], Ping(), timeout=20.0)
+
+    @on(Ping)
+    def answer(self, msg, sender):
+        return Ping()
+
+
+@pytest.mark.parametrize(
+    ("prompt", "control", "waits"),
+    [(None, "crash", False), ("Act.", "crash", True), ("Act.", "drop", False)],
+)
+def test_an_idle_cluster_waits_only_with_a_prompt_and_a_possible_move(prompt, control, waits):
+    goal = Goal("Win.", reached=lambda _: None, hint="", solution=print, turn=lambda _: prompt)
+    asking = Challenge("ask", lambda: Cluster(Asker, size=2), (goal,), controls=(control,))
+    attempt = Attempt(asking)
+    attempt.finish()
+    assert attempt.cluster.now < 1.0 and attempt.cluster.loop.heap
+    attempt.run(2 * asking.horizon)
+    assert (attempt.is_waiting, attempt.loss is None) == (waits, waits)
+
+
+@pytest.mark.parametrize(
+    ("rewind_to", "time", "kept_moves"), [(None, 2.1, 1), (3.0, 3.0, 2), (0, 1.1, 0), (9, 1.1, 0)]
+)
+def test_a_loss_is_rewound_to_an_undecided_moment(rewind_to, time, kept_moves):
+    attempt = Attempt(with_goal(why_lost=lambda _: Loss("No.", rewind_to=rewind_to)))
+    attempt.press("Ping n2")
+    attempt.run(1.0)
+    attempt.crash("n3")
+    attempt.finish()
+    retry = attempt.before_loss()
+    assert (retry.cluster.now, len(retry.moves), retry.loss) == (time, kept_moves, None)
+
+
+class Gambler(Node):
+    def start(self):
+        self.every(1.0, self.roll)
+
+    def roll(self):
+        self.number = self.random.random()
+        self.broadcast(Ping())
+
+
+def test_reseeding_changes_the_numbers_of_nodes_and_links_and_is_repeated_by_a_rewind():
+    goal = Goal("Win.", reached=lambda _: None, hint="", solution=print)
+    dice = Challenge("dice", lambda: Cluster(Gambler, size=2), (goal,), controls=("restart",))
+    draws = []
+    for luck in (1, 2):
+        attempt = Attempt(dice)
+        attempt.run(1.5)
+        attempt.reseed(luck)
+        attempt.restart("n2")
+        attempt.run(1.4)
+        cluster = attempt.cluster
+        *_, arrival = cluster.trace.select("deliver", node="n2")
+        draws += [cluster.nodes["n1"].number, cluster.nodes["n2"].number, arrival.time]
+        assert attempt.rewound(cluster.now).cluster.trace.digest() == cluster.trace.digest()
+    assert len(set(draws)) == len(draws)

@@ -9,14 +9,17 @@ from labkit.authoring import Action
 from labkit.course.notebook.challenge_game import Game
 from labkit.view.director import Focus, Records
 from tests.harness.challenge_page import ChallengePage, show_without_jupyter
-from tests.harness.challenges import COUNTING, Ping
+from tests.harness.challenges import COUNTING, ONE_CHANCE, Ping
+
+# JupyterLab leaves 529 pixels of a laptop's screen, of which the folded cell takes some.
+MAX_HEIGHT = 480
 
 
 def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
     game = Game(replace(COUNTING, speed=10))
     view = show_without_jupyter(page, game)
     view.play()
-    view.expect_stop("Your move")
+    view.expect_stop("Goal missed")
     expect(view.box.locator(".lk-status")).to_contain_text("10 in all")
 
     view.box.locator(".lk-timeline").press("Home")
@@ -31,17 +34,50 @@ def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
 def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
     game = Game(COUNTING)
     view = show_without_jupyter(page, game)
-    view.box.locator(".lk-pace").select_option("film 4")
-    view.box.get_by_label("Click to advance").check()
     view.press("Show me")
-    expect(view.box.locator(".lk-remark")).to_have_text("One ping is enough.")
-    expect(view.box.locator(".lk-flying button")).to_have_count(2)
-
-    view.box.get_by_label("Click to advance").uncheck()
-    view.play()
+    page.wait_for_function(
+        """root => root.querySelector(".lk-card-text").textContent === "One ping is enough."
+          && root.querySelector(".lk-clock").textContent === "1.100 s"
+          && root.querySelector(".lk-flights").spots.length === 2""",
+        arg=view.box.locator(".lk-challenge").element_handle(),
+    )
+    view.hurry()
     view.expect_stop("Shown to you")
-    expect(view.box.locator(".lk-remark")).to_have_count(0)
-    assert not game.was_reached
+    expect(view.button("Try it yourself")).to_be_visible()
+    assert not any(game.reached_goals)
+
+
+def test_a_missed_turn_is_lost_rewound_and_won_while_the_buttons_stay_in_place(page: Page):
+    view = show_without_jupyter(page, Game(replace(ONE_CHANCE, speed=5)))
+    place = view.button("Ping n2").bounding_box()
+    view.expect_stop("The second pings are sent.")
+    expect(view.button("Partition")).to_have_count(0)
+    view.play()
+    view.expect_stop("n2 has kept up.")
+    expect(view.button("Ping n2")).to_be_disabled()
+    view.button("Hint").click()
+    assert view.button("Ping n2").bounding_box() == place
+    assert view.box.bounding_box()["height"] <= MAX_HEIGHT
+
+    view.press("Rewind")
+    expect(view.box.locator(".lk-clock")).to_have_text("2.000 s")
+    view.on_first_message("Drop")
+    view.play()
+    view.expect_stop("Goal reached")
+
+
+def test_each_of_several_messages_that_were_just_sent_is_delivered_by_one_click(page: Page):
+    game = Game(replace(COUNTING, controls=("deliver",)))
+    game.attempt.press("Ping n2")
+    game.attempt.press("Ping n2")
+    _, _, middle, _ = game.attempt.in_flight()
+    (send,) = (
+        event for event in game.attempt.cluster.trace.select("send") if event.id == middle.id
+    )
+    view = show_without_jupyter(page, game)
+    expect(view.box.locator(".lk-label")).to_have_count(4)
+    view.move(view.box.locator(f".lk-label[data-seq='{send.seq}'] text"))
+    assert game.attempt.moves[-1].args == (middle.id,)
 
 
 def test_the_nodes_stay_where_they_are_while_records_fill_their_capacity(page: Page):
@@ -53,7 +89,8 @@ def test_the_nodes_stay_where_they_are_while_records_fill_their_capacity(page: P
     ring = view.node("n2").locator(".lk-ring")
     place = ring.bounding_box()
     view.play()
-    view.expect_stop("Your move")
+    view.expect_stop("Goal missed")
+    view.box.locator(".lk-challenge").press("ArrowLeft")
     view.on_node("n1", "Crash")
     assert ring.bounding_box() == pytest.approx(place, abs=3)
 
@@ -80,7 +117,8 @@ def test_the_nodes_stay_where_they_are_when_an_element_first_appears(page: Page)
     view = show_without_jupyter(page, Game(replace(COUNTING, focus=Focus(draw=draw), speed=10)))
     places = places_of_nodes(view)
     view.play()
-    view.expect_stop("Your move")
+    view.expect_stop("Goal missed")
+    view.box.locator(".lk-challenge").press("ArrowLeft")
     view.on_node("n1", "Crash")
     assert places_of_nodes(view) == places
 
@@ -109,7 +147,7 @@ def test_a_line_drawn_between_the_nodes_splits_them(page: Page):
 def test_with_reduced_motion_the_cluster_runs_on_between_captions(page: Page):
     page.emulate_media(reduced_motion="reduce")
     view = show_without_jupyter(page, Game(replace(COUNTING, focus=Focus(says={"drop": ""}))))
-    view.box.locator(".lk-pace").select_option("film 4")
+    view.hurry()
     view.on_message("Ping: n1 → n2", "Drop")
     view.play()
     view.expect_stop("Goal reached")

@@ -21,15 +21,14 @@ _MOUNT = """async ({script, values}) => {
     on: (_, listener) => listeners.add(listener),
     off: (_, listener) => listeners.delete(listener),
     async send(request) {
-      const {replies, goal} = JSON.parse(await window.answer(JSON.stringify(request)));
-      document.querySelector("#goal").innerHTML = goal;
+      const replies = JSON.parse(await window.answer(JSON.stringify(request)));
       for (const reply of replies) [...listeners].forEach((listener) => listener(reply));
     },
   };
   widget.default.render({model, el: document.querySelector(".labkit-widget")});
 }"""
 _PAGE = """<!DOCTYPE html><html lang="en" style="color-scheme:light dark"><title>A challenge</title>
-<main class="labkit-widget"><div id="goal"></div></main></html>"""
+<main class="labkit-widget"></main></html>"""
 
 
 class ViewWithoutKernel(ChallengeView):
@@ -51,12 +50,11 @@ class ViewWithoutKernel(ChallengeView):
 
 
 def show_without_jupyter(page: Page, game: Game) -> "ChallengePage":
-    """Show a challenge on an empty page, with this process as its kernel. It has no sliders."""
+    """Show a challenge on an empty page, with this process as its kernel."""
     view = ViewWithoutKernel(game)
 
     def answer(request: str) -> str:
-        replies = view.ask(json.loads(request))
-        return json.dumps({"replies": replies, "goal": view.box.children[0].value})
+        return json.dumps(view.ask(json.loads(request)))
 
     page.expose_function("answer", answer)
     page.set_content(_PAGE)
@@ -69,13 +67,15 @@ class ChallengePage:
     """The challenge with this position among those on a page.
 
     Attributes:
-        box: The goal, the sliders and the player.
+        box: The whole widget.
+        card: The verdict, the prompt, or a remark of "Show me".
     """
 
     def __init__(self, page: Page, position: int = 0):
         self.page = page
-        self.box = page.locator(".labkit-widget:has(.labkit-goal)").nth(position)
-        expect(self.button("Show me")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
+        self.box = page.locator(".labkit-widget:has(.lk-challenge)").nth(position)
+        self.card = self.box.locator(".lk-card")
+        expect(self.button("Start again")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
         self.box.evaluate("box => box.scrollIntoView()")  # A view off the screen does not play.
 
     def button(self, label: str) -> Locator:
@@ -97,26 +97,26 @@ class ChallengePage:
         )
 
     def press(self, label: str) -> None:
-        """Click an action, "Show me", "Start again", "Next goal" or "Heal"."""
+        """Click an action, "Show me", "Start again", "Rewind", "Goal 2" or "Heal"."""
         self.move(self.button(label))
 
     def on_node(self, id: str, label: str) -> None:
         """Click a node, and then a button of its menu, such as "Crash"."""
         self.node(id).locator(".lk-ring").click()
-        self._choose(label)
+        self._use_menu(label)
 
     def on_message(self, text: str, label: str) -> None:
         """Choose a message such as "Vote: n1 → n2" while paused, and then a button of its menu."""
         self.box.locator(".lk-flying button", has_text=text).first.click()
-        self._choose(label)
+        self._use_menu(label)
 
     def on_first_message(self, label: str) -> None:
         """Click the oldest message in the picture, and then a button of its menu."""
         spot = self.box.locator(".lk-flights").evaluate("canvas => canvas.spots[0]")
         self.box.locator(".lk-picture").click(position={"x": spot["x"], "y": spot["y"]})
-        self._choose(label)
+        self._use_menu(label)
 
-    def _choose(self, label: str) -> None:
+    def _use_menu(self, label: str) -> None:
         self.move(self.box.locator(".lk-inspector").get_by_role("button", name=label, exact=True))
 
     def split(self, *ids: str) -> None:
@@ -126,23 +126,32 @@ class ChallengePage:
             self.node(id).locator(".lk-ring").click()
         self.press("Split")
 
-    def slider(self, label: str) -> Locator:
-        return self.box.locator(".widget-slider", has_text=label)
+    def choose(self, label: str, value: str) -> None:
+        """Give the parameter with this `label` a `value`."""
+        group = self.box.get_by_role("group", name=label)
+        self.move(group.get_by_role("button", name=value, exact=True))
 
-    def slide(self, label: str, steps: int) -> None:
-        """Move a slider by a number of values, with the keyboard."""
-        for _ in range(abs(steps)):
-            handle = self.slider(label).get_by_role("slider")
-            self.move(handle, "ArrowRight" if steps > 0 else "ArrowLeft")
+    def hurry(self) -> None:
+        """Play faster from now on, which makes waiting shorter."""
+        for _ in range(2):
+            self.box.locator(".lk-challenge").press("+")
 
-    def play(self, speed: float | None = None) -> None:
-        """Play, if paused. A `speed` of the menu, such as 5, makes waiting shorter."""
-        if speed is not None:
-            self.box.locator(".lk-pace").select_option(f"even {speed:g}")
-        if self.box.locator(".lk-play").get_attribute("aria-label") != "Pause":
-            self.box.locator(".lk-play").click()
+    def play(self) -> None:
+        """Go on from a pause."""
+        self.button("Continue").click()
+
+    def play_to_verdict(self) -> None:
+        """Go on at every turn, until the attempt is won or lost."""
+        verdict = self.box.locator("[data-situation=reached], [data-situation=lost]")
+        while True:
+            expect(verdict.or_(self.button("Continue"))).to_be_visible(
+                timeout=PATIENCE_MILLISECONDS
+            )
+            if verdict.count():
+                return
+            self.play()
 
     def expect_stop(self, heading: str) -> None:
         """Wait for the picture to pause under a heading, such as "Goal reached"."""
-        expect(self.box.locator(".lk-when")).to_contain_text(heading, timeout=PATIENCE_MILLISECONDS)
+        expect(self.card).to_contain_text(heading, timeout=PATIENCE_MILLISECONDS)
         expect(self.box.locator(".lk-play")).not_to_have_attribute("aria-label", "Pause")

@@ -1,11 +1,12 @@
 """A small challenge that uses every feature, and a stand-in for the notebook of a real one."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from functools import cache
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.catalog import Unit
 from labkit.course.program import unit_code
 from labkit.course.publish.guarantees import solved_names
@@ -104,4 +105,30 @@ COUNTING = Challenge(
     ),
     status=lambda cluster, step: f"{sum(counts(cluster))} in all, in steps of {step}",
     horizon=5.0,
+)
+
+
+def with_goal(**changes: Any) -> Challenge:
+    """`COUNTING` with only its first goal, and these changes to that."""
+    return replace(COUNTING, goals=(replace(COUNTING.goals[0], **changes),))
+
+
+def drop_at_the_turn(attempt: Attempt) -> None:
+    attempt.next_turn()
+    drop_one(attempt)
+
+
+def second_pings(cluster: Cluster) -> str | None:
+    return (
+        "The second pings are sent." if cluster.now >= 2 and messages_in_flight(cluster) else None
+    )
+
+
+# It pauses at 2.0 s, and is lost at 2.5 s unless the ping to n2 has been dropped.
+ONE_CHANCE = with_goal(
+    solution=drop_at_the_turn,
+    forbids=("partition",),
+    turn=second_pings,
+    is_lost=lambda cluster: cluster.now >= 2.5,
+    why_lost=lambda cluster: Loss("n2 has kept up.", rewind_to=2.0),
 )

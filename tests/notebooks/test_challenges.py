@@ -1,6 +1,8 @@
-"""Every goal of every challenge of the course is as reachable as it claims to be."""
+"""Every goal of every challenge of the course is as reachable as it claims to be, and answers."""
 
+import math
 import os
+from dataclasses import replace
 from random import Random
 from typing import Any
 
@@ -8,9 +10,10 @@ import pytest
 
 from labkit.authoring import Attempt
 from labkit.catalog import Unit, current_course
+from labkit.course.notebook.challenge_game import Game
 from labkit.course.notebook.challenges import challenges_of, find_challenge
 from tests.harness.challenges import finder
-from tests.harness.random_moves import attack
+from tests.harness.random_moves import attack, offered_moves
 
 # How often an impossible goal is attacked. An author sets this variable for a deeper search.
 ATTACKS = int(os.environ.get("LABKIT_ATTACKS", "6"))
@@ -20,7 +23,7 @@ CHALLENGES = [
 ]
 
 
-def goals(*, impossible: bool) -> list[Any]:
+def goals(*, impossible: bool | None = None) -> list[Any]:
     """The goals, by their challenge's name.
 
     A test that uses another course unloads the units' modules, so each test imports them anew.
@@ -31,7 +34,7 @@ def goals(*, impossible: bool) -> list[Any]:
         )
         for unit, challenge in CHALLENGES
         for index, goal in enumerate(challenge.goals)
-        if bool(goal.impossible) == impossible
+        if impossible in (None, bool(goal.impossible))
     ]
 
 
@@ -46,19 +49,58 @@ def test_the_solution_reaches_the_goal_and_replays(unit: Unit, name: str, index:
     challenge = find_challenge(name)
     attempt = Attempt(challenge, index, find=finder(unit))
     attempt.solve()
-    assert attempt.achievement
+    assert attempt.achievement, attempt.loss
 
     replay = attempt.rewound(attempt.cluster.now)
     assert replay.cluster.trace.digest() == attempt.cluster.trace.digest()
     assert (replay.achievement, replay.achieved_at) == (attempt.achievement, attempt.achieved_at)
 
 
-@pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=False))
-def test_doing_nothing_does_not_reach_the_goal(unit: Unit, name: str, index: int):
-    challenge = find_challenge(name)
-    attempt = Attempt(challenge, index, find=finder(unit))
-    attempt.run(challenge.horizon)
+def assert_is_answered(attempt: Attempt) -> None:
+    """Run to the end, which must be a win, a loss that can be rewound, or a prompt."""
+    attempt.finish()
+    if attempt.loss is not None:
+        retry = attempt.before_loss()
+        assert not retry.is_decided
+        assert retry.is_waiting or not retry.has_ended
+    elif attempt.achievement is None:
+        assert attempt.prompt
+        assert any(offered_moves(attempt, Random(0))) or not attempt.moves
+
+
+@pytest.mark.parametrize(("unit", "name", "index"), goals())
+def test_doing_nothing_does_not_reach_the_goal_and_is_answered(unit: Unit, name: str, index: int):
+    attempt = Attempt(find_challenge(name), index, find=finder(unit))
+    assert attempt.goal.why_lost is not None
+    assert attempt.is_waiting or not attempt.cluster.is_idle, "an idle start needs a prompt"
+    assert_is_answered(attempt)
     assert attempt.achievement is None
+
+
+@pytest.mark.usefixtures("sweep")
+@pytest.mark.parametrize(("unit", "name", "index"), goals())
+def test_random_moves_are_answered(unit: Unit, name: str, index: int):
+    for seed in range(ATTACKS // 2):
+        rng = Random(seed)
+        attempt = Attempt(find_challenge(name), index, find=finder(unit))
+        for _ in range(rng.randint(1, 8)):
+            moves = [move for kind in offered_moves(attempt, rng) for move in kind]
+            if moves and not attempt.is_decided:
+                rng.choice(moves)()
+            if rng.random() < 0.5:
+                attempt.next_turn()
+        assert_is_answered(attempt)
+
+
+@pytest.mark.usefixtures("sweep")
+@pytest.mark.parametrize(("unit", "name", "index"), goals())
+def test_show_me_ends_as_the_solution_does(unit: Unit, name: str, index: int):
+    game = Game(find_challenge(name), finder(unit))
+    game.choose_goal(index)
+    game.show_solution()
+    while game.step(math.inf):
+        pass
+    assert game.next_stop().kind == ("impossible" if game.attempt.goal.impossible else "reached")
 
 
 @pytest.mark.usefixtures("sweep")
@@ -71,9 +113,14 @@ def test_an_impossible_goal_withstands_attacks(unit: Unit, name: str, index: int
 
     # The closest attempt shows on which scale of time something happens.
     seconds = closest.cluster.now - closest.start_time or challenge.horizon
+    # A lost attempt cannot be won any more, which would hide a way to the goal.
+    never_lost = replace(closest.goal, is_lost=None, turn=lambda cluster: "Go on.")
+    endless = replace(challenge, goals=(never_lost,), horizon=math.inf)
     for seed in range(ATTACKS):
         rng = Random(seed)
-        values = {slider.name: rng.choice(slider.values) for slider in challenge.parameters}
-        attempt = Attempt(challenge, index, values=values, find=finder(unit))
+        values = {
+            parameter.name: rng.choice(parameter.values) for parameter in challenge.parameters
+        }
+        attempt = Attempt(endless, values=values, find=finder(unit))
         attack(attempt, rng, moves=rng.randint(3, 15), seconds=seconds)
         assert attempt.achievement is None, (attempt.initial_values, attempt.moves)

@@ -160,7 +160,7 @@ class ChallengeView(LiveView):
                 "shared": shared,
                 "time": attempt.cluster.now,
                 "is_helped": game.is_helped,
-                "is_idle": attempt.is_idle,
+                "is_idle": attempt.cluster.is_idle,
                 "has_new_prompt": game.has_new_prompt,
                 "remarks": [
                     {"time": move.time, "count": move.event_count, "text": move.args[0]}

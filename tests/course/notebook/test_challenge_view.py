@@ -5,12 +5,14 @@ from dataclasses import replace
 
 import pytest
 
+from labkit.authoring import Challenge, Loss
 from labkit.catalog import CourseError
 from labkit.course import challenge, overview, reset_progress
 from labkit.course.notebook import progress
 from labkit.course.notebook.challenge_game import MOVES_BEFORE_EXPLANATION, Game
+from labkit.view.director import Focus
 from tests.harness.challenge_page import ViewWithoutKernel
-from tests.harness.challenges import COUNTING, counts
+from tests.harness.challenges import COUNTING, ONE_CHANCE, counts, drop_one, with_goal
 
 
 class Browser:
@@ -25,6 +27,10 @@ class Browser:
     @property
     def cluster(self):
         return self.game.attempt.cluster
+
+    @property
+    def offer(self):
+        return self.latest["offer"]["offer"]
 
     @property
     def stop(self):
@@ -95,7 +101,7 @@ def test_a_goal_is_recorded_only_when_the_picture_reaches_it():
     assert reached_goals() == []
     browser.send("arrived")
     assert reached_goals() == ["Let n3 count more than n2."]
-    assert "✓</span> Goal" in browser.view.box.children[0].value
+    assert browser.latest["notes"]["notes"]["reached"] == [True, False]
 
 
 def test_a_goal_stays_reached_if_the_learner_plays_on():
@@ -116,7 +122,7 @@ def test_what_a_program_prints_in_a_rehearsal_is_not_shown(capsys):
 def test_show_me_does_not_count_even_if_the_learner_joins_in():
     browser = Browser()
     browser.send("solution")
-    assert browser.latest["attempt"]["offer"]["remarks"][0]["text"] == "One ping is enough."
+    assert browser.latest["attempt"]["remarks"][0]["text"] == "One ping is enough."
     browser.run_to(1.2)
     browser.move("crash", "n1")
     browser.run_to(2.0)
@@ -124,26 +130,20 @@ def test_show_me_does_not_count_even_if_the_learner_joins_in():
     assert (browser.stop["kind"], reached_goals()) == ("reached", [])
 
 
-def test_a_slider_is_applied_at_the_cursor_and_follows_it_back():
+def test_a_parameter_is_applied_at_the_cursor_and_follows_it_back():
     browser = Browser()
-    slider = browser.view.sliders["step"]
     browser.run_to(3.0)
-    slider.value = 2
-    browser.send("pull")
-    assert browser.latest["slid"] == {"type": "slid", "name": "step", "position": 2}
-
     browser.move("set", "step", 2, at=2.0)
     browser.run_to(3.0)
     assert counts(browser.cluster) == [11, 11]
     chapters = [caption.get("chapter") for caption in browser.latest["events"]["story"]["captions"]]
     assert ["{}", "Step is now 10."] in chapters
 
-    del browser.latest["slid"]
-    browser.send("cursor", time=1.9)
-    assert slider.value == 0 and "slid" not in browser.latest
+    choices = {reading.time: reading.choices for reading in browser.game.readings}
+    assert (choices[1.5], choices[2.0]) == ([0, 0], [0, 2])
 
 
-def test_a_slider_that_restarts_the_cluster_says_so_and_survives_starting_again():
+def test_a_parameter_that_restarts_the_cluster_says_so_and_survives_starting_again():
     browser = Browser()
     browser.run_to(3.0)
     browser.move("set", "size", 2)
@@ -155,13 +155,65 @@ def test_a_slider_that_restarts_the_cluster_says_so_and_survives_starting_again(
     assert len(browser.cluster.ids) == 5
 
 
-def test_the_run_ends_at_the_horizon_until_somebody_acts():
-    browser = Browser()
+def test_a_cluster_to_touch_is_never_lost_and_runs_on_when_somebody_acts():
+    browser = Browser(replace(COUNTING, goals=(), focus=Focus(title="Who counts?")))
+    assert browser.offer["text"] == "Who counts?" and browser.offer["starts_by_itself"]
     browser.run_to(100.0)
-    assert (browser.cluster.now, browser.stop["kind"]) == (6.1, "over")
+    assert (browser.cluster.now, browser.stop["kind"]) == (6.1, "waiting")
     browser.move("crash", "n1")
     browser.run_to(100.0)
-    assert browser.stop["kind"] == "idle" and browser.cluster.now < 8.0
+    assert browser.stop["kind"] == "waiting" and 6.1 < browser.cluster.now < 8.0
+
+
+def test_a_cluster_to_touch_asks_for_no_move_when_there_is_none():
+    silenced = COUNTING.cluster(size=3, step=1)
+    silenced.crash("n1")
+    game = Game(Challenge("silent", lambda: silenced, controls=("drop",), focus=Focus(title="?")))
+    game.attempt.finish()
+    assert game.next_stop().kind == "over"
+
+
+def test_after_a_loss_only_rewinding_allows_another_move():
+    browser = Browser(ONE_CHANCE)
+    browser.run_to(100.0)
+    assert browser.latest["events"]["turns"] == [2.0]
+    assert (browser.stop["from"], browser.stop["phrases"]) == (2.5, [["{}", "n2 has kept up."]])
+    browser.move("restart", "n2")
+    assert "Rewind" in browser.latest["refused"]["error"]
+
+    browser.send("rewind")
+    browser.drop_a_ping()
+    browser.run_to(3.0)
+    assert browser.stop["kind"] == "reached"
+
+
+def test_forbidden_moves_are_not_offered():
+    offer = Browser(with_goal(forbids=("crash", "drop", "Ping n2"))).offer
+    assert (offer["controls"], offer["actions"]) == (["restart", "partition"], [])
+
+
+def test_the_picture_starts_by_itself_only_if_it_pauses_before_the_first_move_is_due():
+    pauses_too_late = with_goal(turn=ONE_CHANCE.goals[0].turn, solution=drop_one)
+    assert Browser(ONE_CHANCE).offer["starts_by_itself"]
+    assert not Browser(pauses_too_late).offer["starts_by_itself"]
+    assert not Browser(COUNTING).offer["starts_by_itself"]
+
+
+@pytest.mark.parametrize("is_bad_luck", [True, False])
+def test_every_way_of_trying_again_after_bad_luck_gets_other_random_numbers(is_bad_luck):
+    browser = Browser(with_goal(why_lost=lambda _: Loss("No.", is_bad_luck=is_bad_luck)))
+    lucks = []
+    for try_again in (
+        lambda: browser.send("rewind"),
+        lambda: browser.send("again"),
+        lambda: browser.move("crash", "n3", at=2.0),
+        lambda: browser.move("set", "size", 1),
+    ):
+        browser.run_to(100.0)
+        browser.send("arrived")
+        try_again()
+        lucks.append(browser.game.attempt.luck)
+    assert lucks == ([1, 2, 3, 4] if is_bad_luck else [0, 0, 0, 0])
 
 
 def test_the_status_and_the_buttons_are_sent_with_their_times():
@@ -169,7 +221,8 @@ def test_the_status_and_the_buttons_are_sent_with_their_times():
     browser.run_to(2.0)
     browser.move("crash", "n1")
     browser.send("pull")
-    assert browser.latest["events"]["readings"] == [
+    readings = browser.latest["events"]["readings"]
+    assert [{key: row[key] for key in ("time", "status", "enabled")} for row in readings] == [
         {"time": 1.1, "status": "0 in all, in steps of 1", "enabled": [True]},
         {"time": 1.5, "status": "2 in all, in steps of 1", "enabled": [True]},
         {"time": 2.0, "status": "2 in all, in steps of 1", "enabled": [False]},
@@ -178,8 +231,8 @@ def test_the_status_and_the_buttons_are_sent_with_their_times():
 
 def test_an_impossible_goal_is_explained_after_three_attempts_in_which_something_was_tried():
     browser = Browser()
-    browser.send("next")
-    assert browser.view.sliders["size"].disabled
+    browser.send("goal", index=1)
+    assert [parameter["name"] for parameter in browser.offer["parameters"]] == ["step"]
     for _ in range(3):
         browser.send("again")
     for _ in range(3):
@@ -191,7 +244,7 @@ def test_an_impossible_goal_is_explained_after_three_attempts_in_which_something
 
 def test_an_impossible_goal_is_explained_after_many_moves():
     browser = Browser()
-    browser.send("next")
+    browser.send("goal", index=1)
     for _ in range(MOVES_BEFORE_EXPLANATION):
         assert not browser.game.explanation
         browser.move("press", "Ping n2")
@@ -200,7 +253,7 @@ def test_an_impossible_goal_is_explained_after_many_moves():
 
 def test_the_closest_attempt_ends_with_the_explanation():
     browser = Browser()
-    browser.send("next")
+    browser.send("goal", index=1)
     browser.send("solution")
     browser.run_to(100.0)
     browser.send("arrived")

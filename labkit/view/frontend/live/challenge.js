@@ -210,6 +210,7 @@ export class ChallengePlayer extends Player {
    * @override
    */
   select(selected) {
+    if (selected && this.isLost) return;
     if (selected?.type === "message" && this._isDeliveredByClick(selected.id)) {
       this.fault("deliver", [this.trace.id[selected.id]]);
       return;
@@ -225,7 +226,7 @@ export class ChallengePlayer extends Player {
    */
   _isDeliveredByClick(send) {
     const isOnlyControl = this.offers("deliver") && this._messageControls.length === 1;
-    return isOnlyControl && !this.isLost && this.trace.world(this.count).flying.has(send);
+    return isOnlyControl && this.trace.world(this.count).flying.has(send);
   }
 
   /**
@@ -405,7 +406,12 @@ export class ChallengeSession extends Session {
   /** @param {AttemptMessage} message */
   _prepareRun(message) {
     const { run, header, shared } = message;
-    const trace = new Trace({ ...this.header, ...header, rehearsals: this.offer.rehearsals, now: 0 });
+    const trace = new Trace({
+      ...this.header,
+      ...header,
+      rehearsals: this.offer.rehearsals,
+      now: 0,
+    });
     trace.placements = this._placements;
     // A second view of the same challenge may have missed a run.
     if (run === this.current + 1) trace.append(this.player.trace.columns(shared));

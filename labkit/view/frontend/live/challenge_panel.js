@@ -48,7 +48,10 @@ export class ChallengePanel {
     this.primaryButton = button({
       text: "Continue",
       kind: "lk-primary lk-next-step",
-      onclick: () => this._nextStep()?.take(),
+      onclick: () => {
+        this._nextStep()?.take();
+        this.player.draw(true); // A second click must not find the old button.
+      },
     });
     this.hintButton = button({
       text: "Hint",
