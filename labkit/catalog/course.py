@@ -48,6 +48,7 @@ class Unit:
         hours: How long it takes a learner, if the course says so.
         needs: The names of the earlier units that it presupposes.
         released: Whether the worked answers to its problems are handed out.
+        part: The heading under which the map of the course groups it with its neighbours.
     """
 
     root: Path
@@ -58,6 +59,7 @@ class Unit:
     hours: float | None = None
     needs: tuple[str, ...] = ()
     released: bool = False
+    part: str = ""
 
     @property
     def weeks(self) -> range:
@@ -298,6 +300,7 @@ Hours = Annotated[float, msgspec.Meta(gt=0, le=1000)]
 
 class _UnitTable(msgspec.Struct):
     name: str
+    part: str = ""
     week: Week = 1
     hours: Hours | None = None
     question: str = ""
@@ -402,6 +405,7 @@ def _read_units(root: Path, entries: list[dict[str, Any]]) -> dict[str, Unit]:
             hours=unit.hours,
             needs=unit.needs,
             released=unit.released,
+            part=unit.part,
         )
     return units
 

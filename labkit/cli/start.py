@@ -1,6 +1,7 @@
 """`labkit start`."""
 
 import errno
+import json
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -8,18 +9,26 @@ from pathlib import Path
 import click
 
 import labkit
-from labkit.catalog import CourseError, read_course
+from labkit.catalog import CourseError, read_course, use_course
 from labkit.catalog.course import FILE
 from labkit.catalog.importer import VARIABLE
 from labkit.cli.options import reporting_errors
 from labkit.course import updates
-from labkit.course.files.manifest import read_manifest
+from labkit.course.files.manifest import MANIFEST, read_manifest
 from labkit.course.program import ipython_startup
-from labkit.course.publish import self_study
-from labkit.course.publish.release import START
+from labkit.course.publish import self_study, start_page
+from labkit.course.publish.text import START
 from labkit.course.updates.sources import is_url
 from labkit.course.updates.state import SELF_STUDY
 from labkit.errors import LabkitError
+
+# Each copy of a course remembers its own open tabs.
+_WORKSPACES = ".labkit/workspaces"
+# JupyterLab has no setting for this. Its file browser would take a fifth of a laptop's screen.
+_FIRST_WORKSPACE = {
+    "data": {"layout-restorer:data": {"left": {"collapsed": True}}},
+    "metadata": {"id": "default"},
+}
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
@@ -60,6 +69,7 @@ def start(arguments: tuple[str, ...], source: str | None, force: bool, no_lab: b
         read_course(folder)  # raises if the folder is unusable
 
     if not no_lab:
+        _show_progress(folder)
         click.echo(f"Opening JupyterLab in {folder}. To stop it, press Ctrl-C twice.")
         _open_lab(folder, lab_options)
 
@@ -187,6 +197,23 @@ def _print_report(report: updates.UpdateReport) -> None:
         click.echo("  If a notebook is still open, close it and open it again, with a new kernel.")
 
 
+def _show_progress(folder: Path) -> None:
+    if not (folder / MANIFEST).is_file():
+        return  # The start page of a course's source is handed out.
+    with suppress(OSError):  # as in a read-only folder; running the page's cell still works
+        start_page.show_progress(use_course(folder))
+
+
+def _prepare_workspaces(folder: Path) -> Path:
+    """Return the folder for JupyterLab's layouts, the first of which has no sidebar."""
+    from jupyterlab_server.workspaces_handler import WorkspacesManager
+
+    workspaces = folder / _WORKSPACES
+    if not workspaces.exists():
+        WorkspacesManager(str(workspaces)).save("default", json.dumps(_FIRST_WORKSPACE))
+    return workspaces
+
+
 def _set_startup_file() -> None:
     """Have the kernels of this process run labkit's startup file, which then runs the user's.
 
@@ -211,6 +238,8 @@ def _open_lab(folder: Path, options: tuple[str, ...]) -> None:
         "ServerApp.log_level": "WARN",
         "ServerApp.allow_root": True,  # a container usually runs as root
     }
+    with suppress(OSError):  # A read-only folder gets the user's usual layout.
+        defaults["LabApp.workspaces_dir"] = _prepare_workspaces(folder)
     overridden_settings = {option.partition("=")[0].removeprefix("--") for option in options}
     arguments = [
         f"--{name}={value}" for name, value in defaults.items() if name not in overridden_settings

@@ -20,7 +20,7 @@ import nbformat
 from labkit import Cluster
 from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, Lab, Unit, schedule, stock_folder
-from labkit.course.publish.release import START
+from labkit.course.publish.text import START
 from labkit.protocols.raft.nodes.log import RaftLog
 from labkit.protocols.sessions import Put
 from labkit.site import api, tools

@@ -16,7 +16,7 @@ from urllib.parse import quote, unquote, urlsplit
 
 from labkit.catalog import CourseError, stock_folder
 from labkit.catalog.stock import library_files
-from labkit.course.publish.release import START
+from labkit.course.publish.text import START
 from labkit.site.book import SYLLABUS
 
 _LINK = re.compile(

@@ -37,7 +37,7 @@ def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -
     lab.wait_idle(page)
     expect(course_map).to_contain_text("Build a store:")
     page.get_by_role("button", name="The whole course").click()
-    expect(course_map).to_contain_text("The whole course:")
+    expect(course_map).not_to_contain_text("Build a store:")
 
     course_map.get_by_role("link", name="Unit 1: Welcome").click()
     expect(page.get_by_role("tab", name="01-welcome.ipynb")).to_be_visible()

@@ -12,7 +12,7 @@ from nbformat import NotebookNode
 
 from labkit.catalog import read_course
 from labkit.course.files.openings import OPENING_ID
-from labkit.course.publish.release import START
+from labkit.course.publish.text import START
 from tests.notebooks.executor import PLAYER, REPOSITORY
 from tests.notebooks.test_glossary import GLOSSARY, entries
 

@@ -139,6 +139,24 @@ def originals_prefix(notebook_id: str) -> str:
     return f"{ORIGINALS}/{digest(notebook_id.encode())}-"
 
 
+def original_files(folder: Path) -> dict[Path, Path]:
+    """Return the file of each notebook's current original, if the folder is a handout's copy."""
+    try:
+        manifest = read_manifest(folder)
+    except (OSError, CourseError):
+        return {}
+    if manifest is None:
+        return {}
+    original_by_digest = {
+        value: path for path, value in manifest.files.items() if path.startswith(ORIGINALS)
+    }
+    return {
+        folder / path: folder / original_by_digest[value]
+        for path, value in manifest.files.items()
+        if path.endswith(".ipynb") and value in original_by_digest
+    }
+
+
 def encode_notebook(notebook: dict[str, Any]) -> bytes:
     """Serialize a notebook in Jupyter's layout."""
     text = json.dumps(notebook, ensure_ascii=False, indent=1, sort_keys=True)

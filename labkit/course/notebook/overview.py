@@ -7,14 +7,15 @@ import json
 import os
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
 
-from labkit.authoring.labs import load
 from labkit.catalog import Course, CourseError, CoursePlan, Lab, Unit, cells, current_course
-from labkit.catalog.course import WHOLE_COURSE_TITLE
-from labkit.catalog.schedule import format_hours, weeks_of
+from labkit.catalog.schedule import describe_workload, format_hours, weeks_of
+from labkit.course.files.manifest import original_files
+from labkit.course.files.openings import Opening, stored_opening
 from labkit.course.notebook import plans, progress
 from labkit.course.notebook.progress import (
     Answer,
@@ -25,90 +26,9 @@ from labkit.course.notebook.progress import (
     Record,
 )
 from labkit.display import Card, markup
+from labkit.engine.trace.descriptions import count_of
 from labkit.view.kernel import main_loop
 
-_STYLE = """
-.labkit-overview{font:14px/1.45 system-ui,sans-serif;max-width:62rem}
-.labkit-overview .next{border-left:4px solid #0072b2;background:#0072b21f;padding:.6em .9em;
-  margin:.3em 0 .8em;font-size:16px}
-.labkit-overview progress{width:10em;margin-right:.6em;vertical-align:middle}
-.labkit-overview[class] table{border-collapse:collapse;table-layout:auto;width:100%;margin:.6em 0;
-  font-size:14px}
-.labkit-overview[class] table :is(th,td){text-align:left;vertical-align:top;
-  padding:6px 12px 6px 6px;max-width:none}
-.labkit-overview[class] table tbody tr:nth-child(n){background:none;border-top:1px solid #8884}
-.labkit-overview[class] table tbody tr.lab{border-top:0}
-.labkit-overview[class] table tbody tr.current{background:#0072b21f}
-.labkit-overview .done{color:#007a59;font-weight:600}
-body:is([data-jp-theme-light="false"],.vscode-dark) .labkit-overview .done{color:#3fcfa5}
-.labkit-overview[class] table tbody tr.week{background:#8882}
-.labkit-overview small{font-size:12.5px;opacity:.8}
-"""
-# JupyterLab drops the style sheet until the notebook is trusted, so titles are aligned inline too.
-_OVERVIEW_HTML = """
-<div class="labkit-overview">
-  <style>{{ style|safe }}</style>
-  <div class="next">
-    {{ prompt }}
-    {% if upcoming %}
-      <strong><a href="{{ url(upcoming) }}">{{ upcoming.label }}</a></strong>
-    {% endif %}
-  </div>
-  <p>
-    {% if knows_progress %}
-      <progress value="{{ completed }}" max="{{ statuses|length }}"
-        aria-label="Completed"></progress>&nbsp;
-    {% endif %}
-    {{ totals }}
-  </p>
-  <table>
-    <thead>
-      <tr><th>Unit</th><th style="text-align:left">Title</th><th>Hours</th><th>Progress</th></tr>
-    </thead>
-    <tbody>
-      {% for week in weeks %}
-        <tr class="week">
-          <th colspan="2" style="text-align:left">Week {{ week.number }}</th>
-          <th>{{ hours(week.hours) }}</th><td></td>
-        </tr>
-        {% for entry in week.entries if entry in status_of %}
-          {% set status = status_of[entry] %}
-          <tr class="{{ 'lab' if status.is_lab }} {{ 'current' if status is sameas upcoming }}">
-            {% if status.is_lab %}
-              <td></td>
-              <td style="text-align:left">
-                Lab: <a href="{{ url(status) }}">{{ status.title }}</a>
-                {{ ", continued" if week.number > entry.week }}
-              </td>
-            {% else %}
-              <td>{{ entry.number }}</td>
-              <td style="text-align:left">
-                <strong><a href="{{ url(status) }}">{{ status.title }}</a></strong><br>
-                <small>{{ entry.question }}</small>
-              </td>
-            {% endif %}
-            <td>
-              {% if entry.hours and entry.weeks|length > 1 %}
-                {{ hours(entry.hours / entry.weeks|length) }} of {{ hours(entry.hours) }}
-              {% else %}
-                {{ hours(entry.hours) }}
-              {% endif %}
-            </td>
-            <td class="{{ 'done' if status.complete }}">
-              {% if status.updated %}
-                {{ status.summary }}
-              {% elif knows_progress %}
-                <small>{{ status.summary }}</small>
-              {% endif %}
-            </td>
-          </tr>
-        {% endfor %}
-      {% endfor %}
-    </tbody>
-  </table>
-  <p><small>{{ notes }}</small></p>
-</div>
-"""
 LEGEND = (
     "A unit is complete when you have passed its tasks or, if it has none, made its predictions. "
     "A lab shows the points from the latest check of each part."
@@ -132,15 +52,19 @@ class EntryProgress:
     Attributes:
         entry: The unit or the lab.
         title: The heading of its notebook.
-        counts: The counts of "tasks", "predictions", "challenges" or "points". The first
-            decides whether the entry is complete.
+        counts: The counts of "tasks", "predictions" or "points". The first decides whether
+            the entry is complete.
         updated: The Unix time of the latest work on it, or 0 if there has been none.
+        won_goals: The goals that the learner has won in its challenges, in that order.
+        opening: The pictures of a unit's opening, if it has one.
     """
 
     entry: Unit | Lab
     title: str
     counts: dict[str, Count]
     updated: float = 0
+    won_goals: Sequence[str] = ()
+    opening: Opening | None = None
 
     @property
     def is_lab(self) -> bool:
@@ -167,8 +91,15 @@ class EntryProgress:
         return f"✓ {counts}" if self.complete else counts
 
 
+class MapCard(NamedTuple):
+    """A place on the map: a unit with its labs, or a lab that has no unit there."""
+
+    status: EntryProgress
+    labs: list[EntryProgress]
+
+
 def overview(plan: str | None = None) -> Card | None:
-    """Show the units and labs by week, the learner's progress in each, and what comes next.
+    """Show what comes next, and the map of the units and labs with the learner's progress.
 
     If the course has plans, a notebook also gets buttons to choose one. The choice is remembered.
 
@@ -187,45 +118,41 @@ def overview(plan: str | None = None) -> Card | None:
 
     loop = main_loop()
     if loop is None or not course.plans:
-        return _learners_map(course)
-    plans.PlanChooser(course, lambda: _learners_map(course), loop)
+        return learners_map(course, Path.cwd())
+    plans.PlanChooser(course, lambda: learners_map(course, Path.cwd()), loop)
     return None
 
 
-def _learners_map(course: Course) -> Card:
+def learners_map(course: Course, folder: Path) -> Card:
+    """Draw the current course's map with the learner's progress, and links relative to `folder`."""
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal)
-    notebooks = {entry: content for entry in course.entries if (content := _read(entry))}
-    return _draw_map(course, notebooks, Path.cwd(), records, plans.chosen_plan(course))
+    # Running a unit replaces its opening picture, which its original still has.
+    originals = original_files(course.root)
+    notebooks = {}
+    for entry in course.entries:
+        original = originals.get(entry.notebook, entry.notebook)
+        if content := _read(original) or _read(entry.notebook):
+            notebooks[entry] = content
+    return course_map(course, notebooks, folder, records, plans.chosen_plan(course))
 
 
-def course_map(course: Course, notebooks: Mapping[Unit | Lab, bytes], folder: Path) -> Card:
-    """Draw the map of a course as it is handed out, before the start notebook has been run.
+def course_map(
+    course: Course,
+    notebooks: Mapping[Unit | Lab, bytes],
+    folder: Path,
+    records: Sequence[Record] = (),
+    plan: CoursePlan | None = None,
+) -> Card:
+    """Draw the start page: what comes next, the map of the course, and its weeks.
 
     Args:
         course: The course.
         notebooks: The content of each learner's notebook that has been handed out.
         folder: The folder to which links are relative.
+        records: The learner's progress. A handout's map has none, and also reaches learners who
+            have earned points. So it never says that they have none.
+        plan: The plan to show instead of the whole course.
     """
-    card = _draw_map(course, notebooks, folder, records=None, plan=None)
-    if not course.plans:
-        return card
-    choices = plans.describe_plans(course, "Run this cell to choose a plan.")
-    return Card(choices + card.html, card.text)
-
-
-def _draw_map(
-    course: Course,
-    notebooks: Mapping[Unit | Lab, bytes],
-    folder: Path,
-    records: Sequence[Record] | None,
-    plan: CoursePlan | None,
-) -> Card:
-    """Draw the weeks of a plan, or of the whole course, with a learner's progress.
-
-    `records` is None in a handout. An update puts that map on the start page of learners who have
-    earned points, so it must not say that they have none.
-    """
-    knows_progress = records is not None
     followed_course = course.following(plan) if plan else course
     status_of = {}
     future_entries = []
@@ -233,7 +160,7 @@ def _draw_map(
         # The course's own entry has the week in which it is handed out, whatever the plan says.
         listed_entry = course.lab(entry.name) if isinstance(entry, Lab) else course.unit(entry.name)
         if listed_entry in notebooks:
-            status_of[entry] = _status(entry, notebooks[listed_entry], records or ())
+            status_of[entry] = _status(entry, notebooks[listed_entry], records)
         else:
             future_entries.append(listed_entry)
 
@@ -243,38 +170,55 @@ def _draw_map(
         return Card(f"<p>{empty_notice}</p>", empty_notice)
 
     upcoming = _next_to_work_on(statuses)
-    prompt = _prompt(upcoming, statuses)
+    headline = _headline(upcoming, statuses)
     totals = _totals(statuses)
-    if not knows_progress:
-        totals = "Run this cell to see your progress."
-    elif course.plans:
-        totals = f"{plan.title if plan else WHOLE_COURSE_TITLE}: {totals}"
+    if plan:
+        totals = f"{plan.title}: {totals}"
     notes = f"{LEGEND} {_note_on_future(future_entries)}".strip()
     if plan:
         notes += f" {NOTE_ON_PLANS}"
     weeks = [week for week in weeks_of(followed_course) if status_of.keys() & week.entries]
+    cards = _cards(statuses)
+    upcoming_cards = (card for card in cards if upcoming in (card.status, *card.labs))
     html = markup(
-        _OVERVIEW_HTML,
-        style=" ".join(_STYLE.split()),
-        prompt=prompt,
+        Path(__file__).with_name("start_page.html.j2").read_text("utf-8"),
+        headline=headline,
         upcoming=upcoming,
-        completed=sum(status.complete for status in statuses),
-        knows_progress=knows_progress,
+        featured=next(upcoming_cards, cards[0]).status,
         totals=totals,
-        statuses=statuses,
+        parts=groupby(cards, key=_part_of),
         notes=notes,
+        workload=describe_workload(followed_course),
         weeks=weeks,
         status_of=status_of,
         hours=format_hours,
         url=lambda status: _url(status.entry, folder),
     )
 
-    headline = prompt + upcoming.label if upcoming else prompt
-    if knows_progress:
-        rows = [f"{status.label}  {status.summary}".rstrip() for status in statuses]
-    else:
-        rows = [status.label for status in statuses]
+    rows = []
+    for status in statuses:
+        rows.append(f"{status.label}  {status.summary}" if status.updated else status.label)
+        rows += [f"  ★ {goal}" for goal in status.won_goals]
     return Card(str(html), "\n".join([headline, totals, *rows, notes]))
+
+
+def _cards(statuses: Sequence[EntryProgress]) -> list[MapCard]:
+    cards = []
+    card_of_unit: dict[str | None, MapCard] = {}
+    for status in statuses:
+        entry = status.entry
+        if isinstance(entry, Lab) and entry.unit in card_of_unit:
+            card_of_unit[entry.unit].labs.append(status)
+            continue
+        cards.append(MapCard(status, labs=[]))
+        if isinstance(entry, Unit):
+            card_of_unit[entry.name] = cards[-1]
+    return cards
+
+
+def _part_of(card: MapCard) -> str:
+    entry = card.status.entry
+    return entry.part if isinstance(entry, Unit) else ""
 
 
 def link_after(lab: Lab) -> tuple[str, str] | None:
@@ -287,7 +231,7 @@ def link_after(lab: Lab) -> tuple[str, str] | None:
     entries = course.working_order
     position = entries.index(course.lab(lab.name))
     for entry in entries[position + 1 :]:
-        if notebook := _read(entry):
+        if notebook := _read(entry.notebook):
             return EntryProgress(entry, _title(entry, notebook), counts={}).label, _url(
                 entry, Path.cwd()
             )
@@ -309,7 +253,7 @@ def reset_progress(what: int | str) -> None:
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal, DefenceState)
     if what != "all":
         entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
-        records = _records_of(entry, _read(entry), records)
+        records = _records_of(entry, _read(entry.notebook), records)
 
     for record in records:
         progress.delete(type(record), record.name, record.key)
@@ -344,25 +288,29 @@ def _next_to_work_on(statuses: Sequence[EntryProgress]) -> EntryProgress | None:
     return None
 
 
-def _prompt(upcoming: EntryProgress | None, statuses: Sequence[EntryProgress]) -> str:
-    """Return the start of the headline, which the label of the upcoming entry completes."""
+def _headline(upcoming: EntryProgress | None, statuses: Sequence[EntryProgress]) -> str:
     if upcoming is None:
         return "You have completed everything that has been handed out."
-    if upcoming.updated:
-        return "Continue → "
     if any(status.updated for status in statuses):
-        return "Next → "
-    return "Start here → "
+        return f"Continue → {upcoming.label}"
+    return f"Begin → {upcoming.label}"
 
 
 def _status(entry: Unit | Lab, notebook: bytes, all_records: Sequence[Record]) -> EntryProgress:
     records = _records_of(entry, notebook, all_records)
     if isinstance(entry, Lab):
-        counts = _lab_counts(entry, records)
+        counts = _lab_counts(notebook, records)
     else:
         counts = _unit_counts(notebook, records)
-    updated = max((record.time for record in records), default=0)
-    return EntryProgress(entry, _title(entry, notebook), counts, updated)
+    records.sort(key=lambda record: record.time)
+    return EntryProgress(
+        entry=entry,
+        title=_title(entry, notebook),
+        counts=counts,
+        updated=records[-1].time if records else 0,
+        won_goals=[record.key for record in records if isinstance(record, ReachedGoal)],
+        opening=stored_opening(notebook),
+    )
 
 
 def _title(entry: Unit | Lab, notebook: bytes) -> str:
@@ -378,24 +326,20 @@ def _unit_counts(notebook: bytes, records: Sequence[Record]) -> dict[str, Count]
     if questions := _first_arguments(notebook, "run_prediction"):
         answered_questions = {record.name for record in records if isinstance(record, Answer)}
         counts["predictions"] = Count(len(answered_questions), len(questions))
-    if challenges := _first_arguments(notebook, "challenge"):
-        met_challenges = {record.name for record in records if isinstance(record, ReachedGoal)}
-        counts["challenges"] = Count(len(met_challenges), len(challenges))
     return counts
 
 
-def _lab_counts(lab: Lab, records: Sequence[Record]) -> dict[str, Count]:
+def _lab_counts(notebook: bytes, records: Sequence[Record]) -> dict[str, Count]:
     share_of_part = {
         record.key: record.share for record in records if isinstance(record, PartScore)
     }
-    if lab.points is not None and not share_of_part:
-        return {"points": Count(0, lab.points)}  # this avoids the slow import of the lab's checks
     try:
-        exercise = load(lab.name)
-    except CourseError:
-        return {}  # the learner will see the error when they call `check`
-    points = sum(share_of_part.get(part.name, 0) * part.points for part in exercise.parts)
-    return {"points": Count(round(points, 2), exercise.max)}
+        points_of_part = json.loads(notebook)["metadata"]["labkit"]["points"]
+        total = sum(points_of_part.values())
+    except (ValueError, LookupError, TypeError, AttributeError):
+        return {}  # An editor has dropped the metadata, and there is no original.
+    achieved = sum(share_of_part.get(part, 0) * points for part, points in points_of_part.items())
+    return {"points": Count(round(achieved, 2), round(total, 2))}
 
 
 def _records_of(entry: Unit | Lab, notebook: bytes, records: Sequence[Record]) -> list[Record]:
@@ -429,10 +373,10 @@ def _first_arguments(notebook: bytes, function: str) -> set[str]:
     return arguments
 
 
-def _read(entry: Unit | Lab) -> bytes:
-    """Return the content of the learner's notebook, which is empty if there is no such file."""
+def _read(file: Path) -> bytes:
+    """Return the content of a notebook, which is empty if there is no such file."""
     try:
-        return entry.notebook.read_bytes()
+        return file.read_bytes()
     except OSError:
         return b""
 
@@ -447,17 +391,19 @@ def _cell_sources(notebook: bytes, cell_type: str) -> list[str]:
 
 
 def _totals(statuses: Sequence[EntryProgress]) -> str:
-    """Sum up the progress, as in "2 of 9 units complete · 0 of 3 labs complete"."""
+    """Sum up the course and what is achieved, as in "2 of 9 units complete · 3 labs"."""
     totals = []
-    for kind, noun in ((Unit, "units"), (Lab, "labs")):
+    if goal_count := sum(len(status.won_goals) for status in statuses):
+        totals.append(f"★ {count_of(goal_count, 'goal')} won")
+    for kind, noun in ((Unit, "unit"), (Lab, "lab")):
         group = [status for status in statuses if isinstance(status.entry, kind)]
-        if group:
-            completed_count = sum(status.complete for status in group)
-            totals.append(f"{completed_count} of {len(group)} {noun} complete")
+        if completed_count := sum(status.complete for status in group):
+            totals.append(f"{completed_count} of {count_of(len(group), noun)} complete")
+        elif group:
+            totals.append(count_of(len(group), noun))
 
     points = [status.counts["points"] for status in statuses if "points" in status.counts]
-    if points:
-        achieved = sum(count.achieved for count in points)
+    if achieved := sum(count.achieved for count in points):
         total = sum(count.total for count in points)
         totals.append(f"{achieved:g} of {total:g} points")
     return " · ".join(totals)

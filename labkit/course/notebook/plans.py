@@ -74,7 +74,7 @@ def _choices(course: Course) -> list[CoursePlan]:
 
 
 class PlanChooser:
-    """Shows a button for each plan in the current cell, and below them the chosen plan's map.
+    """Shows the chosen plan's map in the current cell, and below it a button for each plan.
 
     Args:
         course: The course.
@@ -88,9 +88,7 @@ class PlanChooser:
         self._course = course
         self._draw_map = draw_map
         self._names_by_title = {plan.title: plan.name for plan in _choices(course)}
-        self._buttons = QuestionPanel(loop, self._on_click, self._show)
-        # The map is a widget too, because an ordinary output ignores updates after a page reload.
-        self._map = QuestionPanel(loop, self._on_click, self._show)
+        self._panel = QuestionPanel(loop, self._on_click, self._show)
         self._show()
 
     def _on_click(self, title: str) -> None:
@@ -108,5 +106,4 @@ class PlanChooser:
             options=list(self._names_by_title),
             static=Card(str(markup("<p>{{ advice }}</p>", advice=advice)), advice),
         )
-        self._buttons.show([], question)
-        self._map.show([self._draw_map()])
+        self._panel.show([self._draw_map()], question)

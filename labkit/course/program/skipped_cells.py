@@ -1,13 +1,14 @@
 """Tells the learner what to run after they have skipped a cell or restarted the kernel.
 
 The saved notebook says which cell defines a name, and the kernel says whether that cell has run. A
-name that no cell above defines is a typo, and keeps its ordinary traceback.
+name that only the notebook's original defines has been deleted. Any other name that no cell above
+defines is a typo, and keeps its ordinary traceback.
 """
 
 from __future__ import annotations
 
 import builtins
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from traceback import walk_tb
@@ -15,6 +16,8 @@ from types import TracebackType
 from typing import Any
 
 from labkit.catalog import CourseError, cells, find_course
+from labkit.course.files import sealed
+from labkit.course.files.manifest import original_files
 from labkit.course.program.definitions import Cell, FunctionOrClass, Import, Statement
 from labkit.course.program.kernel import defining_cell, executed_cells
 from labkit.course.program.unrun_edits import code_cells, code_sources, reported_notebook_path
@@ -144,16 +147,20 @@ class _RunningNotebook:
         self._globals = notebook
         self._is_strict = is_strict
         self._executed = executed_cells(notebook)
-        self._saved = _saved_cells(notebook, self._executed)
+        self._file: Path | None = None
+        self._saved: list[Cell] = []
+        with suppress(OSError, CourseError):  # The file is only consulted to help.
+            self._file = reported_notebook_path(notebook) or _guess_file(notebook, self._executed)
+            self._saved = code_cells(self._file) if self._file else []
         self.position = _position_of(self._executed[-1], self._saved) if self._executed else None
         # A new cell that has not been saved may be anywhere, so then all cells count.
         self._above = self._saved[: self.position]
 
-    def advice(self, names: Iterable[str]) -> str:
+    def advice(self, names: Collection[str]) -> str:
         """Return a sentence that says what to run for these names, or "" if nothing is missing."""
         skipped = self._skipped_cells(names)
         if not skipped:
-            return ""
+            return self._advice_for_deleted_cell(names)
         last_cell = max(skipped, key=self._above.index)
         name = skipped[last_cell]
 
@@ -173,6 +180,28 @@ class _RunningNotebook:
                 "this cell again."
             )
         return f"This cell needs `{name}`: run {_describe(last_cell)}, then this cell again."
+
+    def _advice_for_deleted_cell(self, names: Iterable[str]) -> str:
+        """Quote the given cell that defined one of these names, if no saved cell does any more."""
+        for name in sorted(names):
+            if not _is_undefined(name, self._globals) or defining_cell(name, self._saved):
+                continue
+            for source in self._original_sources():
+                if Cell.parse("", sealed.with_sealed_code(source)).defines(name):
+                    return (
+                        f"This cell needs `{name}`, which the saved notebook no longer defines. "
+                        "Put this given cell back above, and run it, then this cell again:\n\n"
+                        f"{source}"
+                    )
+        return ""
+
+    def _original_sources(self) -> list[str]:
+        """Return the notebook's code cells as they were handed out, if that is known."""
+        with suppress(OSError, CourseError):
+            course = find_course()
+            if course and self._file and (original := original_files(course.root).get(self._file)):
+                return code_sources(original)
+        return []
 
     def advice_for_unwritten_task(self) -> str:
         """Say which step to run if the running cell uses a task's placeholder, or return ""."""
@@ -263,14 +292,6 @@ class _RunningNotebook:
         if is_colab(shell):
             return "run them in order (Runtime ▸ Run before)"
         return "run them in order (Run ▸ Run All Above Selected Cell)"
-
-
-def _saved_cells(notebook: dict[str, Any], executed: Sequence[Cell]) -> list[Cell]:
-    """Return the code cells of the running notebook's file, or none if it cannot be found."""
-    with suppress(OSError, CourseError):  # The file is only consulted to help.
-        if file := reported_notebook_path(notebook) or _guess_file(notebook, executed):
-            return code_cells(file)
-    return []
 
 
 def _guess_file(notebook: dict[str, Any], executed: Sequence[Cell]) -> Path | None:

@@ -27,8 +27,8 @@ from labkit.course.publish.release import (
     check_releasable,
     generated_files,
     released_answer,
-    start_notebook,
 )
+from labkit.course.publish.start_page import start_notebook
 from labkit.course.publish.text import CourseText, is_due
 from labkit.course.publish.verification import verify
 from labkit.course.updates import pack, unpack

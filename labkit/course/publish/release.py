@@ -23,12 +23,12 @@ from labkit.course.files.generated import (
     update,
 )
 from labkit.course.files.symlinks import refuse_links_in
-from labkit.course.notebook.overview import course_map
 from labkit.course.notebook.steps import find_step
 from labkit.course.program.imports import GRADED_MODULES, imported_modules
 from labkit.course.program.prerequisites import labs_used_by
 from labkit.course.publish.opening_pictures import add_opening_picture
-from labkit.course.publish.text import START, CourseText, moved
+from labkit.course.publish.start_page import start_notebook
+from labkit.course.publish.text import CourseText, moved
 from labkit.course.publish.walkthrough import for_learners
 from labkit.engine.data.course_modules import is_provided_module
 
@@ -73,28 +73,6 @@ def check_sources(course: Course) -> None:
     """Raise `CourseError` if the course has a symbolic link, or its order is impossible."""
     refuse_links_in(course.root, [course.file.name, *FOLDERS])
     refuse(f"{course.file} cannot be taught as it is listed", list(order_problems(course)))
-
-
-def start_notebook(course: Course, files: Files) -> Files:
-    """Generate the notebook that shows the map of the course, unless a unit has its file name.
-
-    Its saved output is the map of the notebooks among `files`, without any progress.
-    """
-    if any(unit.notebook == course.root / START for unit in course.units):
-        return {}
-    template = (Path(__file__).parents[1] / "template" / "start.ipynb").read_text("utf-8")
-    escaped_title = json.dumps(course.title, ensure_ascii=False)[1:-1]  # without the quotes
-    start = json.loads(template.replace("COURSE_TITLE", escaped_title))
-
-    names = {entry: entry.notebook.relative_to(course.root).as_posix() for entry in course.entries}
-    notebooks = {entry: files[name] for entry, name in names.items() if name in files}
-    card = course_map(course, notebooks, (course.root / START).parent)
-    # Line by line, so that two changes to the course can be merged.
-    html_lines = card.html.replace("</tr>", "</tr>\n").splitlines(keepends=True)
-    data = {"text/html": html_lines, "text/plain": card.text.splitlines(keepends=True)}
-    (map_cell,) = (cell for cell in start["cells"] if cell["id"] == "overview")
-    map_cell["outputs"] = [{"data": data, "metadata": {}, "output_type": "display_data"}]
-    return {START: f"{json.dumps(start, ensure_ascii=False, indent=1)}\n".encode()}
 
 
 def generated_files(
@@ -148,6 +126,10 @@ def _fill_in_text(text: CourseText, owner: Unit | Lab, solved: Any) -> None:
 
 def _lab_files(lab: Lab, solved: Any) -> dict[Path, str]:
     notebook = cells.for_students(solved, lab.solved)
+    # With these, the start page adds up a learner's points without running the lab's code.
+    notebook.metadata["labkit"]["points"] = {
+        part.name: part.points for part in load(lab.name).parts
+    }
     return {**_given_file(lab), lab.notebook: _serialize(notebook)}
 
 

@@ -15,6 +15,7 @@ from labkit.course.files import generated
 from labkit.course.files.symlinks import refuse_links
 from labkit.course.publish import handout, release
 from labkit.course.publish.handout import included_files
+from labkit.course.publish.text import START
 
 TEMPLATE = Path(__file__).parents[1] / "template"
 LAB_NAME_PLACEHOLDER = b"LAB_NAME"
@@ -48,7 +49,7 @@ def new_course(folder: Path, source: Path | None = None, plan: str | None = None
             planned_file = _course_file_for(source_course, source_course.plan(plan))
         files = _files_to_copy(source_course)
 
-    written_names = [*files, ".gitignore", generated.RELEASE_MANIFEST, release.START]
+    written_names = [*files, ".gitignore", generated.RELEASE_MANIFEST, START]
     refuse_links(folder, (folder / name for name in written_names))
     _refuse_existing(folder / name for name in files)
     _create_files({folder / name: content for name, content in files.items()})

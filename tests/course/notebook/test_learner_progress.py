@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from html import unescape
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -17,7 +18,10 @@ from labkit.catalog import Course, CourseError, use_course
 from labkit.course import load, overview, reset_progress
 from labkit.course.defence.session import DefenceSession
 from labkit.course.notebook import progress
-from labkit.course.notebook.progress import Answer, PartScore, PassedStep
+from labkit.course.notebook.challenges import find_challenge
+from labkit.course.notebook.progress import Answer, PartScore, PassedStep, ReachedGoal
+from labkit.course.publish.start_page import show_progress
+from labkit.course.publish.text import START
 from tests.course.defence.test_defence import EXERCISE, Ask, Oracle, Reply
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
@@ -32,16 +36,13 @@ def check_solution(course: Course, *calls: str) -> None:
 
 def test_the_points_of_each_part_are_recorded_unless_the_seeds_were_chosen(course: Course) -> None:
     check_solution(course, "check('first', seeds=1)")
-    assert (
-        "Start here → Lab: The largest number" in overview().text
-        and "0 of 10 points" in overview().text
-    )
+    assert overview().text.startswith("Begin → Lab: The largest number")
     check_solution(course, "check('first', part='quiet')")
     assert "Continue →" in overview().text and "4.5 of 10 points" in overview().text
     check_solution(course, "check('first')")
-    assert "1 of 1 labs complete · 10 of 10 points" in overview().text
+    assert "1 of 1 lab complete · 10 of 10 points" in overview().text
     reset_progress("first")
-    assert "0 of 1 labs complete · 0 of 10 points" in overview().text
+    assert "of 10 points" not in overview().text
 
 
 def test_audits_and_solved_notebooks_record_nothing(
@@ -99,15 +100,39 @@ def test_a_folder_that_cannot_be_written_is_reported_once(
 
 
 def test_overview_suggests_the_first_incomplete_entry_from_the_latest_work_on() -> None:
-    assert overview().text.startswith("Start here → Unit 1:")
+    assert overview().text.startswith("Begin → Unit 1:")
     progress.save(PassedStep(name="retry"))
     assert overview().text.startswith("Continue → Unit 2:")
     for part in load("rpc").parts:
         progress.save(PartScore(1, name="rpc", key=part.name))
-    assert overview().text.startswith("Next → Unit 3:")
-    assert overview("build-a-store").text.startswith("Next → Unit 4:")
+    assert overview().text.startswith("Continue → Unit 3:")
+    assert overview("build-a-store").text.startswith("Continue → Unit 4:")
     reset_progress(2)
     assert not progress.load_all(PassedStep) and progress.load_all(PartScore)
+
+
+def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
+    goals = [goal.text for goal in find_challenge("two leaders").goals[:2]]
+    for goal in goals:
+        progress.save(ReachedGoal(name="two leaders", key=goal))
+    html = unescape(overview().html)
+    assert "★ 2 goals won" in html and all(f"★ {goal}" in html for goal in goals)
+    assert html.count("<section>") == len({unit.part for unit in COURSE.units}) == 8
+
+
+def test_the_start_page_stores_the_progress_without_running_the_courses_code(
+    course: Course, tmp_path: Path
+) -> None:
+    labkit("start", tmp_path / "course" / "work", "--no-lab")
+    copy = use_course(tmp_path / "course" / "work")
+    (copy.lab("first").folder / "checks.py").write_text("raise SystemExit")
+    progress.save(PartScore(1, name="first", key="quiet"))
+    show_progress(copy)
+    assert "4.5 of 10 points" in (copy.root / START).read_text("utf-8")
+
+    replace_in(course.lab("first").solved, "largest number", "greatest number")
+    assert START not in labkit("start", copy.root, "--no-lab").output
+    assert "greatest number" in (copy.root / START).read_text("utf-8")
 
 
 def test_overview_links_to_every_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -122,7 +147,7 @@ def test_overview_of_a_handout_shows_only_what_it_contains(course: Course, tmp_p
     course.file.write_text(course.file.read_text() + "week = 2\n")
     labkit("release", "--handout", tmp_path / "out", "--week", 1)
     use_course(tmp_path / "out")
-    assert "0 of 1 labs" in overview().text and "from week 2" in overview().text
+    assert "\n1 lab\n" in overview().text and "from week 2" in overview().text
 
 
 def test_progress_follows_a_unit_whose_number_changes(tmp_path: Path) -> None:

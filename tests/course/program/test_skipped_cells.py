@@ -8,9 +8,10 @@ import pytest
 
 from labkit.catalog import CourseError, use_course
 from labkit.course.files import sealed
+from labkit.course.files.manifest import Manifest, with_manifest
 from labkit.course.program import ipython_startup
 from labkit.course.program.unrun_edits import code_sources
-from tests.harness.courses import notebook
+from tests.harness.courses import notebook, replace_in
 from tests.harness.suites import COURSE, REPOSITORY
 
 CELLS = {
@@ -174,3 +175,17 @@ def test_a_notebook_that_the_host_does_not_name_is_searched_for_once(kernel, mon
     monkeypatch.delattr("labkit.course.program.skipped_cells._notebook_containing")
     assert RUN_ALL_ABOVE in kernel.error_of('step("patience")')
     assert "This cell needs `Villager`" in kernel.error_of("Villager  # in a new cell")
+
+
+def test_a_deleted_cell_is_quoted_from_the_notebooks_original(unit: Kernel, tmp_path: Path) -> None:
+    files = {"course.toml": b"", "unit.ipynb": (tmp_path / "unit.ipynb").read_bytes()}
+    for name, content in with_manifest(files, Manifest(labkit="")).items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_bytes(content)
+    use_course(tmp_path)
+    replace_in(tmp_path / "unit.ipynb", "class Child(Base)", "if True")
+
+    error = unit.error_of("imports", "limit", "base", "run")
+    assert "`Child`, which the saved notebook no longer defines" in error
+    assert error.endswith(CELLS["child"])
+    assert "NameError" in unit.error_of("Chlid")

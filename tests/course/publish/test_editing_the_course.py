@@ -141,7 +141,7 @@ def test_next_follows_the_weeks_when_a_lab_is_postponed(course: Course) -> None:
 
 def test_the_start_page_of_a_handout_does_not_claim_that_nothing_is_done(released: Path) -> None:
     start_page = (released / "out/notebooks/00-start.ipynb").read_text("utf-8")
-    assert "Run this cell to see your progress." in start_page
+    assert "Run this cell to see your latest progress." in start_page
     assert "0 of" not in start_page
 
 

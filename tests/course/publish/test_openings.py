@@ -7,6 +7,7 @@ import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
 
 from labkit.catalog import Course, Unit, use_course
+from labkit.course import overview
 from labkit.course.files.openings import OPENING_ID, Opening, stored_opening
 from labkit.course.publish import handout
 from labkit.course.updates import apply_update
@@ -115,3 +116,11 @@ def test_an_update_brings_a_new_picture_and_sees_no_work_in_the_old_one(
     assert opening_of(file).html != old_picture
     assert ("LIMIT = 2" in file.read_text("utf-8")) == has_work
     assert bool(report.backup) == has_work
+
+
+def test_the_start_page_keeps_the_pictures_of_a_unit_that_was_run(unit: Unit, tmp_path) -> None:
+    apply_update(tmp_path / "work", handout.build(use_course(unit.root)))
+    run_opening(use_course(tmp_path / "work").unit("pings").notebook)
+    opening = opening_of(unit.notebook)
+    assert opening.html in overview().html and opening.thumbnail in overview().html
+    assert overview().text.startswith("Begin")

@@ -15,7 +15,8 @@ from click.testing import CliRunner, Result
 from labkit.catalog import read_course
 from labkit.cli import main
 from labkit.course.program.prerequisites import is_available
-from labkit.course.publish import handout, release, scaffold
+from labkit.course.publish import handout, scaffold
+from labkit.course.publish.text import START
 from tests.harness.courses import labkit, replace_in
 from tests.harness.lab import free_port
 
@@ -151,7 +152,8 @@ def test_jupyterlab_opens_on_the_start_page_of_the_copy(source: Path) -> None:
                 break
             except OSError:
                 time.sleep(0.2)
-        assert release.START in get("/").url
+        assert START in get("/").url
+        assert b'"collapsed": true' in get("/lab/api/workspaces/default").read()
         assert b"solutions" not in get("/api/contents").read()
     finally:
         server.send_signal(signal.SIGTERM)
