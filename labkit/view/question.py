@@ -18,7 +18,8 @@ from labkit.view.fallback import NOTICE, Fallback
 _STYLE = """
 .labkit-question{font:14px/1.5 system-ui,sans-serif;max-width:44rem;border-left:4px solid #0072b2;
   padding:.2em .9em;margin:.4em 0}
-.labkit-question .asked>p{margin:.2em 0 .6em;font-weight:600}
+.labkit-question .asked>p,.labkit-question .labkit-repeated>p{margin:.2em 0 .6em;
+  font-weight:600}
 .labkit-question code{background:#8883;border-radius:3px;padding:1px 4px}
 .labkit-question .note p{margin:.4em 0 .6em;font-size:12.5px}
 .labkit-question .answers{display:flex;flex-wrap:wrap;gap:8px;align-items:center;
@@ -38,11 +39,36 @@ _STYLE = """
 .labkit-question .asked table{margin-left:0}
 .labkit-question .answers details[open] summary{border-color:#0072b2;background:#0072b222;
   margin-bottom:.4em}
-.labkit-question .answers:not(:has([open])) + .explanation{display:none}
 .labkit-questions .reset{font:12px system-ui,sans-serif;color:inherit;opacity:.8;background:none;
   border:0;padding:4px 0;margin-left:15px;text-decoration:underline;cursor:pointer}
 .labkit-questions [role=status]:empty{display:none}
 .labkit-questions [data-rendered]{padding:0;overflow:visible}
+.labkit-questions{position:relative;outline:0}
+.labkit-questions>.lk-full-screen{position:absolute;top:2px;left:0;width:26px;height:26px;
+  padding:4px;border:0;background:none;color:inherit;opacity:.7;cursor:pointer}
+.labkit-questions:has(>.lk-full-screen){padding-left:30px}
+.labkit-questions:fullscreen{overflow:auto;align-content:safe center;padding-right:12px;
+  background:var(--jp-layout-color0,Canvas);color:var(--jp-content-font-color1,CanvasText)}
+.labkit-questions:fullscreen :is(.labkit-question,.asked,.said){font-size:20px;max-width:none}
+"""
+# The answer stands beside the run, so that both fit a laptop's screen. prediction.js sets
+# `data-playing`. In JupyterLab, the question moves from its text cell into the output.
+_PREDICTION_STYLE = """
+.labkit-prediction[class],.labkit-question:has(.run[open]){max-width:none}
+.labkit-prediction .stage{display:flex;flex-wrap:wrap;gap:4px 12px;align-items:start}
+.labkit-prediction .stage>:first-child{flex:1 1 180px;min-width:0;max-width:58rem}
+.labkit-prediction .run{flex:4 1 660px;min-width:0}
+.labkit-prediction .run[open]>summary{display:none}
+.labkit-prediction .explanation{max-width:58rem}
+.labkit-prediction:has(.answers):not(:has(.answers [open])) :is(.run,.explanation){display:none}
+.labkit-prediction .skip{font:inherit;color:inherit;background:none;border:1px solid #8888;
+  border-radius:6px;padding:4px 12px;margin-bottom:.4em;cursor:pointer}
+[data-playing] .stage :is(.skip,.choice){display:block!important}
+[data-playing] :is(.labkit-outcome,.reset){display:none}
+[data-playing] .labkit-hold>:not(iframe){visibility:hidden}
+:fullscreen .labkit-prediction .stage:has(.run){zoom:.8}
+.jp-Cell:has(+ .jp-Cell .labkit-repeated) .labkit-predict{display:none}
+:is(.jp-Cell,:fullscreen) .labkit-repeated{display:block!important}
 """
 # A picture follows JupyterLab's theme instead of the system's.
 _LIGHT_VARIABLES = "".join(f"--{variable}:{light};" for variable, light, _ in COLOURS.values())
@@ -51,7 +77,7 @@ _THEME_STYLE = (
     f'body[data-jp-theme-light="true"] .labkit-question svg{{{_LIGHT_VARIABLES}}}'
     f'body[data-jp-theme-light="false"] .labkit-question svg{{{_DARK_VARIABLES}}}'
 )
-STYLE = " ".join(_STYLE.split()) + _THEME_STYLE
+STYLE = " ".join((_STYLE + _PREDICTION_STYLE).split()) + _THEME_STYLE
 
 _STATIC_QUESTION = """
 <div class="labkit-question">
@@ -73,12 +99,14 @@ class Question:
         options: The answers to choose from. There are none if the answer is a number.
         static: What takes the place of the buttons where there are no widgets.
         picture: An SVG picture whose nodes can be clicked.
+        has_run: Whether the card that follows an answer has a run, which plays first.
     """
 
     html: str
     options: Sequence[str]
     static: Card
     picture: str = ""
+    has_run: bool = False
 
     def accepts(self, answer: str) -> bool:
         """Return whether `answer` is one of the options or, if there are none, a number."""
@@ -100,20 +128,27 @@ class QuestionPanel(anywidget.AnyWidget):
         loop: The kernel's main loop, on which the callbacks run.
         on_answer: Called with a valid answer to the open question.
         on_reset: Called when the learner wants to start again.
+        full_screen: Whether to offer the full screen.
     """
 
     _esm = traitlets.Unicode().tag(sync=True)
     _css = traitlets.Unicode().tag(sync=True)
     content = traitlets.Dict().tag(sync=True)
+    full_screen = traitlets.Bool().tag(sync=True)
 
     def __init__(
         self,
         loop: asyncio.AbstractEventLoop,
         on_answer: Callable[[str], None],
         on_reset: Callable[[], None],
+        *,
+        full_screen: bool = True,
     ):
         super().__init__(
-            _esm=assets.script("ask.js"), _css=STYLE, content={"version": 0, "cards": []}
+            _esm=assets.script("ask.js"),
+            _css=STYLE,
+            content={"version": 0, "cards": []},
+            full_screen=full_screen,
         )
         self._on_answer = on_answer
         self._on_reset = on_reset
@@ -134,6 +169,7 @@ class QuestionPanel(anywidget.AnyWidget):
                 "html": question.html,
                 "options": question.options,
                 "picture": question.picture,
+                "hasRun": question.has_run,
             }
         static_version = Card(
             html="".join(card.html for card in static_cards),

@@ -88,7 +88,7 @@ class PlanChooser:
         self._course = course
         self._draw_map = draw_map
         self._names_by_title = {plan.title: plan.name for plan in _choices(course)}
-        self._panel = QuestionPanel(loop, self._on_click, self._show)
+        self._panel = QuestionPanel(loop, self._on_click, self._show, full_screen=False)
         self._show()
 
     def _on_click(self, title: str) -> None:

@@ -26,11 +26,15 @@ from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.figures.style import themed_svg
 from labkit.view.kernel import main_loop, shell
+from labkit.view.question import STYLE as QUESTION_STYLE
 from labkit.view.question import Question, QuestionPanel
 
 # The relative error up to which a typed number counts as close to the answer.
 CLOSE_RELATIVE_ERROR = 0.1
 
+# What is hidden inline stays hidden in a notebook that is not trusted, which has no style sheets.
+_SKIP_BUTTON = '<button type="button" class="skip" style="display:none">Skip to the answer</button>'
+_REPEATED_HTML = '<div class="labkit-repeated" style="display:none">{{ question|safe }}</div>'
 _REVEALED_HTML = """
 <div class="labkit-result">
   <style>{{ style|safe }}</style>
@@ -41,19 +45,45 @@ _REVEALED_HTML = """
   </div>
 </div>
 """
-_FOLDED_HTML = """
-<style>{{ style|safe }}</style>
-<div class="answers">
-  {% for option, verdict in verdicts.items() %}
-    <details><summary>{{ option }}</summary><strong>{{ verdict }}</strong></details>
-  {% endfor %}
+_PLAYED_HTML = """
+<div class="labkit-result labkit-prediction">
+  <style>{{ style|safe }}</style>
+  <div class="stage">
+    <div class="said">
+      {{ question|safe }}
+      <p class="choice" style="display:none">Your prediction: <strong>{{ given }}</strong></p>
+      {{ skip_button|safe }}
+      <div class="labkit-outcome">
+        <p><strong>{{ verdict }}</strong></p>
+        {% if details %}<p>The explanation is below.</p>{% endif %}
+      </div>
+    </div>
+    <div class="run">{{ run|safe }}</div>
+  </div>
+  {% if details %}<div class="said explanation labkit-outcome">{{ details|safe }}</div>{% endif %}
 </div>
-{% if explanation %}
-  <details class="explanation">
-    <summary>Explanation</summary>
-    <div class="labkit-result">{{ explanation|safe }}</div>
-  </details>
-{% endif %}
+"""
+_FOLDED_HTML = """
+<div class="labkit-prediction">
+  <style>{{ style|safe }}</style>
+  <div class="stage">
+    <div class="answers">
+      {% for option, verdict in verdicts.items() %}
+        <details>
+          <summary>{{ option }}</summary><strong class="labkit-outcome">{{ verdict }}</strong>
+        </details>
+      {% endfor %}
+      {{ skip_button|safe if run }}
+    </div>
+    {% if run %}<details class="run"><summary>The run</summary>{{ run|safe }}</details>{% endif %}
+  </div>
+  {% if explanation %}
+    <details class="explanation labkit-outcome">
+      <summary>Explanation</summary>
+      <div class="labkit-result">{{ explanation|safe }}</div>
+    </details>
+  {% endif %}
+</div>
 """
 
 
@@ -71,8 +101,8 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
         *options: Words or numbers to choose from, or one cluster to choose a node of. Without
             options, the learner types a number, and may be off by 10%.
         answer: The correct value. Among numeric options, the nearest one counts.
-        show: What to display below the answer: a cluster, a trace, a figure, Markdown, a
-            displayable object, or a tuple of these.
+        show: What to display with the answer: a cluster, a trace, a replay, a figure, Markdown, a
+            displayable object, or a tuple of these. The first run plays before the answer appears.
 
     Raises:
         LabkitError: The answer is not among the options, and they are not all numbers.
@@ -83,9 +113,11 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
         picture = Replay(cluster, at=float(cluster.now)).poster()
         options = tuple(cluster.ids)
     # A unit asks before its first task, so `step` will know when each cell of the answer ran.
-    record_run_times(sys._getframe(1).f_globals)
+    caller = sys._getframe(1)
+    record_run_times(caller.f_globals)
     skipped_cells.explain_errors(shell())
-    prediction = Prediction(question, options, answer, show)
+    is_released = caller.f_code.co_filename.startswith(skipped_cells.SEALED_LABEL)
+    prediction = Prediction(question, options, answer, show, is_repeated=is_released)
     _close_figures(show)
 
     if sealed.solved():
@@ -140,13 +172,25 @@ def _compile_as_cell(source: str, notebook: dict[str, Any]) -> CodeType:
 
 
 class Prediction:
-    """A question with its options, its answer and what to show afterwards; see `predict`."""
+    """A question with its options, its answer and what to show afterwards; see `predict`.
 
-    def __init__(self, question: str, options: tuple[Any, ...], answer: Any, show: Any):
+    If `is_repeated`, a text cell above has the question too, and only one of the two is shown.
+    """
+
+    def __init__(
+        self,
+        question: str,
+        options: tuple[Any, ...],
+        answer: Any,
+        show: Any,
+        *,
+        is_repeated: bool = False,
+    ):
         self.question = question
         self.options = options
         self.answer = answer
-        self.show = show
+        self._run, self._evidence = _split_first_run(show)
+        self._is_repeated = is_repeated
         self.is_numeric = all(is_number(value) for value in (answer, *options))
         if not self.is_numeric and answer not in options:
             raise LabkitError(f"the answer to “{question}” is not among its options")
@@ -156,10 +200,21 @@ class Prediction:
         """The question and its options as plain text."""
         return f"{self.question} {' / '.join(map(str, self.options))}"
 
+    @property
+    def question_html(self) -> str:
+        """The question as HTML."""
+        html = sealed.rendered(self.question)
+        return str(markup(_REPEATED_HTML, question=html)) if self._is_repeated else html
+
+    @cached_property
+    def run(self) -> str:
+        """The first run in `show` as HTML. It is rendered once, as later cells may change it."""
+        return _render_evidence(self._run)
+
     @cached_property
     def evidence(self) -> str:
-        """`show` as HTML. It is rendered once, because later cells may change what it refers to."""
-        return _render_evidence(self.show)
+        """The rest of `show` as HTML, which is rendered once too."""
+        return _render_evidence(self._evidence)
 
     @property
     def explanation(self) -> str:
@@ -193,13 +248,25 @@ class Prediction:
         """
         if given is None:
             verdict = f"The answer: {_format_answer(self.answer)}."
-            details = self.evidence
-        else:
-            verdict = self.verdict(given)
-            details = self.explanation
-        question = sealed.rendered(self.question)
+            html = markup(
+                _REVEALED_HTML,
+                style=STYLE,
+                question=self.question_html,
+                verdict=verdict,
+                details=self.run + self.evidence,
+            )
+            return Card(str(html), verdict)
+
+        verdict = self.verdict(given)
         html = markup(
-            _REVEALED_HTML, style=STYLE, question=question, verdict=verdict, details=details
+            _PLAYED_HTML if self.run else _REVEALED_HTML,
+            style=STYLE + QUESTION_STYLE,
+            question=self.question_html,
+            given=given,
+            skip_button=_SKIP_BUTTON,
+            run=self.run,
+            verdict=verdict,
+            details=self.explanation,
         )
         return Card(str(html), verdict)
 
@@ -210,7 +277,14 @@ class Prediction:
         else:
             correct_answer = _format_answer(self.answer)
             verdicts = {"Make a prediction, then click here": f"The answer is {correct_answer}."}
-        html = markup(_FOLDED_HTML, style=STYLE, verdicts=verdicts, explanation=self.explanation)
+        html = markup(
+            _FOLDED_HTML,
+            style=STYLE,
+            verdicts=verdicts,
+            skip_button=_SKIP_BUTTON,
+            run=self.run,
+            explanation=self.explanation,
+        )
         return Card(str(html), self.text)
 
 
@@ -223,7 +297,11 @@ class _LivePrediction:
         # The options are part of the key, so a saved answer is not used if they are changed.
         self._record_key = "\n".join(options)
         self._question = Question(
-            sealed.rendered(prediction.question), options, prediction.folded(), picture
+            html=prediction.question_html,
+            options=options,
+            static=prediction.folded(),
+            picture=picture,
+            has_run=bool(prediction.run),
         )
         self._panel = QuestionPanel(loop, self._on_answer, self._on_reset)
         self._show()
@@ -250,6 +328,13 @@ class _LivePrediction:
 
 def _format_answer(value: Any) -> str:
     return f"{value:g}" if isinstance(value, float) else str(value)
+
+
+def _split_first_run(show: Any) -> tuple[Any, tuple[Any, ...]]:
+    """Return the first item of `show` that plays, or None, and all the others."""
+    items = show if isinstance(show, tuple) else (show,)
+    run = next((item for item in items if isinstance(item, Cluster | Trace | Replay)), None)
+    return run, tuple(item for item in items if item is not run)
 
 
 def _is_figure(value: Any) -> bool:

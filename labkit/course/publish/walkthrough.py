@@ -3,7 +3,8 @@
 Answers, hints and solutions are removed. A Markdown cell that begins with `<!-- answer -->`
 explains the prediction above it, and one that begins with `<!-- hint -->` is a hint for the next
 step below it. Solutions are marked as in a lab. A cell that calls `predict` is replaced with a call
-of `run_prediction`, because every host shows a cell's code to a learner who selects it.
+of `run_prediction`, because every host shows a cell's code to a learner who selects it. A text
+cell with the question is put above it.
 """
 
 from __future__ import annotations
@@ -24,6 +25,14 @@ _PREDICTION_HEAD = """\
 from labkit.course import run_prediction
 
 """
+# A stored output would do without a further cell. But Jupyter would not trust the saved notebook,
+# and so not play its replays, until the learner had run every prediction.
+_QUESTION_CELL = """\
+<div class="labkit-predict" style="border-left:4px solid #0072b2;padding-left:13px">
+
+**Predict.** {question}
+
+</div>"""
 _LINE_LENGTH = 100  # as in the rest of the course's code
 
 
@@ -54,8 +63,10 @@ def for_learners(notebook: Any) -> str:
 
 def _seal_predictions(notebook: Any) -> dict[str, str]:
     """Replace each prediction's code with a call that runs it, and return the code by question."""
+    from nbformat.v4 import new_markdown_cell  # slow to import
+
     code_by_question = {}
-    for cell in notebook.cells:
+    for cell in list(notebook.cells):
         if cell.cell_type != "code":
             continue
         source = cells.source_of(cell)
@@ -73,6 +84,9 @@ def _seal_predictions(notebook: Any) -> dict[str, str]:
         code = cells.python_only(source)
         code_by_question[question] = code
         cell.source = _prediction_call(question, is_awaited=awaits_at_top_level(ast.parse(code)))
+        text = _QUESTION_CELL.format(question=question)
+        question_cell = new_markdown_cell(text, id=f"{cell.id}-predict")
+        notebook.cells.insert(notebook.cells.index(cell), question_cell)
     return code_by_question
 
 

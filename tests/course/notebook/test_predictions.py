@@ -91,9 +91,10 @@ def test_the_learners_copy_has_neither_explanations_nor_hints_nor_code():
     assert sealed["steps"] == {
         "double": {"hints": ["Multiply."], "code": "def double(x):\n    return 2 * x"}
     }
-    assert [cell.id for cell in solved.cells] == ["cell-0", "cell-2", "cell-4"]
-    assert solved.cells[1].source == "def double(x):\n    # YOUR CODE HERE\n    ..."
-    assert cells.unwritten(solved.cells[1].source)
+    assert [cell.id for cell in solved.cells] == ["cell-0-predict", "cell-0", "cell-2", "cell-4"]
+    assert "**Predict.** How many?" in solved.cells[0].source
+    assert solved.cells[2].source == "def double(x):\n    # YOUR CODE HERE\n    ..."
+    assert cells.unwritten(solved.cells[2].source)
 
 
 @pytest.mark.parametrize("wait", ["", "import asyncio\nawait asyncio.sleep(0)\n"])
@@ -103,7 +104,7 @@ def test_a_predictions_code_is_not_in_its_cell_but_runs_in_the_notebook(monkeypa
     unit = notebook(code)
     predictions = json.loads(for_learners(unit))["predictions"]
     monkeypatch.setattr("labkit.course.files.sealed.prediction_code", predictions.get)
-    learners_cell = unit.cells[0].source
+    learners_cell = unit.cells[1].source
     assert "doubled" not in learners_cell and "answer" not in learners_cell
 
     with courses.notebook() as session:

@@ -3,6 +3,10 @@
  * the open question. Its Python side is labkit/view/question.py.
  */
 import { html } from "../base/dom.js";
+import { fullScreenButton, isFullScreen, toggleFullScreen } from "../base/full_screen.js";
+import { joinNotebook } from "../base/notebook.js";
+import { playBeforeAnswer } from "../base/prediction.js";
+import { bringIntoView } from "../base/scrolling.js";
 
 /** @import { WidgetModel } from "../types.d.ts" */
 
@@ -16,6 +20,7 @@ const NO_REPLY_TEXT = "The kernel has not replied. If it is busy, please wait. "
  * @property {string} html
  * @property {string[]} options The possible answers. If there are none, the answer is a number.
  * @property {string} picture HTML in which a click on a node gives its id as the answer.
+ * @property {boolean} hasRun Whether the card that follows has a run, which plays first.
  */
 
 /**
@@ -57,7 +62,7 @@ const NO_REPLY_TEXT = "The kernel has not replied. If it is busy, please wait. "
 
 /** @typedef {{node: HTMLElement, renderModel: (model: object) => Promise<void>}} Renderer */
 
-/** @typedef {{content: Content, _css: string}} Traits */
+/** @typedef {{content: Content, full_screen: boolean, _css: string}} Traits */
 /** @typedef {WidgetModel<Traits> & {widget_manager?: WidgetManager}} Model */
 
 class QuestionPanel {
@@ -65,6 +70,10 @@ class QuestionPanel {
   _shownCards = [];
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   _replyTimer;
+  /** @type {Question | undefined} The question to whose answer the kernel has yet to reply. */
+  _answeredQuestion;
+  /** @type {(() => void) | undefined} Stops waiting for the end of a prediction's run. */
+  stopWaiting;
 
   /**
    * @param {Model} model
@@ -72,6 +81,7 @@ class QuestionPanel {
    */
   constructor(model, root) {
     this.model = model;
+    this.root = root;
     this.cards = html("div", { "aria-live": "polite" });
     this.controls = html("div");
     this.status = html("p", { role: "status" });
@@ -82,6 +92,8 @@ class QuestionPanel {
     const { cards, question, reset, fallback } = this.model.get("content");
     clearTimeout(this._replyTimer);
     this.status.textContent = "";
+    this.stopWaiting?.();
+    if (this._answeredQuestion?.hasRun) this.stopWaiting = playBeforeAnswer(this.root);
     this._drawCards(cards);
 
     this.controls.replaceChildren();
@@ -91,6 +103,9 @@ class QuestionPanel {
       this.controls.append(html("button", { type: "button", class: "reset", onclick }, reset));
     }
     if (fallback) saveInNotebook(this.model.widget_manager, fallback);
+
+    if (this._answeredQuestion && !question && cards.length === 1) bringIntoView(this.root);
+    this._answeredQuestion = undefined;
   }
 
   /**
@@ -136,6 +151,8 @@ class QuestionPanel {
    * @param {{answer: string} | {reset: true}} message
    */
   _send(message) {
+    if ("answer" in message) this._answeredQuestion = this.model.get("content").question;
+    this.root.focus({ preventScroll: true }); // A disabled button gets no keys.
     for (const control of this.controls.querySelectorAll("button, input")) {
       control.setAttribute("disabled", "");
     }
@@ -210,21 +227,37 @@ function numberField(submit) {
   return [input, html("button", { type: "button", onclick: submitIfValid }, "Submit")];
 }
 
+/**
+ * Add the button and the keys for the full screen.
+ * @param {HTMLElement} root
+ */
+function offerFullScreen(root) {
+  root.append(fullScreenButton(root));
+  root.addEventListener("keydown", (event) => {
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    const isLeaving = event.key === "Escape" && isFullScreen(root);
+    if (isLeaving || event.key.toLowerCase() === "f") toggleFullScreen(root);
+  });
+}
+
 export default {
   /**
    * @param {{model: Model, el: HTMLElement}} widget
    * @returns {() => void} A function that removes the panel.
    */
   render({ model, el }) {
-    const root = html("div", { class: "labkit-questions", "data-lm-suppress-shortcuts": "true" });
+    const root = html("div", { class: "labkit-questions", tabindex: "-1" });
     el.append(root);
+    joinNotebook(root);
 
     const panel = new QuestionPanel(model, root);
+    if (model.get("full_screen")) offerFullScreen(root);
     const draw = () => panel.draw();
     model.on("change:content", draw);
     draw();
     return () => {
       model.off("change:content", draw);
+      panel.stopWaiting?.();
       root.remove();
     };
   },

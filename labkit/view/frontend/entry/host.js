@@ -6,6 +6,7 @@
  * their Shift+Enter and Ctrl+S on to the notebook.
  */
 import { isNotebookKey, pressOnCell } from "../base/notebook_keys.js";
+import { playStaticPrediction } from "../base/prediction.js";
 import { storedPreference, storePreference } from "../base/preference.js";
 import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
 
@@ -110,6 +111,7 @@ if (!Reflect.has(globalThis, INSTALLED)) {
   globalThis.addEventListener("message", keepPreference);
   globalThis.addEventListener("message", noteRequest);
   globalThis.addEventListener("message", passKey);
+  globalThis.addEventListener("click", playStaticPrediction);
   // A replay may have asked before anyone listened.
   for (const iframe of document.querySelectorAll("iframe[data-player]")) {
     iframe.setAttribute("data-waiting", "");

@@ -93,6 +93,9 @@ function runEntries({ runs }) {
 
 /** The runs of a recording. One is stored in full, and the others as differences. */
 class RecordedTree extends RunTree {
+  /** Whether the host waits for the end, to reveal an answer (see prediction.js). */
+  _isEndAwaited = false;
+
   /**
    * @param {HTMLElement} root
    * @param {Recording} recording
@@ -124,6 +127,25 @@ class RecordedTree extends RunTree {
     trace.append(this.trace(base).columns(from), 0);
     trace.append(events, now);
     return trace;
+  }
+
+  /** Play from the start, and tell the host when the run has ended. */
+  playForHost() {
+    this._isEndAwaited = true;
+    this.player.seek(0, 0);
+    this.player.play();
+  }
+
+  skipToEnd() {
+    this.player.pause();
+    this.player.goNow();
+  }
+
+  /** @override */
+  onDrawn() {
+    if (!this._isEndAwaited || !this.player.isOver) return;
+    this._isEndAwaited = false;
+    window.parent.postMessage({ labkit: "ended" }, "*");
   }
 
   /** Move the cursor to the time in the page's URL, or else to where the recording opens. */
@@ -159,8 +181,10 @@ async function main() {
   if (isInIframe) offerTakeOver(tree.player);
   window.addEventListener("hashchange", () => tree.goToOpeningMoment());
   window.addEventListener("message", ({ source, data }) => {
-    const isRequest = source === window.parent && data?.labkit === "show-step";
-    if (isRequest) tree.player.debugger?.jumpToStep(data.step);
+    if (source !== window.parent) return;
+    if (data?.labkit === "show-step") tree.player.debugger?.jumpToStep(data.step);
+    if (data?.labkit === "play") tree.playForHost();
+    if (data?.labkit === "skip") tree.skipToEnd();
   });
 
   // If the live view of this run is on the host page, it hides this recording (see widget.js).
