@@ -275,10 +275,10 @@ def test_a_request_about_a_replaced_run_is_ignored():
     assert browser.cluster.now == 1.1
 
 
-def test_the_start_page_counts_the_challenges_that_were_met():
-    assert "1 of 1 challenges" not in overview().text
+def test_the_start_page_shows_a_goal_that_was_won():
+    assert "★ any goal" not in overview().text
     progress.save(progress.ReachedGoal(name="stop the rumour", key="any goal"))
-    assert "1 of 1 challenges" in overview().text
+    assert "★ any goal" in overview().text
     reset_progress(1)
     assert reached_goals() == []
 

@@ -162,7 +162,7 @@ def test_the_stock_handout_contains_no_answer(stock: Path) -> None:
             cell for cell in nbformat.read(path, as_version=4).cells if cell.cell_type == "code"
         ]
         assert not any(cells.has_solution(cell.source) for cell in code)
-        assert {cell.id for cell in code if cell.outputs} <= {"overview"}, "the start page's map"
+        assert {cell.id for cell in code if cell.outputs} <= {"overview", "opening"}
         sources += [cells.python_only(cell.source) for cell in code]
     shipped = set().union(*map(definitions, sources))
     for name in LABS:

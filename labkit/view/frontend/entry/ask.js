@@ -235,6 +235,7 @@ function offerFullScreen(root) {
   root.append(fullScreenButton(root));
   root.addEventListener("keydown", (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
+    if (root.querySelector(".labkit-view:focus-within")) return; // A live view has its own keys.
     const isLeaving = event.key === "Escape" && isFullScreen(root);
     if (isLeaving || event.key.toLowerCase() === "f") toggleFullScreen(root);
   });
