@@ -8,6 +8,7 @@ from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.view import Replay
 from labkit.view.director import (
     CaptionWarning,
+    Chart,
     Countdown,
     Director,
     Focus,
@@ -15,6 +16,7 @@ from labkit.view.director import (
     Item,
     Queue,
     Records,
+    Series,
     Tag,
     Tally,
     cell_records,
@@ -187,6 +189,7 @@ def test_with_tags_a_caption_does_not_label_the_other_messages_that_its_step_sen
         ([Queue([3])], "3 is not an Item"),
         ([Tally([], needed=4, out_of=3)], "cannot need 4 votes out of 3"),
         ([Gauge(float("nan"), maximum=1)], "Gauge.value is nan, but must be a finite number"),
+        ([Chart([], maximum=1, capacity=0)], "must be positive"),
         ([Gauge(1, maximum=0)], "must be positive"),
         ([Countdown("lease", start=1.0)], "both `start` and `end`"),
     ],
@@ -276,6 +279,14 @@ def test_a_gauge_with_a_unit_does_not_state_its_maximum():
     gauge = Gauge(6, maximum=30, title="sent", unit="a second")
     replay = Replay(cluster, at=cluster.now, draw=lambda node, state: [gauge])
     assert "sent: 6 a second" in replay.fragment()
+
+
+def test_a_chart_keeps_its_latest_values_and_states_the_last():
+    trace = overloaded(0.01).trace
+    chart = Chart([Series("sent", [6, 12, 24])], maximum=30, capacity=2)
+    drawings = story(trace, Focus(draw=lambda node, state: [chart]))["drawings"]
+    (drawn,) = elements_after(drawings, len(trace))["server"]
+    assert drawn["series"] == [{"text": "24 sent", "values": [12, 24], "colour": None}]
 
 
 def test_the_player_is_told_the_capacity_of_a_queue():

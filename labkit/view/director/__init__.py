@@ -21,12 +21,14 @@ from labkit.view.director.caption import (
     labels_only,
 )
 from labkit.view.director.elements import (
+    Chart,
     Countdown,
     Element,
     Gauge,
     Item,
     Queue,
     Records,
+    Series,
     Tag,
     Tally,
 )
@@ -43,6 +45,7 @@ __all__ = [
     "STEP",
     "Caption",
     "CaptionWarning",
+    "Chart",
     "Countdown",
     "Director",
     "Element",
@@ -57,6 +60,7 @@ __all__ = [
     "Records",
     "RunState",
     "SendRecord",
+    "Series",
     "Tag",
     "Tally",
     "cell_records",

@@ -21,7 +21,7 @@ from typing import Any
 
 from labkit.errors import LabkitError
 from labkit.view.director.colours import check_colour
-from labkit.view.director.elements import Countdown, Gauge, Item, Queue, Records, Tag, Tally
+from labkit.view.director.elements import Chart, Countdown, Gauge, Item, Queue, Records, Tag, Tally
 
 Row = list[Any]
 # An element with all of its items. Fields that have their default are left out.
@@ -72,11 +72,14 @@ def _element_data(element: Any) -> ElementData:
             data = _tally_data(element)
         case Gauge():
             data = _gauge_data(element)
+        case Chart():
+            data = _chart_data(element)
         case Countdown():
             data = _countdown_data(element)
         case _:
             raise LabkitError(
-                f"{element!r} is not an element; use Records, Queue, Tally, Gauge or Countdown"
+                f"{element!r} is not an element; use Records, Queue, Tally, Gauge, Chart or "
+                "Countdown"
             )
     return data | {"title": str(element.title)}
 
@@ -146,6 +149,28 @@ def _gauge_data(gauge: Gauge) -> ElementData:
         "unit": str(gauge.unit),
         "threshold": _optional_number(gauge.threshold, "Gauge.threshold"),
         "colour": gauge.colour,
+    }
+
+
+def _chart_data(chart: Chart) -> ElementData:
+    maximum = _number(chart.maximum, "Chart.maximum")
+    capacity = int(_number(chart.capacity, "Chart.capacity"))
+    if maximum <= 0 or capacity <= 0:
+        raise LabkitError("a Chart's maximum and capacity must be positive")
+
+    all_series = []
+    for series in _as_list(chart.series, "Chart.series"):
+        check_colour(series.colour)
+        latest_values = _as_list(series.values, "Series.values")[-capacity:]
+        values = [_number(value, "a value of a Series") for value in latest_values]
+        text = f"{values[-1]:g} {series.name}" if values else str(series.name)
+        all_series.append({"text": text, "values": values, "colour": series.colour})
+    return {
+        "kind": "chart",
+        "series": all_series,
+        "maximum": maximum,
+        "slots": capacity,
+        "threshold": _optional_number(chart.threshold, "Chart.threshold"),
     }
 
 
@@ -284,6 +309,8 @@ def _describe(element: ElementData, time: float) -> str:
             text = f"{element['value']:.3g} {element['unit']}"
         case "gauge":
             text = f"{element['value']:.3g} of {element['maximum']:g}"
+        case "chart":
+            text = ", ".join(series["text"] for series in element["series"])
         case "countdown" if "end" in element:
             text = f"{max(0, element['end'] - time):.2f} s left"
         case _:

@@ -141,6 +141,51 @@ class Gauge:
 
 
 @dataclass(frozen=True, slots=True)
+class Series:
+    """One quantity of a `Chart`.
+
+    Attributes:
+        name: What it measures.
+        values: Its value in each period, oldest first.
+        colour: One of the colours of docs/captions.md, or None.
+
+    Example:
+        >>> Series("served", [6, 6, 0], colour="green").values[-1]
+        0
+    """
+
+    name: str
+    values: Sequence[float]
+    colour: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Chart:
+    """Bars over time, with a key that states the latest values.
+
+    Attributes:
+        series: The quantities. Each has narrower bars than the one before, and stands in front.
+        maximum: The value at the top.
+        capacity: How many periods fit. Earlier ones are left out.
+        title: What it shows.
+        threshold: A value that is marked by a line.
+        durable: Whether it stays, dimmed, while the node is down.
+
+    Example:
+        >>> Chart([Series("sent", [6, 12, 24])], maximum=30, capacity=20, threshold=10).capacity
+        20
+    """
+
+    series: Sequence[Series]
+    maximum: float
+    capacity: int
+    title: str = ""
+    _: KW_ONLY
+    threshold: float | None = None
+    durable: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Countdown:
     """A bar that drains with the clock: from `start` to `end`, or else as one of the node's timers.
 
@@ -184,4 +229,4 @@ class Tag:
     retry: bool = False
 
 
-Element = Records | Queue | Tally | Gauge | Countdown
+Element = Records | Queue | Tally | Gauge | Chart | Countdown

@@ -295,7 +295,7 @@ export interface ItemLink {
 
 /** An element at one moment. Fields without a comment are those of its class in Python. */
 export interface DrawnElement {
-  kind: "records" | "queue" | "tally" | "gauge" | "countdown";
+  kind: "records" | "queue" | "tally" | "gauge" | "chart" | "countdown";
   /** Its kind and its number among the node's elements of that kind. */
   slot: string;
   title?: string;
@@ -307,9 +307,11 @@ export interface DrawnElement {
   count?: number;
   stacked?: boolean;
   patience?: number;
+  /** A chart's quantities. `text` is the entry in its key. */
+  series?: { text: string; values: number[]; colour: string | null }[];
   voters?: string[];
   needed?: number;
-  /** The number of a tally's slots, or the capacity of a queue or of records. */
+  /** The number of a tally's slots, or the capacity of a queue, a chart or records. */
   slots?: number;
   value?: number;
   maximum?: number;

@@ -1,4 +1,4 @@
-"""Draws a node's elements (records, queues, tallies, gauges and countdowns) as a stack of cards."""
+"""Draws a node's elements (records, queues, tallies, gauges, charts and countdowns) as cards."""
 
 from __future__ import annotations
 
@@ -27,6 +27,8 @@ MAX_WRAPPED_ROWS = 2
 QUEUE_COLUMNS = 15
 MAX_QUEUE_ROWS = 6
 MARK_PITCH = 10
+CHART_HEIGHT = 90
+BAR_SHARE = 0.8  # a chart's bar takes this share of its period, or of the bar behind it
 
 Chip = dict[str, Any]  # an item of records, as JSON data
 
@@ -72,6 +74,8 @@ class Panel:
         if element["kind"] == "queue":
             rows = min(MAX_QUEUE_ROWS, math.ceil(self._queue_room / QUEUE_COLUMNS))
             return heading_height + rows * MARK_PITCH
+        if element["kind"] == "chart":
+            return heading_height + CHART_HEIGHT + HEADING_HEIGHT
         return heading_height + BAR_HEIGHT
 
     def _shapes(self, elements: list[ElementData]) -> list[str]:
@@ -89,6 +93,8 @@ class Panel:
                 shapes += _chip_shapes(element, room)
             elif element["kind"] == "queue":
                 shapes += self._queue_shapes(element, room)
+            elif element["kind"] == "chart":
+                shapes += _chart_shapes(element, room)
             else:
                 shapes += _bar_shapes(element, room._replace(top=room.bottom - BAR_HEIGHT))
         return shapes
@@ -191,6 +197,8 @@ def _content_width(element: ElementData) -> int:
         return max(heading_width, *map(_row_width, _chip_rows(element)))
     if element["kind"] == "queue":
         return max(heading_width, QUEUE_COLUMNS * MARK_PITCH)
+    if element["kind"] == "chart":
+        return max(heading_width, MAX_ROW_WIDTH)
     return heading_width
 
 
@@ -239,6 +247,36 @@ def _chip_shapes(element: ElementData, room: Box) -> list[str]:
             dashes = "3 2" if "tentative" in chip else None
             shapes.append(svg.chip(words, box, chip.get("colour"), stroke_dasharray=dashes))
             left = right + GAP
+    return shapes
+
+
+def _chart_shapes(chart: ElementData, room: Box) -> list[str]:
+    plot = room._replace(bottom=room.top + CHART_HEIGHT)
+    pitch = plot.width / chart["slots"]
+
+    def y_of(value: float) -> float:
+        return plot.bottom - CHART_HEIGHT * min(1, max(0, value / chart["maximum"]))
+
+    shapes = [svg.rectangle(plot, rx=2, fill="pale line")]
+    bar_width = pitch
+    key_left = room.left
+    for series in chart["series"]:
+        colour = series["colour"] or "muted"
+        bar_width *= BAR_SHARE
+        bars = []
+        for period, value in enumerate(series["values"]):
+            x = plot.left + (period + 0.5) * pitch
+            bars.append(((x, plot.bottom), (x, y_of(value))))
+        shapes.append(svg.lines(bars, stroke=colour, stroke_width=round(bar_width, 1)))
+
+        key = f"● {series['text']}"
+        position = (key_left, room.bottom - HEADING_SIZE / 2)
+        shapes.append(svg.text(key, position, size=HEADING_SIZE, colour=colour, anchor="start"))
+        key_left += svg.text_width(key, HEADING_SIZE) + 2 * PADDING
+    if "threshold" in chart:
+        y = y_of(chart["threshold"])
+        line = ((plot.left, y), (plot.right, y))
+        shapes.append(svg.lines([line], stroke="text", stroke_dasharray="4 4"))
     return shapes
 
 

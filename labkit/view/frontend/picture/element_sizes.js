@@ -24,6 +24,8 @@ const MIN_SLOT_WIDTH = 6;
 
 export const BAR_HEIGHT = 12;
 const BAR_WIDTH = 150;
+const CHART_WIDTH = 360;
+const CHART_HEIGHT = 140;
 
 /** The distances between the marks of a queue, the preferred one first. */
 const QUEUE_PITCHES = [26, 22, 19, 16, 13, 10, 8, 6];
@@ -114,6 +116,7 @@ const BODY_SIZES = {
   queue: queueSize,
   tally: tallySize,
   gauge: ({ text }, { width }) => barSize(`${text}.00`, width),
+  chart: chartSize,
   countdown: (_demand, { width }) => barSize("00.00 s", width),
 };
 
@@ -187,6 +190,17 @@ function tallySize({ count, text }, limits) {
     showsNames,
     widestNote: `${count}, needs ${count}`,
   };
+}
+
+/**
+ * @param {Demand} _demand
+ * @param {Limits} limits
+ */
+function chartSize(_demand, limits) {
+  const width = Math.max(MIN_WIDTH_FOR_KEY, Math.min(CHART_WIDTH, limits.width));
+  const plotHeight = Math.min(CHART_HEIGHT, limits.rows * (BLOCK_HEIGHT + BLOCK_GAP));
+  const missingShare = 1 - (width * plotHeight) / (CHART_WIDTH * CHART_HEIGHT);
+  return { width, height: plotHeight + KEY_HEIGHT, loss: TEXT_LOSS * missingShare };
 }
 
 /**

@@ -1,6 +1,6 @@
 /*
- * Draws one element: records, a queue, a tally, a gauge or a countdown. Its origin is its top left
- * corner. labkit/view/director/elements.py says what they mean.
+ * Draws one element: records, a queue, a tally, a gauge, a chart or a countdown. Its origin is its
+ * top left corner. labkit/view/director/elements.py says what they mean.
  */
 import { classes, svg } from "../base/dom.js";
 import { gaugeText, itemsOf, recordText } from "../data/drawings.js";
@@ -32,6 +32,8 @@ const COUNTDOWN_RESOLUTION = 1 / 150;
 const MARK_RADIUS = 0.36;
 const KEY_MARK_RADIUS = 5;
 const KEY_GAP = 12;
+/** A chart's bar takes this share of its period, or of the bar behind it. */
+const BAR_SHARE = 0.8;
 
 /**
  * What an element's look depends on besides the element.
@@ -130,6 +132,7 @@ const DESCRIPTIONS = {
   },
   tally: ({ voters, needed }) => `${voters.join(", ") || "none"} (${needed} needed)`,
   gauge: gaugeText,
+  chart: ({ series }) => series.map(({ text }) => text).join(", "),
   countdown: (countdown, moment) => countdownAt(countdown, moment).text,
 };
 
@@ -139,6 +142,7 @@ const BODIES = {
   queue: drawQueue,
   tally: drawTally,
   gauge: drawGauge,
+  chart: drawChart,
   countdown: drawCountdown,
 };
 
@@ -415,6 +419,46 @@ function drawThreshold(x, height) {
   return svg("path", { class: "lk-threshold", d: `M${x.toFixed(1)} -2v${height + 4}` });
 }
 
+/* --- A chart --- */
+
+/**
+ * @param {DrawnElement} chart
+ * @param {ElementSize} size
+ * @returns {Body}
+ */
+function drawChart(chart, { width, height }) {
+  const entries = chart.series.map(({ text, colour }) => ({ look: { colour }, text }));
+  const key = drawKey(entries, height - KEY_HEIGHT / 2 + 2);
+  return { shapes: [...drawPlot(chart, width, height - KEY_HEIGHT), ...key] };
+}
+
+/**
+ * @param {DrawnElement} chart
+ * @param {number} width
+ * @param {number} height
+ */
+function drawPlot({ series, maximum, slots, threshold }, width, height) {
+  const pitch = width / slots;
+  /** @param {number} value */
+  const yOf = (value) => (height * (1 - clamp(value / maximum, 0, 1))).toFixed(1);
+
+  /** @type {SVGElement[]} */
+  const shapes = [svg("rect", { class: "lk-trough", width, height, rx: 4 })];
+  let barWidth = pitch;
+  for (const { values, colour } of series) {
+    barWidth *= BAR_SHARE;
+    const bars = values.map((value, period) => {
+      const left = period * pitch + (pitch - barWidth) / 2;
+      return `M${formatPoint(left, height)}V${yOf(value)}h${barWidth.toFixed(1)}V${height}z`;
+    });
+    shapes.push(svg("path", { class: "lk-level", "data-colour": colour, d: bars.join("") }));
+  }
+  if (threshold !== undefined) {
+    shapes.push(svg("path", { class: "lk-threshold", d: `M0 ${yOf(threshold)}H${width}` }));
+  }
+  return shapes;
+}
+
 /* --- Gauges and countdowns --- */
 
 /**
@@ -506,6 +550,7 @@ function countdownAt(countdown, { time, node }) {
  */
 function drawSquares(element, size, moment) {
   const { kind } = element;
+  if (kind === "chart") return drawPlot(element, size.width, size.height);
   if (kind === "gauge" || kind === "countdown") return BODIES[kind](element, size, moment).shapes;
 
   const items = kind === "tally" ? slotsOf(element).slice(0, element.needed) : itemsOf(element);
