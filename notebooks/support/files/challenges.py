@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Attempt, Challenge, Goal
+from labkit.authoring.attempt import Move
 from labkit.protocols.gfs import ChunkServer, Master, split_into_chunks
 from labkit.view.director import (
     Element,
@@ -18,6 +19,7 @@ from labkit.view.director import (
     Records,
     SendRecord,
     Tag,
+    join_names,
 )
 
 from .animations import chunks
@@ -29,16 +31,13 @@ TEXTS = dict(enumerate(split_into_chunks(POEM)[: len(SERVERS)], start=1))
 VERSION = 1
 # A copy takes four messages, which must fit into the timeout of the master's request.
 LATENCY = 0.045
-SPEED = 0.2  # a repair then takes a few seconds on screen, so a quick hand can outrun it
+SPEED = 0.25  # a copy then takes about a second on screen
 
 
-def file_system(replicas: int, pause: float) -> Cluster:
+def file_system() -> Cluster:
     """Return a file system whose servers already store the chunks, each on consecutive servers."""
 
     class StockedMaster(Master):
-        COPIES = replicas
-        SCAN_INTERVAL = pause
-
         async def start(self) -> None:
             self.disk["namespace"] = {"poem": list(TEXTS)}, dict.fromkeys(TEXTS, VERSION)
             self.disk["version"] = VERSION
@@ -49,7 +48,7 @@ def file_system(replicas: int, pause: float) -> Cluster:
             super().start()
             position = SERVERS.index(self.id)
             for handle, text in TEXTS.items():
-                if (position - handle + 1) % len(SERVERS) < replicas:
+                if (position - handle + 1) % len(SERVERS) < Master.COPIES:
                     self.store(handle, VERSION, text)
 
     nodes = {"master": StockedMaster} | dict.fromkeys(SERVERS, StockedServer)
@@ -64,18 +63,17 @@ def _running_servers(cluster: Cluster) -> list[str]:
 
 def _lost_chunks(cluster: Cluster) -> list[int]:
     """Return the chunks that no running server stores."""
-    servers = [cluster.nodes[server] for server in _running_servers(cluster)]
-    return [handle for handle in TEXTS if not any(handle in server.chunks for server in servers)]
+    return [handle for handle in TEXTS if not _holders(cluster, handle)]
 
 
-def one_server_has_everything(cluster: Cluster, replicas: int) -> str | None:
+def one_server_has_everything(cluster: Cluster) -> str | None:
     """Describe how the file has survived the crash of all servers but one, if it has."""
     survivors = _running_servers(cluster)
     if len(survivors) != 1 or _lost_chunks(cluster):
         return None
     return (
-        f"{survivors[0]} alone has every chunk. {replicas} replicas have survived four crashes, "
-        "because re-replication had time to copy the chunks in between."
+        f"{survivors[0]} alone has every chunk. Three copies have survived four crashes, "
+        "because the master had new copies made in between."
     )
 
 
@@ -92,29 +90,68 @@ def _status(cluster: Cluster) -> str:
     return f"Crashed: {crashed}. Chunks lost: {len(_lost_chunks(cluster))}."
 
 
-def _is_repaired(cluster: Cluster) -> bool:
-    """Return whether no single crash could lose a chunk."""
-    servers = [cluster.nodes[server] for server in _running_servers(cluster)]
-    return all(sum(handle in server.chunks for server in servers) > 1 for handle in TEXTS)
+def _holders(cluster: Cluster, handle: int) -> list[str]:
+    return [id for id in _running_servers(cluster) if handle in cluster.nodes[id].chunks]
+
+
+def _fewest_copies(cluster: Cluster) -> int:
+    return min(len(_holders(cluster, handle)) for handle in TEXTS)
+
+
+def _ask_for_crash(cluster: Cluster) -> str | None:
+    """Return a prompt whenever nothing is being repaired."""
+    server_count = len(_running_servers(cluster))
+    if not cluster.up("master"):
+        return f"The master is down, and {server_count} chunk servers are left."
+    if _fewest_copies(cluster) < min(Master.COPIES, server_count):
+        return None
+    return f"{server_count} chunk servers are running. Click one to crash it."
+
+
+def _is_file_doomed(cluster: Cluster) -> bool:
+    if cluster.up("master"):
+        return bool(_lost_chunks(cluster))
+    return all(len(cluster.nodes[id].chunks) < len(TEXTS) for id in _running_servers(cluster))
+
+
+def _explain_lost_file(cluster: Cluster, moves: Sequence[Move]) -> str:
+    if lost := _lost_chunks(cluster):
+        (victim,) = moves[-1].args
+        return f"{victim} had the last copy of chunk {lost[0]}. No new copy had been made yet."
+    if _is_file_doomed(cluster):
+        return "No running server has every chunk, and without the master nobody orders new copies."
+    return f"No chunk is lost, but {join_names(_running_servers(cluster))} are still running."
+
+
+def _has_used_two_crashes(cluster: Cluster) -> bool:
+    return len(_running_servers(cluster)) <= len(SERVERS) - 2
+
+
+def _explain_survival(cluster: Cluster) -> str:
+    rarest = min(TEXTS, key=lambda handle: len(_holders(cluster, handle)))
+    holders = join_names(_holders(cluster, rarest))
+    return f"No chunk has fewer copies than chunk {rarest}, and that is still on {holders}."
 
 
 def _wait_for_each_repair(attempt: Attempt) -> None:
-    attempt.say("Three replicas tolerate two crashes at once.")
-    attempt.crash("n1")
-    attempt.crash("n2")
-    for server in ("n3", "n4"):
-        attempt.say("Wait until every chunk has a second copy.")
-        attempt.run(until=_is_repaired, limit=30)
+    attempt.say("After each crash, wait until the lost copies have been replaced.")
+    for server in SERVERS[:-1]:
         attempt.crash(server)
-    attempt.run(LATENCY)
+        if attempt.prompt is None:
+            attempt.next_turn()
 
 
 def _crash_two_neighbours(attempt: Attempt) -> None:
-    attempt.say("n1 and n2 both store chunk 1. Crash them at once.")
-    attempt.crash("n1")
-    attempt.crash("n2")
-    attempt.say("n3 has the third copy, and the repair starts from there.")
-    attempt.run(until=_is_repaired, limit=30)
+    attempt.say("Without the master, nothing is repaired. n1 and n2 both store chunk 1.")
+    for node in ("master", "n1", "n2"):
+        attempt.crash(node)
+        attempt.run(Master.SILENCE)
+
+
+def _lose_one_server(attempt: Attempt) -> None:
+    attempt.run(2 * LATENCY)
+    attempt.crash("n3")
+    attempt.run(until=lambda cluster: "n3" not in cluster.nodes["master"].replicas[1])
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -165,26 +202,25 @@ CHALLENGES = (
                 reached=one_server_has_everything,
                 hint="Before each crash, check that the server has no chunk's last copy.",
                 solution=_wait_for_each_repair,
+                turn=_ask_for_crash,
+                is_lost=_is_file_doomed,
+                why_lost=_explain_lost_file,
             ),
             Goal(
                 "Now lose a chunk by crashing only two chunk servers.",
                 reached=lost_in_two_crashes,
-                hint="Stop the repair, or slow it down. Who else has the chunk?",
+                hint="You can stop the repair by crashing the master. Who else has the chunk?",
                 solution=_crash_two_neighbours,
                 impossible=(
                     "Every chunk is on three different servers, so two crashes leave a copy, even "
                     "without any repair. The repair time decides whether a third crash loses it."
                 ),
-                settings={"replicas": 3},
+                turn=_ask_for_crash,
+                is_lost=_has_used_two_crashes,
+                why_lost=_explain_survival,
             ),
         ),
         controls=("crash",),
-        parameters=(
-            Parameter("replicas", "Replicas", values=(2, 3), default=3),
-            Parameter(
-                "pause", "Pause between repairs", values=(0.1, 0.5, 2), default=0.5, unit="s"
-            ),
-        ),
         focus=Focus(
             watch=_watch,
             draw=_draw,
@@ -193,7 +229,8 @@ CHALLENGES = (
             says={"chunks": _caption_copy, "drop": ""},
         ),
         speed=SPEED,
-        horizon=15,
+        horizon=5.0,  # twice the longest repair
         status=_status,
+        preview=_lose_one_server,
     ),
 )
