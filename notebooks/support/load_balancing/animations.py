@@ -21,7 +21,6 @@ from labkit.view.director import (
     Records,
     SendRecord,
     Tag,
-    join_names,
 )
 
 LONG_QUEUE = 3  # the number of waiting orders from which a queue gets a caption
@@ -62,40 +61,6 @@ def tag(flight: SendRecord) -> Tag | None:
         "Failed": Tag("error", colour="red"),
     }
     return tags.get(flight.name)
-
-
-def busy(cluster: Cluster) -> Replay:
-    """Round robin leaves one server idle while another has a long queue.
-
-    The run ends at such a moment.
-    """
-
-    def label_with_policy(node: str, state: Mapping[str, Any]) -> Label:
-        return ("takes turns", None) if node == "balancer" else label(node, state)
-
-    def draw_with_share(node: str, state: Mapping[str, Any]) -> list[Element]:
-        if "queue" not in state:
-            return draw(node, state)
-        received = state["done"] + state["active"] + state["queue"]
-        return [Queue([Item()] * state["queue"], title=f"got {received}, still waiting:")]
-
-    orders = queues(cluster)
-    busiest_server = max(orders, key=lambda id: orders[id])
-    idle_servers = [id for id, count in orders.items() if count == 0]
-    outcome = (
-        f"{orders[busiest_server] - 1} orders are waiting at {busiest_server}.",
-        f"Idle at the same moment: {join_names(idle_servers) or 'none'}.",
-    )
-    return Replay(
-        cluster,
-        title="Do equal turns give equal queues?",
-        watch=label_with_policy,
-        draw=draw_with_share,
-        messages=tag,
-        says={"queue": _queue_caption},
-        start=max(0.0, cluster.now - 4),
-        outcome=outcome,
-    )
 
 
 def stale(cluster: Cluster, reported_at: float) -> Replay:
@@ -159,7 +124,7 @@ def faulty(cluster: Cluster, start: float) -> Replay:
         watch=label_with_fault,
         draw=draw_with_counts,
         messages=tag,
-        says={"Failed": caption_failure, "queue": _queue_caption},
+        says={"Failed": caption_failure, "queue": caption_queue},
         start=start,
         outcome=outcome,
     )
@@ -170,13 +135,6 @@ def _draw_counts(counts: Mapping[str, int], title: str) -> Records:
     return Records([f"{server}: {count}" for server, count in counts.items()], title=title)
 
 
-def queues(cluster: Cluster) -> dict[str, int]:
-    """Return the number of orders at each server, including the one in progress."""
-    return {
-        id: node.queue + node.active for id, node in cluster.nodes.items() if id.startswith("s")
-    }
-
-
 def _count_dispatched_orders(cluster: Cluster, start: float) -> Counter[str | None]:
     """Count the orders that the balancer has sent to each server since `start`."""
     sent = cluster.trace.select("send", node="balancer")
@@ -185,5 +143,5 @@ def _count_dispatched_orders(cluster: Cluster, start: float) -> Counter[str | No
     )
 
 
-def _queue_caption(step: NarratedStep) -> str | None:
+def caption_queue(step: NarratedStep) -> str | None:
     return f"A queue builds up at {step.node}." if step.changed["queue"] >= LONG_QUEUE else None

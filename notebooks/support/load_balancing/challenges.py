@@ -1,7 +1,7 @@
-"""The challenge of the unit "Load balancing": how much load can each policy carry?
+"""The challenges of the unit "Load balancing": one huge order, and one slow server.
 
-Every change restarts the shop, so that all policies get the same customers. A test tries every
-setting, and confirms the highest loads that are stated here.
+In the second, every change restarts the shop, so that all policies get the same customers.
+A test tries every setting, and confirms the highest loads that are stated here.
 """
 
 from __future__ import annotations
@@ -11,8 +11,9 @@ from functools import partial
 from typing import Any
 
 from labkit import Cluster, on
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
 from labkit.protocols.load_balancing import (
+    Busy,
     Crowd,
     LeastConnections,
     Random,
@@ -33,8 +34,9 @@ SLOWNESS = 3  # how many times as long the old server takes
 # Long enough for an overloaded queue to overflow, and at `SPEED` short enough to try many settings.
 TRIAL_SECONDS = 120
 SPEED = 10.0
+WARM_UP = 2.0  # the layout follows who talks to whom, so it needs a few orders
 
-# The highest loads on the slider that the shop carries, in orders a second. Round robin is limited
+# The highest loads on offer that the shop carries, in orders a second. Round robin is limited
 # to 4 times what the old server can do, which is 2.7. No policy can exceed the capacity of 6.7.
 ROUND_ROBIN_LIMIT = 2
 BEST_LIMIT = 6
@@ -64,7 +66,7 @@ def uneven_shop(load: int, policy: str) -> Cluster:
     servers = [SmallServer, SmallServer, SmallServer, OldServer]
     nodes = shop(by(POLICIES[policy]), crowd=Customers, server=servers)
     cluster = Cluster(nodes=nodes, seed=SEED, latency=0.05)
-    cluster.run(2.0)  # the layout follows who talks to whom, so it needs a few orders
+    cluster.run(WARM_UP)
     return cluster
 
 
@@ -82,15 +84,29 @@ def has_kept_up(cluster: Cluster) -> bool:
     return cluster.now >= TRIAL_SECONDS and not cluster.nodes["crowd"].refused
 
 
-def status(cluster: Cluster, load: int, policy: str) -> str:
-    """Say how the trial is going."""
-    if cluster.nodes["crowd"].refused:
-        return f"At {load} a second, orders were turned away. Try another setting."
-    if not has_kept_up(cluster):
-        return f"{cluster.now:.0f} of {TRIAL_SECONDS} s, and nobody turned away."
-    limit = BEST_LIMIT if policy == "least connections" else ROUND_ROBIN_LIMIT
-    advice = "Try a higher load." if load < limit else "At a higher load, it would not."
-    return f"The shop has kept up with {load} a second. {advice}"
+def status(cluster: Cluster) -> str:
+    """Say how far the trial has got."""
+    return f"{cluster.now:.0f} of {TRIAL_SECONDS} s have passed."
+
+
+def _ask_for_settings(cluster: Cluster) -> str | None:
+    if cluster.now > WARM_UP:
+        return None
+    return "On average, s4 needs 1.5 s for an order, and the others 0.5 s. Choose, and then play."
+
+
+def _is_trial_over(cluster: Cluster) -> bool:
+    return cluster.now >= TRIAL_SECONDS or bool(cluster.nodes["crowd"].refused)
+
+
+def _explain_trial(cluster: Cluster, load: int, policy: str) -> str:
+    if has_kept_up(cluster):
+        return f"Nobody was turned away at {load} a second, but the shop can carry more."
+    refusal = next(event for event in cluster.trace.select("send") if isinstance(event.data, Busy))
+    overflow = f"The queue of {refusal.node} overflowed after {refusal.time:.0f} s."
+    if policy == "least connections":
+        return f"{overflow} All four servers together cannot do {load} orders a second."
+    return f"{overflow} s4 gets a quarter of the orders, {load / 4:g} a second, and can do 0.67."
 
 
 def round_robin_at_its_limit(cluster: Cluster, load: int) -> str | None:
@@ -128,7 +144,63 @@ def use_least_connections(attempt: Attempt) -> None:
     attempt.run(TRIAL_SECONDS + 1)
 
 
+# --- The opening
+
+SMALL_WORK = 1.0  # seconds
+HUGE_WORK = 15.0  # long enough for a queue of seven to form behind it
+HUGE_ORDER = "Place a huge order"
+
+
+class Regulars(Crowd):
+    """Customers with equal orders at an even pace, so that no queue forms by chance."""
+
+    RATE = 2.0
+    next_work = SMALL_WORK
+
+    def between(self):
+        return 1 / self.RATE
+
+    def work(self):
+        seconds = self.next_work
+        self.next_work = SMALL_WORK
+        return seconds
+
+
+def calm_shop() -> Cluster:
+    """Return a shop whose servers are busy half of the time."""
+    nodes = shop(by(RoundRobin), crowd=Regulars, server=SmallServer)
+    cluster = Cluster(nodes=nodes, seed=SEED, latency=0.4)
+    cluster.run(2 * WARM_UP)
+    return cluster
+
+
+def _place_huge_order(cluster: Cluster) -> None:
+    cluster.nodes["crowd"].next_work = HUGE_WORK
+
+
+def _count_waiting(cluster: Cluster) -> str:
+    servers = [cluster.nodes[id] for id in cluster.nodes["balancer"].servers]
+    waiting = sum(server.queue for server in servers)
+    idle = sum(not server.active for server in servers)
+    return f"Waiting orders: {waiting}. Idle servers: {idle}."
+
+
 CHALLENGES = (
+    Challenge(
+        name="equal turns",
+        cluster=calm_shop,
+        actions=(Action(HUGE_ORDER, _place_huge_order),),
+        focus=Focus(
+            title="Can an order be stuck in a queue while other servers are idle?",
+            watch=animations.label,
+            draw=partial(animations.draw, capacity=ROOM),
+            messages=animations.tag,
+            says={"queue": animations.caption_queue},
+        ),
+        speed=1.5,
+        status=_count_waiting,
+        preview=lambda attempt: attempt.run(2.0),  # one turn for each server
+    ),
     Challenge(
         name="one slow server",
         cluster=uneven_shop,
@@ -138,6 +210,9 @@ CHALLENGES = (
                 reached=round_robin_at_its_limit,
                 hint="s4 needs 1.5 s for an order. What share of the orders does it get?",
                 solution=find_the_limit_of_round_robin,
+                turn=_ask_for_settings,
+                is_lost=_is_trial_over,
+                why_lost=_explain_trial,
                 settings={"policy": "round robin"},
             ),
             Goal(
@@ -146,6 +221,9 @@ CHALLENGES = (
                 hint="Which policy notices a long queue? And how many orders a second can the "
                 "four servers do together?",
                 solution=use_least_connections,
+                turn=_ask_for_settings,
+                is_lost=_is_trial_over,
+                why_lost=_explain_trial,
             ),
         ),
         parameters=(
