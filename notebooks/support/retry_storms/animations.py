@@ -8,6 +8,7 @@ from typing import Any
 from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import (
+    Chart,
     Countdown,
     Element,
     Gauge,
@@ -15,8 +16,8 @@ from labkit.view.director import (
     Label,
     NarratedStep,
     Queue,
-    Records,
     SendRecord,
+    Series,
     Tag,
 )
 from labkit.view.figures.style import LINES, axes, use_style
@@ -24,8 +25,9 @@ from labkit.view.figures.style import LINES, axes, use_style
 from .service import CAPACITY, TIMEOUT, Customers
 
 BIN_SECONDS = 4  # seconds over which the timeline averages
-# The sending rate at which its bar is full. A storm at the normal load reaches about 24.
+# The sending rate at the top of the chart. A storm at the normal load reaches about 24.
 FULL_SENDING_RATE = 3 * CAPACITY
+CHART_SECONDS = 32  # enough for the longest game
 LEAD_SECONDS = 1.0  # of normal service, before the pause
 
 
@@ -62,25 +64,20 @@ def _draw_server(state: Mapping[str, Any], room: int | None) -> list[Element]:
 
 
 def _draw_customers(state: Mapping[str, Any]) -> list[Element]:
-    rate = state["sending_rate"]
-    sending = Gauge(
-        round(rate),
+    chart = Chart(
+        [
+            Series("sent", state["sent_each_second"], colour="amber"),
+            Series("answered in time", state["served_each_second"], colour="green"),
+        ],
         maximum=FULL_SENDING_RATE,
-        title="sent",
+        capacity=CHART_SECONDS,
+        title="requests in each second",
         threshold=CAPACITY,
-        unit="a second",
-        colour="red" if round(rate) > CAPACITY else None,
     )
-    in_time = Item("✓", colour="green")
-    too_late = Item("✕", colour="red")
-    replies = [in_time if was_in_time else too_late for was_in_time in state["were_in_time"]]
-    elements: list[Element] = [sending, Records(replies, title="were replies in time?")]
-
+    elements: list[Element] = [chart]
     if state["budget"] is not None:
         budget = Gauge(state["budget"], maximum=Customers.BURST, title="retry budget", threshold=1)
         elements.append(budget)
-    if state["refused_retries"]:
-        elements.append(Records([Item(f"retries refused: {state['refused_retries']}", "red")]))
     return elements
 
 
@@ -107,12 +104,6 @@ def outage(cluster: Cluster, title: str) -> Replay:
     states = cluster.trace.select("state", node="server")
     paused_at, resumed_at = next(event.data["pause"] for event in states if event.data.get("pause"))
 
-    def caption_rate(step: NarratedStep) -> str | None:
-        # A second after the pause, so that the reader has seen the first wasted replies.
-        if step.time > resumed_at + 1 and step.changed["sending_rate"] > 2 * CAPACITY:
-            return "The load is now over twice the capacity."
-        return None
-
     def caption_success(step: NarratedStep) -> str | None:
         return "Replies arrive in time again." if step.time > resumed_at else None
 
@@ -128,7 +119,6 @@ def outage(cluster: Cluster, title: str) -> Replay:
         "retries": "A request times out (✕), and is retried (◆).",
         "refused_retries": "The budget is used up: a retry is refused.",
         "late_replies": "Its reply is too late: that work was wasted.",
-        "sending_rate": caption_rate,
         "served": caption_success,
     }
     return Replay(

@@ -1,191 +1,284 @@
-"""The challenge of the unit "Retry storms": find the load from which the service recovers."""
+"""The challenges of the unit "Retry storms": start a storm, and then end one."""
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from functools import partial
+from typing import Any
 
-from labkit import Cluster, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
-from labkit.protocols.load_balancing import Request
+from labkit import Cluster
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter
+from labkit.authoring.attempt import Move
 from labkit.view.director import Focus
 
 from .animations import caption_pause, draw, label, tag
-from .service import CAPACITY, Customers, Pause, TicketServer
+from .service import CAPACITY, LATENCY, Customers, NextRequest, Pause, Purge, TicketServer
 
-NORMAL_LOAD = 60  # percent of the capacity
-HIGHEST_SAFE_LOAD = 20  # of those on the slider, with three retries
-PAUSE_SECONDS = 10  # long enough to start a storm at the lowest load
-PAUSE_BUTTON = f"Pause the server for {PAUSE_SECONDS} s"
-# A queue of this length holds three timeouts of work. No lucky lull is long enough to drain it, so
-# only the settings decide what becomes of it.
-STORM_QUEUE = 3 * CAPACITY
-SPEED = 3.0  # at which the longest recovery takes about a quarter of a minute
+Find = Callable[[str], Any]
+
+NORMAL_RATE = 6  # new requests a second
+BACKLOG = 50  # so that a recovery takes equally long, however long the storm has lasted
+CALM_SECONDS = 5  # before anything happens, so that the chart shows what is normal
+JUDGED_SECONDS = 3  # one second alone may be good or bad by chance
+SPEED = 2.0
 
 
 class SteadyCustomers(Customers):
-    """Customers who arrive at an almost even pace, so that a storm never ends by luck."""
+    """Customers with equal requests at an even pace, so that no storm starts or ends by luck."""
+
+    RATE = NORMAL_RATE
+    admitted = NORMAL_RATE  # how many of each second's customers may send their request
 
     def between(self):
-        """Return the seconds until the next customer."""
-        return self.random.uniform(0.75, 1.25) / self.RATE
+        return 1 / self.RATE
+
+    def work(self):
+        return 1 / CAPACITY
+
+    def ask(self, request):
+        if request.number % self.RATE < self.admitted:
+            super().ask(request)
 
 
-class ObservedServer(TicketServer):
-    """A server that notes whether it has recovered from a storm under the current settings."""
-
-    BACKLOG = 80  # so that a recovery takes equally long, however long the storm has lasted
-
-    def start(self):
-        super().start()
-        self.forget_storm()
-
-    def forget_storm(self):
-        """Begin a new observation."""
-        self.had_storm = False
-
-    @on(Request)
-    def request(self, msg, sender):
-        """Queue a request, and note whether the queue is that of a storm."""
-        super().request(msg, sender)
-        if self.queue >= STORM_QUEUE:
-            self.had_storm = True
-
-
-def ticket_service(load: int, retries: int) -> Cluster:
-    """Return the service after a few calm seconds, at a `load` in percent."""
-    nodes = {"apps": SteadyCustomers, "server": ObservedServer}
-    cluster = Cluster(nodes=nodes, seed=1, latency=0.05)
-    cluster.run(0.0)
-    set_load(cluster, load)
-    set_retries(cluster, retries)
-    cluster.run(3.0)
+def calm_service(choose: NextRequest) -> Cluster:
+    """Return the service after a few calm seconds. Its server calls `choose` when it is free."""
+    attributes = {"BACKLOG": BACKLOG, "next_request": staticmethod(choose)}
+    server = type("TicketServer", (TicketServer,), attributes)
+    cluster = Cluster(nodes={"apps": SteadyCustomers, "server": server}, latency=LATENCY)
+    cluster.run(CALM_SECONDS)
     return cluster
 
 
-def set_load(cluster: Cluster, load: int) -> None:
-    """Change the rate of new requests. A recovery counts only if it is all at one load."""
-    cluster.nodes["apps"].RATE = CAPACITY * load / 100
-    cluster.nodes["server"].forget_storm()
+def pause_server(cluster: Cluster, seconds: float) -> None:
+    cluster.send("server", "server", Pause(seconds=seconds))
 
 
-def set_retries(cluster: Cluster, retries: int) -> None:
-    """Change how often a customer retries."""
-    cluster.nodes["apps"].RETRIES = retries
-    cluster.nodes["server"].forget_storm()
+def goodput(cluster: Cluster) -> float:
+    """Return the replies a second that have lately arrived in time."""
+    return float(sum(cluster.nodes["apps"].served_each_second[-JUDGED_SECONDS:])) / JUDGED_SECONDS
 
 
-def pause_server(cluster: Cluster) -> None:
-    """Make the server pause."""
-    cluster.send("server", "server", Pause(seconds=PAUSE_SECONDS))
+FOCUS = Focus(
+    watch=label,
+    draw=partial(draw, room=BACKLOG),
+    messages=tag,
+    says={"pause": caption_pause, "Purge": "The queue is emptied."},
+)
 
 
-def is_working(cluster: Cluster) -> bool:
-    """Return whether the server is not paused."""
-    return cluster.nodes["server"].pause is None
+# --- Starting a storm
+
+PAUSES = {f"Pause for {seconds:g} s": seconds for seconds in (0.5, 1, 2, 4)}
+AFTERMATH_SECONDS = 10  # twice as long as the server needs for a full queue
 
 
-def has_recovered(cluster: Cluster) -> bool:
-    """Return whether the queue of a storm has drained, with no change of the settings."""
-    server = cluster.nodes["server"]
-    return bool(server.had_storm and server.queue == 0)
+def is_down(cluster: Cluster) -> bool:
+    return goodput(cluster) < NORMAL_RATE / 2
 
 
-def status(cluster: Cluster, load: int) -> str:
-    """Say what state the service is in."""
-    server = cluster.nodes["server"]
-    if server.pause:
-        return "The server is paused."
-    if server.queue > CAPACITY:
-        return f"A retry storm, at {load}% load. Does the queue shrink?"
-    if not server.had_storm:
-        return f"No storm at {load}% load. Would the service survive a pause?"
-    if load < HIGHEST_SAFE_LOAD:
-        return f"Recovered at {load}% load. Try a higher one, and pause again."
-    return f"Recovered at {load}% load."
+def _seconds_since_pause(cluster: Cluster, pause: Move) -> float:
+    """Return for how long the server has been working again."""
+    return cluster.now - pause.time - PAUSES[pause.args[0]]
 
 
-def recovered_at_highest_load(cluster: Cluster, load: int) -> str | None:
-    """The first goal."""
-    if load < HIGHEST_SAFE_LOAD or not has_recovered(cluster):
+def stays_down(cluster: Cluster, moves: Sequence[Move]) -> str | None:
+    if not moves or _seconds_since_pause(cluster, moves[0]) < AFTERMATH_SECONDS:
         return None
+    if not is_down(cluster):
+        return None
+    sent = cluster.nodes["apps"].sent_each_second[-1]
     return (
-        f"The service recovers at {load}% load, a third of what it carries on a calm day. In a "
-        f"storm every request is sent four times, so {load}% becomes {4 * load}%."
+        f"The pause ended {AFTERMATH_SECONDS} s ago. Yet {NORMAL_RATE} customers a second now "
+        f"send {sent} requests, and {goodput(cluster):.0f} are answered in time."
     )
 
 
-def recovered_at_normal_load(cluster: Cluster, retries: int) -> str | None:
-    """The second goal."""
-    if not has_recovered(cluster):
-        return None
-    return f"The service recovers at {NORMAL_LOAD}% load, with a limit of {retries} on retries."
+def _has_recovered(cluster: Cluster, moves: Sequence[Move]) -> bool:
+    if not moves or _seconds_since_pause(cluster, moves[0]) < JUDGED_SECONDS:
+        return False
+    return cluster.nodes["server"].queue == 0 and not is_down(cluster)
 
 
-def lower_the_load(attempt: Attempt) -> None:
-    """Start a storm, and try two loads."""
-    attempt.press(PAUSE_BUTTON)
-    attempt.run(PAUSE_SECONDS + 1)
-    attempt.say("At 30% load, the queue stays full.")
-    attempt.set("load", 30)
-    attempt.run(8.0)
-    attempt.say("At 20%, it shrinks.")
-    attempt.set("load", HIGHEST_SAFE_LOAD)
-    attempt.run(until=has_recovered)
+def _explain_recovery(cluster: Cluster, moves: Sequence[Move]) -> str:
+    if not moves:
+        return "You never paused the server, and it has kept up."
+    changes = cluster.trace.select("state", node="server")
+    longest_queue = max(event.data.get("queue", 0) for event in changes)
+    return (
+        f"The queue grew to {longest_queue}, but replies arrive in time again. "
+        f"Retries caused by the pause: {cluster.nodes['apps'].retries}."
+    )
 
 
-def retry_only_once(attempt: Attempt) -> None:
-    """Start a storm with the fewest retries."""
-    attempt.set("retries", 1)
-    attempt.press(PAUSE_BUTTON)
-    attempt.run(PAUSE_SECONDS + 1)
-    attempt.say("With one retry, 12 requests a second arrive. The server does 10.")
-    attempt.run(5.0)
+def _ask_for_pause(cluster: Cluster, moves: Sequence[Move]) -> str | None:
+    return None if moves else "The server has capacity to spare. How short a pause is enough?"
 
 
-CHALLENGES = (
-    Challenge(
-        name="end the storm",
-        cluster=ticket_service,
-        goals=(
-            Goal(
-                "Pause the server, and find the highest load at which the service recovers.",
-                reached=recovered_at_highest_load,
-                hint="In a storm, how often is each request sent? Lower the load until fewer than "
-                f"{CAPACITY} are sent a second, and wait for the queue to drain.",
-                solution=lower_the_load,
-                settings={"retries": 3},
-            ),
-            Goal(
-                f"Now make it recover at {NORMAL_LOAD}% load, with at least one retry.",
-                reached=recovered_at_normal_load,
-                hint=f"Compare the requests that are sent a second with the capacity, {CAPACITY}.",
-                solution=retry_only_once,
-                impossible="While every attempt times out, even one retry doubles the load, from "
-                "60% to 120% of the capacity. So the queue never drains, and attempts keep timing "
-                "out.",
-                settings={"load": NORMAL_LOAD},
-            ),
+def _pause_button(label: str) -> Action:
+    return Action(
+        label,
+        do=lambda cluster: pause_server(cluster, PAUSES[label]),
+        enabled=lambda cluster, moves: not moves,
+    )
+
+
+def _pause_for_two_timeouts(attempt: Attempt) -> None:
+    attempt.say("After two seconds, the queue holds more than a timeout's worth of work.")
+    attempt.press("Pause for 2 s")
+    attempt.finish()
+
+
+def _pause_briefly(attempt: Attempt) -> None:
+    attempt.press("Pause for 0.5 s")
+    attempt.run(1.5)
+
+
+START_A_STORM = Challenge(
+    name="start a storm",
+    cluster=lambda find: calm_service(find("oldest_first")),
+    goals=(
+        Goal(
+            f"Pause the server, so that most customers fail even {AFTERMATH_SECONDS} s later.",
+            reached=stays_down,
+            hint="What does an app do when its request has waited for a second?",
+            solution=_pause_for_two_timeouts,
+            turn=_ask_for_pause,
+            is_lost=_has_recovered,
+            why_lost=_explain_recovery,
         ),
-        actions=(Action(PAUSE_BUTTON, pause_server, enabled=is_working),),
-        parameters=(
-            Parameter(
-                "load",
-                "Load",
-                values=(10, 20, 30, 40, 50, 60, 70),
-                default=NORMAL_LOAD,
-                unit="%",
-                apply=set_load,
-            ),
-            Parameter("retries", "Retries", values=(1, 2, 3), default=3, apply=set_retries),
-        ),
-        focus=Focus(
-            watch=label,
-            draw=partial(draw, room=ObservedServer.BACKLOG),
-            messages=tag,
-            says={"pause": caption_pause},
-        ),
-        speed=SPEED,
-        status=status,
-        horizon=65.0,  # a pause, and then a recovery from a full queue
     ),
+    actions=tuple(_pause_button(label) for label in PAUSES),
+    focus=FOCUS,
+    speed=SPEED,
+    horizon=max(PAUSES.values()) + AFTERMATH_SECONDS + 1,
+    preview=_pause_briefly,
 )
+
+
+# --- Ending a storm
+
+ALARM_TIME = 11  # by then the queue is full
+ROUND_SECONDS = 4  # between two decisions
+SHIFT_SECONDS = 5 * ROUND_SECONDS  # three rounds are enough, so one mistake can be made good
+PURGE = "Empty the queue (once)"
+
+
+def stormy_service(find: Find, admitted: int, retries: int) -> Cluster:
+    """Return the service in a storm, at the moment when its operator takes over."""
+    cluster = calm_service(find("oldest_first"))
+    pause_server(cluster, 3)
+    cluster.run(ALARM_TIME - cluster.now)
+    _admit(cluster, admitted)
+    _limit_retries(cluster, retries)
+    return cluster
+
+
+def _admit(cluster: Cluster, admitted: int) -> None:
+    cluster.nodes["apps"].admitted = admitted
+
+
+def _limit_retries(cluster: Cluster, retries: int) -> None:
+    cluster.nodes["apps"].RETRIES = retries
+
+
+def _can_purge(cluster: Cluster, moves: Sequence[Move]) -> bool:
+    return not any(PURGE in move.args for move in moves)
+
+
+def is_back_to_normal(cluster: Cluster, admitted: int) -> str | None:
+    if admitted < NORMAL_RATE or cluster.nodes["server"].queue:
+        return None
+    if round(goodput(cluster)) < NORMAL_RATE:
+        return None
+    return "Everybody is served in time again, by the same server and at the same load as before."
+
+
+def _ask_each_round(cluster: Cluster) -> str:
+    rounds = int((cluster.now - ALARM_TIME) // ROUND_SECONDS)
+    return f"Round {rounds + 1} of {SHIFT_SECONDS // ROUND_SECONDS}. Change something, or play on."
+
+
+def _is_shift_over(cluster: Cluster) -> bool:
+    return cluster.now >= ALARM_TIME + SHIFT_SECONDS
+
+
+def _explain_outage(cluster: Cluster, admitted: int, retries: int) -> Loss:
+    queue = cluster.nodes["server"].queue
+    if queue >= CAPACITY:
+        attempts = admitted * (1 + retries)
+        trend = "shrinks, but time has run out" if attempts < CAPACITY else "cannot shrink"
+        reason = (
+            f"{queue} requests are waiting, so each times out. The apps then send {admitted} × "
+            f"{1 + retries} = {attempts} a second, and the server does {CAPACITY}: "
+            f"the queue {trend}."
+        )
+    elif admitted < NORMAL_RATE:
+        reason = (
+            f"The queue is down to {queue}, but you admit {admitted} of {NORMAL_RATE} customers."
+        )
+    else:
+        reason = f"The queue is down to {queue}, but too late: service was not yet back to normal."
+    return Loss(reason, rewind_to=ALARM_TIME)
+
+
+def _close_until_drained(attempt: Attempt) -> None:
+    attempt.say("Admit nobody until the queue has drained.")
+    attempt.set("admitted", 0)
+    attempt.next_turn()
+    attempt.next_turn()
+    attempt.say("Without a queue, nothing times out. Let everybody in again.")
+    attempt.set("admitted", NORMAL_RATE)
+    attempt.finish()
+
+
+def _retry_only_once(attempt: Attempt) -> None:
+    attempt.say("With one retry, 12 requests a second arrive. The server does 10.")
+    attempt.set("retries", 1)
+    attempt.run(2 * ROUND_SECONDS)
+
+
+END_THE_STORM = Challenge(
+    name="end the storm",
+    cluster=stormy_service,
+    goals=(
+        Goal(
+            f"Within {SHIFT_SECONDS} s, serve all {NORMAL_RATE} customers a second in time again.",
+            reached=is_back_to_normal,
+            hint="The queue shrinks only while the bars are below the line. How short must it be "
+            "before requests stop timing out?",
+            solution=_close_until_drained,
+            settings={"retries": 3},
+            turn=_ask_each_round,
+            is_lost=_is_shift_over,
+            why_lost=_explain_outage,
+        ),
+        Goal(
+            "Now end the storm without turning anybody away, by allowing fewer retries.",
+            reached=is_back_to_normal,
+            hint=f"Compare the requests that are sent a second with the capacity, {CAPACITY}.",
+            solution=_retry_only_once,
+            impossible="While every attempt times out, even one retry doubles the load, from 60% "
+            "to 120% of the capacity. So the queue never drains, and attempts keep timing out.",
+            settings={"admitted": NORMAL_RATE},
+            forbids=(PURGE,),
+            turn=lambda cluster, moves: None if moves else "How often may an app retry?",
+            is_lost=_is_shift_over,
+            why_lost=_explain_outage,
+        ),
+    ),
+    actions=(Action(PURGE, lambda cluster: cluster.send("server", "server", Purge()), _can_purge),),
+    parameters=(
+        Parameter(
+            "admitted",
+            "Customers admitted a second",
+            values=range(NORMAL_RATE + 1),
+            default=NORMAL_RATE,
+            apply=_admit,
+        ),
+        Parameter("retries", "Retries", values=(1, 2, 3), default=3, apply=_limit_retries),
+    ),
+    focus=FOCUS,
+    speed=SPEED,
+)
+
+CHALLENGES = (START_A_STORM, END_THE_STORM)

@@ -4,17 +4,15 @@ It adds two things to the clients and the server of `labkit.protocols.load_balan
 counts only for the attempt that asked for it, and all that the pictures show is public.
 """
 
-from collections import deque
+from collections.abc import Callable
 
 from labkit import Message, on
 from labkit.protocols.load_balancing import Busy, Impatient, Request, Response, Server
 
 CAPACITY = 10  # requests a second
 TIMEOUT = 1.0  # seconds
-# The seconds over which the sending rate is averaged. Over one second, chance alone would often
-# lift the normal load above the capacity.
-RATE_WINDOW = 2.0
-REMEMBERED_REPLIES = 8  # as many as fit in one row of the picture
+LATENCY = 0.05
+TIE_MARGIN = 1e-6  # seconds: a reply that arrives at the very instant of its timeout is too late
 
 
 class TimedRequest(Request):
@@ -22,6 +20,15 @@ class TimedRequest(Request):
 
     sent_at: float
     is_retry: bool
+
+    @property
+    def deadline(self) -> float:
+        """The time by which the reply must leave the server, to arrive before the timeout."""
+        return self.sent_at + TIMEOUT - LATENCY - TIE_MARGIN
+
+
+# Removes a request from those that are waiting and returns it, given the time.
+NextRequest = Callable[[list[TimedRequest], float], TimedRequest | None]
 
 
 class TimedResponse(Response):
@@ -36,6 +43,10 @@ class Pause(Message):
     seconds: float
 
 
+class Purge(Message):
+    """Makes the server drop all waiting requests."""
+
+
 class Customers(Impatient):
     """All customers, in one node. They send their requests straight to the node "server"."""
 
@@ -47,10 +58,19 @@ class Customers(Impatient):
         self.retries = 0
         self.refused_retries = 0
         self.late_replies = 0
-        self.were_in_time = []  # for each of the latest replies, whether it came in time
-        self.sending_rate = 0.0  # attempts a second
+        self.sent_each_second = []
+        self.served_each_second = []
         self.budget = None  # the retries that may still be made, or None for no limit
-        self._recent_attempts = deque()  # when they were sent
+        self._charted_sent = 0
+        self._charted_served = 0
+        self.every(1.0, self.extend_chart)
+
+    def extend_chart(self):
+        """Note the attempts and the successes of the last second."""
+        self.sent_each_second.append(self.sent - self._charted_sent)
+        self.served_each_second.append(self.served - self._charted_served)
+        self._charted_sent = self.sent
+        self._charted_served = self.served
 
     def work(self):
         """Return the seconds that a request takes."""
@@ -63,11 +83,6 @@ class Customers(Impatient):
             self.retries += 1
         if self.BUDGET is not None:
             self.budget = round(self._retries_left, 1)
-
-        self._recent_attempts.append(self.now)
-        while self._recent_attempts[0] < self.now - RATE_WINDOW:
-            self._recent_attempts.popleft()
-        self.sending_rate = len(self._recent_attempts) / RATE_WINDOW
 
         timed_request = TimedRequest(
             number=request.number, work=request.work, sent_at=self.now, is_retry=is_retry
@@ -85,7 +100,6 @@ class Customers(Impatient):
     def response(self, msg, sender):
         """Accept a reply, unless its attempt has timed out."""
         is_in_time = self.now < msg.sent_at + self.TIMEOUT
-        self.were_in_time = [*self.were_in_time, is_in_time][-REMEMBERED_REPLIES:]
         if is_in_time:
             super().response(msg, sender)
         else:
@@ -93,16 +107,17 @@ class Customers(Impatient):
 
 
 class TicketServer(Server):
-    """Serves one request at a time, in order of arrival, and can be paused."""
+    """Serves the node "apps", one request at a time, and can be paused."""
 
     # If set, a request that finds this many waiting is dropped without a reply.
     BACKLOG: int | None = None
 
     def start(self):
         super().start()
+        self._waiting_requests = []
         self.line = []  # for each waiting request: when it was sent, and whether it is a retry
         self.pause = None  # its start and its end, while it lasts
-        self.is_too_late = False  # whether the request in service had timed out in the queue
+        self.is_too_late = False  # whether the request in service will miss its deadline
 
     @on(Request)
     def request(self, msg, sender):
@@ -110,26 +125,37 @@ class TicketServer(Server):
         if self.ROOM is not None and self.queue >= self.ROOM:
             return Busy(number=msg.number)
         if self.BACKLOG is None or self.queue < self.BACKLOG:
-            self._waiting_line.append((msg, sender))
-            self.line.append((round(msg.sent_at, 2), msg.is_retry))
+            self._waiting_requests.append(msg)
             self.work()
         return None
 
     def work(self):
         """Start on the next request, unless the server is busy or paused."""
-        if self._waiting_line and not self.active and self.pause is None:
-            msg, sender = self._waiting_line.popleft()
-            self.line.pop(0)
-            self.active = 1
-            self.is_too_late = self.now >= msg.sent_at + TIMEOUT
-            self.after(msg.work, self.reply, msg, sender)
-        self.queue = len(self._waiting_line)
+        waiting = self._waiting_requests
+        if waiting and not self.active and self.pause is None:
+            request = self.next_request(waiting, self.now)
+            if request is not None:
+                self.active = 1
+                self.is_too_late = self.now + request.work > request.deadline
+                self.after(request.work, self.reply, request)
+        self.queue = len(waiting)
+        self.line = [(round(request.sent_at, 2), request.is_retry) for request in waiting]
 
-    def reply(self, request, sender):
+    def next_request(self, waiting, now):
+        """Choose what to serve. The challenges use a function of the notebook instead."""
+        return waiting.pop(0)
+
+    def reply(self, request):
         """Answer a request, and start on the next."""
         self.active = 0
         self.done += 1
-        self.send(sender, TimedResponse(number=request.number, sent_at=request.sent_at))
+        self.send("apps", TimedResponse(number=request.number, sent_at=request.sent_at))
+        self.work()
+
+    @on(Purge)
+    def purge(self, msg, sender):
+        """Drop the waiting requests, without a reply."""
+        self._waiting_requests.clear()
         self.work()
 
     @on(Pause)

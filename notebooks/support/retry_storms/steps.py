@@ -13,7 +13,9 @@ from random import Random
 from statistics import median
 from typing import Any, NamedTuple
 
-from labkit.authoring import StepCheck
+from labkit.authoring import Repair, StepCheck
+
+from .challenges import AFTERMATH_SECONDS, PAUSES, calm_service, is_down, pause_server
 
 PHONES = 100
 SLOT_SECONDS = 0.1  # seconds
@@ -141,6 +143,18 @@ def serve(
     return outcomes, now
 
 
+def _check_recovery(next_request: Any) -> None:
+    """Try each pause that the challenge offers, with clients that retry."""
+    for seconds in PAUSES.values():
+        cluster = calm_service(next_request)
+        pause_server(cluster, seconds)
+        cluster.run(seconds + AFTERMATH_SECONDS)
+        assert not is_down(cluster), (
+            f"{AFTERMATH_SECONDS} s after a pause of {seconds:g} s, most customers still fail. "
+            "What does your server do with the requests that have piled up?"
+        )
+
+
 def check_shedding(find: Callable[[str], Any]) -> str:
     """Check that the learner's server serves everybody at 60% load, and stays useful at 200%."""
     calm_outcomes, _ = serve(find("next_request"), load=0.6)
@@ -154,7 +168,11 @@ def check_shedding(find: Callable[[str], Any]) -> str:
     goodput = surge_outcomes["in time"] / seconds
     summary = f"At twice the server's capacity, the goodput is {goodput:.1f} requests a second"
     if goodput >= 9:
-        return f"{summary}. At 60% load, {share:.0%} of the requests are served in time."
+        _check_recovery(find("next_request"))
+        return (
+            f"{summary}. At 60% load, {share:.0%} of the requests are served in time, and the "
+            f"service recovers from each of the {len(PAUSES)} pauses."
+        )
     if surge_outcomes["late"] >= surge_outcomes.total() / 10:
         raise AssertionError(
             f"{summary}: {surge_outcomes['late'] / surge_outcomes.total():.0%} "
@@ -168,5 +186,10 @@ def check_shedding(find: Callable[[str], Any]) -> str:
 
 STEPS = (
     StepCheck("jitter", ("pause",), check_jitter),
-    StepCheck("shed load", ("next_request",), check_shedding),
+    StepCheck(
+        "shed load",
+        ("next_request",),
+        check_shedding,
+        repairs=Repair("start a storm", replaces={"oldest_first": "next_request"}),
+    ),
 )
