@@ -15,6 +15,7 @@ from labkit import Trace
 from labkit.authoring import (
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -233,7 +234,12 @@ def report_rejections(trace: Trace) -> str:
 
 ROLES = dict.fromkeys(("n1", "n2", "n3"), "Guarded") | {"router": "Repeater"}
 STEPS = (
-    StepCheck("authenticate", ("make_tag", "is_authentic"), check_mac),
+    StepCheck(
+        "authenticate",
+        ("make_tag", "is_authentic"),
+        check_mac,
+        repairs=Repair("rob the bank", replaces={"Server": "Authenticating"}),
+    ),
     StepCheck(
         "reject replays",
         ("Guarded",),
@@ -247,5 +253,6 @@ STEPS = (
         ),
         report_rejections,
         shrinking=0,
+        repairs=Repair("overpay Bob", replaces={"Authenticating": "Guarded"}),
     ),
 )

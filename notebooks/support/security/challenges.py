@@ -1,0 +1,205 @@
+"""The challenges of the unit on security: the learner is Mallory, who controls the router."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from labkit import Cluster
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
+from labkit.authoring.attempt import Move
+from labkit.view.director import Focus, Label
+
+from .animations import SERVERS, caption_packet, draw_ledger, tag_packet, total
+
+Find = Callable[[str], Any]
+
+LATENCY = 1.0  # a second on screen
+VICTIM = "n2"
+AMOUNT = 250
+THEFT = "9000 to Mallory"
+COUP = "leader mallory"
+PACKETS = 2  # in one attempt: with more, pressing every button would win
+
+
+def _bank(find: Find, server: str) -> Cluster:
+    """Return the bank at the moment when its leader sends out Ann's payment."""
+    nodes = dict.fromkeys(SERVERS, find(server)) | {"router": find("Router")}
+    cluster = Cluster(nodes=nodes, latency=LATENCY)
+    cluster.client("Ann").invoke("n1", find("Order")(f"{AMOUNT} to Bob"), timeout=None)
+    cluster.run(LATENCY)
+    return cluster
+
+
+def _packets_for_victim(cluster: Cluster) -> list[Any]:
+    """Return the packets that the router has sent to the victim. The first one is genuine."""
+    sends = cluster.trace.select("send", node="router")
+    return [event.data for event in sends if event.peer == VICTIM]
+
+
+def _packets_left(cluster: Cluster) -> int:
+    return PACKETS - len(_packets_for_victim(cluster)[1:])
+
+
+def _can_send(cluster: Cluster) -> bool:
+    return cluster.is_idle and _packets_left(cluster) > 0
+
+
+def _is_out_of_packets(cluster: Cluster) -> bool:
+    return cluster.is_idle and _packets_left(cluster) == 0
+
+
+def _send_button(label: str, **changes: Any) -> Action:
+    """Return a button that sends the victim the genuine packet, with these fields changed."""
+
+    def send(cluster: Cluster) -> None:
+        genuine_packet = _packets_for_victim(cluster)[0]
+        cluster.send("router", VICTIM, replace(genuine_packet, **changes))
+
+    return Action(label, send, enabled=_can_send)
+
+
+def _ask_for_packet(cluster: Cluster) -> str | None:
+    if not _can_send(cluster):
+        return None
+    if _packets_left(cluster) == PACKETS:
+        return f"Ann's payment has passed through your router. What do you send to {VICTIM}?"
+    return "You have one packet left."
+
+
+def _label(node: str, state: Mapping[str, Any]) -> Label:
+    if node == "router":
+        return "you", "violet"
+    if node not in SERVERS:
+        return "", None
+    leader = state["leader"]
+    if leader == node:
+        return "leader", "blue"
+    return f"obeys {leader}", None if leader in SERVERS else "red"
+
+
+FOCUS = Focus(watch=_label, draw=draw_ledger, messages=tag_packet, says={"Packet": caption_packet})
+
+
+# --- Forging packets
+
+
+def is_robbed(cluster: Cluster) -> str | None:
+    if not cluster.up(VICTIM):
+        return None
+    victim = cluster.nodes[VICTIM]
+    if victim.leader == "mallory" and THEFT in victim.ledger:
+        return f"{VICTIM} has paid you 9000, and now obeys you instead of n1. You needed no key."
+    return None
+
+
+def _explain_failed_robbery(cluster: Cluster, moves: Sequence[Move]) -> Loss:
+    victim = cluster.nodes[VICTIM]
+    arrivals = [
+        event for event in cluster.trace.select("deliver", node=VICTIM) if event.peer == "router"
+    ]
+    forgeries = _packets_for_victim(cluster)[1:]
+    for move, packet, arrival in zip(moves, forgeries, arrivals[1:], strict=True):
+        before = cluster.trace.at(move.time).state[VICTIM]
+        after = cluster.trace.at(arrival.time).state[VICTIM]
+        if after["rejected"] > before["rejected"]:
+            reason = f"{VICTIM} rejected “{packet.payload}” in the name of {packet.sender}"
+            if packet.sender != before["leader"]:
+                reason += f", because its leader was {before['leader']}"
+            return Loss(f"{reason}.", rewind_to=move.time)
+    if THEFT in victim.ledger:
+        return Loss(f"{VICTIM} has paid you, but it still obeys {victim.leader}.")
+    return Loss(f"{VICTIM} obeys {victim.leader}, but has paid you nothing.")
+
+
+def _take_over_and_steal(attempt: Attempt) -> None:
+    attempt.next_turn()
+    attempt.say("Hand over to yourself, in the leader's name.")
+    attempt.press(f"As n1: {COUP}")
+    attempt.next_turn()
+    attempt.say("Now your own name will do.")
+    attempt.press(f"As mallory: {THEFT}")
+    attempt.finish()
+
+
+ROB_THE_BANK = Challenge(
+    name="rob the bank",
+    cluster=lambda find: _bank(find, "Server"),
+    goals=(
+        Goal(
+            f"With two packets, make {VICTIM} pay you 9000 and accept you as its leader.",
+            reached=is_robbed,
+            hint=f"Whom does {VICTIM} obey before your first packet, and whom after it?",
+            solution=_take_over_and_steal,
+            turn=_ask_for_packet,
+            is_lost=_is_out_of_packets,
+            why_lost=_explain_failed_robbery,
+        ),
+    ),
+    actions=tuple(
+        _send_button(f"As {sender}: {payload}", sender=sender, payload=payload)
+        for sender in ("mallory", "n1")
+        for payload in (COUP, THEFT)
+    ),
+    focus=FOCUS,
+    speed=1.0,
+    preview=Attempt.next_turn,
+)
+
+
+# --- Repeating packets
+
+REPEAT = "Send it unchanged"
+RESTART = f"Restart {VICTIM}"
+
+
+def is_overpaid(cluster: Cluster) -> str | None:
+    if not cluster.up(VICTIM):
+        return None
+    paid = total(cluster.nodes[VICTIM].ledger)
+    if paid > AMOUNT:
+        return f"Ann ordered {AMOUNT}, and {VICTIM} has paid Bob {paid}. You needed no key."
+    return None
+
+
+def _explain_rejections(cluster: Cluster) -> str:
+    genuine_packet, *attacks = _packets_for_victim(cluster)
+    if genuine_packet in attacks:
+        return f"{VICTIM} rejected both packets, even an exact copy with a valid tag."
+    return f"{VICTIM} rejected both packets. In each you changed a field, so the tag did not fit."
+
+
+def _repeat_the_payment(attempt: Attempt) -> None:
+    attempt.next_turn()
+    attempt.say("You cannot make a tag, but you have seen a valid one.")
+    attempt.press(REPEAT)
+    attempt.finish()
+
+
+OVERPAY_BOB = Challenge(
+    name="overpay Bob",
+    cluster=lambda find: _bank(find, "Authenticating"),
+    goals=(
+        Goal(
+            f"You keep a copy of Ann's payment. Use it to make {VICTIM} pay Bob over {AMOUNT}.",
+            reached=is_overpaid,
+            hint="For which packet do you know the right tag?",
+            solution=_repeat_the_payment,
+            turn=_ask_for_packet,
+            is_lost=_is_out_of_packets,
+            why_lost=_explain_rejections,
+        ),
+    ),
+    actions=(
+        _send_button("Send it with 950", payload="950 to Bob"),
+        _send_button("Send it as number 2", number=2),
+        _send_button(REPEAT),
+        Action(RESTART, lambda cluster: cluster.restart(VICTIM), enabled=_can_send),
+    ),
+    focus=FOCUS,
+    speed=1.0,
+)
+
+CHALLENGES = (ROB_THE_BANK, OVERPAY_BOB)
