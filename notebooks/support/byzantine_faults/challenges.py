@@ -2,12 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
-from labkit.view.director import Element, Focus, Label, NarratedStep, SendRecord, Tag, Tally
+from labkit import Cluster, LabkitError, Message, Node, on
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
+from labkit.authoring.attempt import Move
+from labkit.view.director import (
+    Element,
+    Focus,
+    Label,
+    NarratedStep,
+    SendRecord,
+    Tag,
+    Tally,
+    join_names,
+)
 
 from .animations import TINTS, TRAITOR, decision_label, tag_order
 from .officer import ORDERS
@@ -23,8 +33,11 @@ class Vote(Message):
     value: str
 
 
-def ballot(quorum: int) -> Cluster:
+def ballot(find: Callable[[str], Any]) -> Cluster:
     """Return the traitor, and four loyal nodes that wait for its proposal."""
+    quorum = find("majority")(SIZE, 1)
+    if quorum not in range(1, SIZE + 1):
+        raise LabkitError(f"a quorum of {SIZE} nodes must be from 1 to {SIZE}, not {quorum!r}")
 
     class Voter(Node):
         """Votes once, for the first value that the proposer sends, and decides with a quorum."""
@@ -55,43 +68,89 @@ def ballot(quorum: int) -> Cluster:
     return Cluster(nodes=dict.fromkeys(("you", *LOYAL), Voter), latency=LATENCY)
 
 
+def _button_label(node: str, order: str) -> str:
+    return f"Tell {node}: {order}"
+
+
 def _vote_button(node: str, order: str) -> Action:
     def send(cluster: Cluster) -> None:
         cluster.send("you", node, Vote(order))
 
-    return Action(f"Tell {node}: {order}", send)
+    return Action(_button_label(node, order), send)
 
 
-def loyal_nodes_disagree(cluster: Cluster, quorum: int) -> str | None:
+def loyal_nodes_disagree(cluster: Cluster) -> str | None:
     """Describe how two loyal nodes have decided differently, if they have."""
     deciders = {cluster.nodes[id].decision: id for id in LOYAL}
     if not set(ORDERS) <= deciders.keys():
         return None
     return (
-        f"{deciders['attack']} attacks and {deciders['retreat']} retreats, each with {quorum} of "
-        f"{SIZE} votes. Two majorities always share a voter, but here that voter is you."
+        f"{deciders['attack']} attacks and {deciders['retreat']} retreats, each with "
+        f"{_quorum(cluster)} of {SIZE} votes. The two quorums share no loyal voter."
     )
+
+
+def _quorum(cluster: Cluster) -> int:
+    return int(cluster.nodes["n1"].quorum)
+
+
+def _voters(cluster: Cluster, order: str | None) -> list[str]:
+    """Return the loyal nodes that have voted for an order, or with None those that have not."""
+    return [id for id in LOYAL if cluster.nodes[id].voted == order]
+
+
+def _ask_for_vote(cluster: Cluster) -> str | None:
+    if not cluster.is_idle or not _voters(cluster, None):
+        return None
+    return f"Yet to vote: {join_names(_voters(cluster, None))}. What do you tell them?"
+
+
+def _is_settled(cluster: Cluster) -> bool:
+    """Return whether all votes have arrived, and no further one could split the loyal nodes."""
+    most_votes = max(len(_voters(cluster, order)) for order in ORDERS)
+    is_other_side_short = SIZE - most_votes < _quorum(cluster)
+    return cluster.is_idle and (is_other_side_short or not _voters(cluster, None))
+
+
+def _explain_unity(cluster: Cluster, moves: Sequence[Move]) -> Loss:
+    quorum = _quorum(cluster)
+    has_told_anyone_twice = len(moves) > len(LOYAL) - len(_voters(cluster, None))
+    weaker, stronger = sorted(ORDERS, key=lambda order: len(_voters(cluster, order)))
+    voters = _voters(cluster, stronger)
+    if SIZE - len(voters) >= quorum:
+        decision = cluster.nodes["n1"].decision
+        reason = (
+            f"Each node counted {quorum} votes for “{decision}” first, and a decision is final."
+        )
+        return Loss(reason, rewind_to=0.0)
+
+    reason = (
+        f"{join_names(voters)} voted “{stronger}”, and a loyal node votes only once. Even with "
+        f"your vote, “{weaker}” can get only {SIZE - len(voters)} of the {quorum} that it needs."
+    )
+    if has_told_anyone_twice:
+        return Loss(reason, rewind_to=0.0)  # a second vote may have settled a node earlier
+    buttons = [_button_label(id, stronger) for id in voters]
+    vote_times = [move.time for move in moves if move.args[0] in buttons]
+    return Loss(reason, rewind_to=vote_times[SIZE - quorum])
 
 
 def _tell_each_half_its_own_order(attempt: Attempt) -> None:
     attempt.say("Tell two nodes to attack.")
     attempt.press("Tell n1: attack")
     attempt.press("Tell n2: attack")
-    attempt.run(2.5 * LATENCY)
+    attempt.next_turn()
     attempt.say("Tell the other two to retreat.")
     attempt.press("Tell n3: retreat")
     attempt.press("Tell n4: retreat")
-    attempt.run(2.5 * LATENCY)
+    attempt.finish()
 
 
-def _win_one_quorum_and_try_another(attempt: Attempt) -> None:
-    attempt.say("A quorum for “attack” takes three loyal votes.")
-    for node in ("n1", "n2", "n3"):
-        attempt.press(f"Tell {node}: attack")
-    attempt.run(2.5 * LATENCY)
-    attempt.say("That leaves only one for “retreat”.")
-    attempt.press("Tell n4: retreat")
-    attempt.run(2.5 * LATENCY)
+def _tell_everyone_to_attack(attempt: Attempt) -> None:
+    for node in LOYAL:
+        attempt.press(_button_label(node, "attack"))
+        attempt.run(LATENCY / 2)
+    attempt.finish()
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -127,22 +186,12 @@ CHALLENGES = (
                 reached=loyal_nodes_disagree,
                 hint="You can vote for both sides. How many loyal votes does each side need then?",
                 solution=_tell_each_half_its_own_order,
-            ),
-            Goal(
-                "Now split them although a quorum takes four votes.",
-                reached=loyal_nodes_disagree,
-                hint="Count the loyal votes that each side needs, and those that there are.",
-                solution=_win_one_quorum_and_try_another,
-                impossible=(
-                    "Two quorums of four out of five share at least three voters. Only one of "
-                    "them can be you, and a loyal node votes only once."
-                ),
-                settings={"quorum": 4},
+                turn=_ask_for_vote,
+                is_lost=_is_settled,
+                why_lost=_explain_unity,
             ),
         ),
-        controls=(),
         actions=tuple(_vote_button(node, order) for node in LOYAL for order in ORDERS),
-        parameters=(Parameter("quorum", "Quorum", values=(3, 4, 5), default=3),),
         focus=Focus(
             watch=_watch,
             draw=_draw,
@@ -151,5 +200,6 @@ CHALLENGES = (
         ),
         speed=1.0,
         horizon=5 * LATENCY,
+        preview=_tell_everyone_to_attack,
     ),
 )

@@ -10,7 +10,7 @@ from itertools import product
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import StepCheck
+from labkit.authoring import Repair, StepCheck
 
 Find = Callable[[str], Any]
 LIEUTENANTS = ("ann", "bob")
@@ -152,5 +152,10 @@ def check_quorum_size(find: Find) -> str:
 STEPS = (
     StepCheck("be the traitor", ("Traitor",), check_traitor),
     StepCheck("check the signature", ("Careful",), check_signatures),
-    StepCheck("size a quorum", ("quorum",), check_quorum_size),
+    StepCheck(
+        "size a quorum",
+        ("quorum",),
+        check_quorum_size,
+        repairs=Repair("split the vote", replaces={"majority": "quorum"}),
+    ),
 )
