@@ -275,6 +275,10 @@ class Process(Node):
             index=tuples_to_lists(index),
             args=tuples_to_lists(step.args),
         )
+        self._labkit_request(request)
+
+    def _labkit_request(self, request: Access) -> None:
+        """Send a step to the memory. A process that is stepped by hand holds it back instead."""
         self.send(MEMORY, request)
 
     # --- Answering a model checker that runs outside this interpreter

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import LabkitError
-from labkit.authoring import StepCheck
+from labkit.authoring import Repair, StepCheck
 from labkit.explore import Counterexample
 from labkit.shared_memory import (
     MUTUAL_EXCLUSION,
@@ -105,5 +105,10 @@ def check_lock(find: Callable[[str], Any]) -> str:
 
 STEPS = (
     StepCheck("worst luck", ("worst_luck",), check_worst_schedule),
-    StepCheck("after you", ("Yielding",), check_lock),
+    StepCheck(
+        "after you",
+        ("Yielding",),
+        check_lock,
+        repairs=Repair("past the sign", replaces={"Sign": "Yielding"}),
+    ),
 )
