@@ -9,12 +9,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.shared_memory import Execution
 from labkit.shared_memory.picture import draw_memory, tag_access
 from labkit.view import Replay
 from labkit.view.director import Label, NarratedStep
-
-TRACK_TINTS = ("tint1", "tint2")
 
 
 def crash(cluster: Cluster) -> Replay:
@@ -46,36 +43,4 @@ def crash(cluster: Cluster) -> Replay:
         messages=tag_access,
         says=says,
         outcome=("p1 is still waiting.", "Only p0 could have released the lock."),
-    )
-
-
-def disagree(run: Execution) -> Replay:
-    """One process decides before the other has announced a smaller value."""
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if "result" in state:
-            return f"decides {state['result']}", TRACK_TINTS[state["result"]]
-        if node == "memory":
-            return "", None
-        process = int(node.removeprefix("p"))
-        return f"proposes {run.inputs[process]}", None
-
-    def caption_decision(step: NarratedStep) -> str:
-        value = step.message["value"]
-        proposal_text = "no other proposal" if value is None else f"the proposal {value}"
-        return f"{step.node} sees {proposal_text}, and decides {step.changed['result']}."
-
-    says: dict[str, Any] = {
-        "result": caption_decision,
-        "Done": "{node} has announced its proposal.",
-    }
-    outcome = ", and ".join(f"p{me} decides {value}" for me, value in run.results.items()) + "."
-    return Replay(
-        run.cluster(),
-        title="Do both take the same track?",
-        watch=watch,
-        draw=draw_memory,
-        messages=tag_access,
-        says=says,
-        outcome=outcome,
     )

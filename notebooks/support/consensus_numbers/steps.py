@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import LabkitError
-from labkit.authoring import StepCheck
+from labkit.authoring import Repair, StepCheck
 from labkit.shared_memory import WAIT_FREEDOM, SearchResult, always, play, search
 
 MAX_STATES = 5_000
@@ -85,6 +85,11 @@ def check_log(find: Callable[[str], Any]) -> str:
 
 
 STEPS = (
-    StepCheck("who was first", ("Adding",), check_consensus),
+    StepCheck(
+        "who was first",
+        ("Adding",),
+        check_consensus,
+        repairs=Repair("two tracks", replaces={"Smallest": "Adding"}),
+    ),
     StepCheck("a log without locks", ("Log",), check_log),
 )

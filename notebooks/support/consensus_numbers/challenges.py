@@ -1,0 +1,94 @@
+"""The challenge of the unit "Consensus numbers": a schedule in which two processes disagree."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import Attempt, Challenge, Goal, Loss
+from labkit.authoring.attempt import Move
+from labkit.shared_memory.picture import tag_access
+from labkit.view.director import Focus, Label
+from notebooks.support.shared_memory.stepping import (
+    PROCESSES,
+    STEP_ACTIONS,
+    ask_for_step,
+    button_of,
+    caption_step,
+    draw_steps,
+    follow,
+    has_finished,
+    processes,
+    stepped,
+)
+
+TRACK_TINTS = {0: "tint1", 1: "tint2"}
+
+
+def railway(find: Callable[[str], Any]) -> Cluster:
+    """Return two processes of the notebook's protocol. Each proposes its own number."""
+    return stepped(find("Smallest"))
+
+
+def _both_have_decided(cluster: Cluster) -> bool:
+    return all(map(has_finished, processes(cluster)))
+
+
+def tracks_differ(cluster: Cluster) -> str | None:
+    first, second = processes(cluster)
+    if not _both_have_decided(cluster) or first.result == second.result:
+        return None
+    return f"p0 decides on track {first.result}, and p1 on track {second.result}. They disagree."
+
+
+def _explain_agreement(cluster: Cluster, moves: Sequence[Move]) -> Loss:
+    track = cluster.nodes["p0"].result
+    reason = f"Both decide on track {track}."
+    for process in processes(cluster):
+        if process.input != track and process.taken_steps:
+            step, result = process.taken_steps[-1]
+            reason += f" {process.id} gave up its own proposal when {step} returned {result}."
+    # Once the smaller proposal is announced, both processes choose it.
+    step_times = [move.time for move in moves if button_of("p0") in move.args]
+    return Loss(reason, rewind_to=min(step_times, default=None))
+
+
+def _let_p1_run_alone(attempt: Attempt) -> None:
+    attempt.say("p1 runs alone, and sees no other proposal.")
+    follow(attempt, [1, 1])
+    attempt.say("p0 sees both, and takes the smaller one.")
+    follow(attempt, [0, 0])
+
+
+def _label(node: str, state: Mapping[str, Any]) -> Label:
+    if node not in PROCESSES:
+        return "", None
+    if "result" in state:
+        return f"decides {state['result']}", TRACK_TINTS.get(state["result"])
+    return f"proposes {PROCESSES.index(node)}", None
+
+
+CHALLENGES = (
+    Challenge(
+        name="two tracks",
+        cluster=railway,
+        goals=(
+            Goal(
+                "Order the steps so that the two processes decide on different tracks.",
+                reached=tracks_differ,
+                hint="p0 always decides on track 0. What must p1 see to decide on track 1?",
+                solution=_let_p1_run_alone,
+                turn=ask_for_step,
+                is_lost=_both_have_decided,
+                why_lost=_explain_agreement,
+            ),
+        ),
+        actions=STEP_ACTIONS,
+        focus=Focus(
+            watch=_label, draw=draw_steps, messages=tag_access, says={"taken_steps": caption_step}
+        ),
+        speed=1.0,
+        preview=lambda attempt: follow(attempt, [0, 1, 0, 1]),
+    ),
+)
