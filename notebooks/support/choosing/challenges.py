@@ -1,0 +1,130 @@
+"""The opening of the unit "Choosing a design": one shop, three designs, and orders by hand."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from itertools import combinations
+from typing import Any
+
+from labkit import Cluster, Message, on
+from labkit.authoring import Action, Attempt, Challenge, Parameter
+from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
+
+from .choice import Choice, region_of
+from .workload import BEGIN, Client, configured, deploy, one_way_delay
+
+REGIONS = ("virginia", "oregon", "tokyo")
+DESIGNS = {"Raft": "raft", "primary-backup": "primary-backup", "CRDT": "crdt"}
+CUSTOMERS = ("virginia-ann", "tokyo-bob")
+SPEED = 0.08  # a message then crosses the Pacific in about a second
+
+
+class Click(Message):
+    """Makes a customer place an order."""
+
+
+class Customer(Client):
+    """Orders on a click, and measures how long the confirmation takes."""
+
+    def start(self) -> None:
+        super().start()
+        self.confirmed = 0
+        self.is_waiting = False
+        self.milliseconds = 0  # that the latest order took
+
+    async def work(self) -> None:
+        pass
+
+    @on(Click)
+    async def order(self, msg: Click, sender: str) -> None:
+        serial = self.confirmed + 1
+        began_at = self.now
+        self.is_waiting = True
+        await self.perform(shard=0, key=self.id, item=f"order-{serial}", serial=serial)
+        self.is_waiting = False
+        self.confirmed = serial
+        self.milliseconds = round(1000 * (self.now - began_at))
+
+
+def shop(design: str) -> Cluster:
+    """Return a replica in each region, and two customers who have not ordered yet."""
+    choice = Choice(DESIGNS[design], REGIONS)
+    customer = configured(Customer, choice=choice, history=[])
+    cluster = deploy(choice, dict.fromkeys(CUSTOMERS, customer), latency=0.0)
+    for first, second in combinations(cluster.ids, 2):
+        cluster.link(first, second, latency=one_way_delay(first, second))
+    cluster.run(BEGIN)
+    return cluster
+
+
+def _order_button(customer: str) -> Action:
+    return Action(
+        f"Order in {region_of(customer).title()}",
+        do=lambda cluster: cluster.send(customer, customer, Click()),
+        enabled=lambda cluster: cluster.up(customer) and not cluster.nodes[customer].is_waiting,
+    )
+
+
+def _order_in_both_regions(attempt: Attempt) -> None:
+    for action in attempt.challenge.actions:
+        attempt.press(action.label)
+    attempt.run(until=lambda cluster: all(cluster.nodes[id].confirmed for id in CUSTOMERS))
+
+
+def _label(node: str, state: Mapping[str, Any]) -> Label:
+    if node not in CUSTOMERS:
+        role = state.get("role", "replica")
+        return role, "blue" if role in ("leader", "primary") else None
+    if state["is_waiting"]:
+        return "waiting", "amber"
+    return f"{state['milliseconds']} ms" if state["confirmed"] else "customer", None
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node in CUSTOMERS:
+        count = state["confirmed"]
+        return [Records([Item(f"{count} confirmed", "green" if count else None)], capacity=1)]
+    if "writes" in state:
+        count = state["writes"]
+    else:
+        count = sum(len(orders) for orders in state["store"].values())
+    return [Records([f"{count} stored"], capacity=1, durable=True)]
+
+
+def _tag(flight: SendRecord) -> Tag | None:
+    tags = {
+        "Append": Tag("order"),
+        "Done": Tag("confirmed", colour="green"),
+        "Refused": Tag("not here"),
+    }
+    return tags.get(flight.name)
+
+
+CHALLENGES = (
+    Challenge(
+        name="three designs",
+        cluster=shop,
+        controls=("crash", "partition"),
+        actions=tuple(_order_button(customer) for customer in CUSTOMERS),
+        parameters=(Parameter("design", "Design", values=tuple(DESIGNS), default="Raft"),),
+        focus=Focus(
+            title="Which design confirms an order fastest, and what does that cost?",
+            watch=_label,
+            draw=_draw,
+            messages=_tag,
+            groups={
+                "Virginia": ("virginia-1", "virginia-ann"),
+                "Oregon": ("oregon-2",),
+                "Tokyo": ("tokyo-3", "tokyo-bob"),
+            },
+            says={
+                "confirmed": "{node} has a confirmation after {milliseconds} ms.",
+                "role": "{node} is now a {role}.",
+                "drop": "",
+            },
+        ),
+        speed=SPEED,
+        horizon=4.0,
+        preview=_order_in_both_regions,
+    ),
+)
