@@ -11,8 +11,6 @@ from labkit.view.director import Element, Item, NarratedStep, Records, SendRecor
 
 from .kafka import BROKERS
 
-LEAD_IN = 0.01  # virtual seconds, in which both brokers are seen to have the record
-
 
 def lag(cluster: Cluster) -> Replay:
     """The last record is acknowledged before the follower knows that it is committed."""
@@ -21,10 +19,10 @@ def lag(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who knows that a record is committed?",
-        watch=_label,
-        draw=_draw_log,
-        messages=_tag,
-        says={"log": _caption_append, "watermark": _caption_watermark},
+        watch=label,
+        draw=draw_log,
+        messages=tag,
+        says={"log": caption_log, "watermark": _caption_watermark},
         start=last_request.time,
         outcome=(
             f"The high watermark of b2 is {follower.watermark}.",
@@ -33,39 +31,13 @@ def lag(cluster: Cluster) -> Replay:
     )
 
 
-def loss(cluster: Cluster) -> Replay:
-    """The follower truncates an acknowledged record, and then becomes the leader."""
-    *_, last_reply = cluster.trace.select("ok")
-
-    def caption_restart(step: NarratedStep) -> str | None:
-        return f"{step.node} restarts, and truncates its log." if step.time > 0 else None
-
-    def caption_promotion(step: NarratedStep) -> str:
-        return f"{step.node} is now the {step.changed['role']}."
-
-    follower: Any = cluster.nodes["b2"]
-    return Replay(
-        cluster,
-        title="Where do the figs go?",
-        watch=_label,
-        draw=_draw_log,
-        messages=_tag,
-        says={"role": caption_promotion, "start": caption_restart},
-        start=last_reply.time - LEAD_IN,
-        outcome=(
-            f"b2 leads with {len(follower.log)} records.",
-            "At its restart, it truncated its log to its high watermark.",
-        ),
-    )
-
-
-def _label(node: str, state: Mapping[str, Any]) -> tuple[str, str | None]:
+def label(node: str, state: Mapping[str, Any]) -> tuple[str, str | None]:
     if state.get("role") == "leader":
         return "leader", "blue"
     return state.get("role", ""), None
 
 
-def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
+def draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node not in BROKERS:
         return []
     items = []
@@ -77,7 +49,7 @@ def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
     return [Records(items, title=f"high watermark {state['watermark']}", durable=True)]
 
 
-def _tag(flight: SendRecord) -> Tag | None:
+def tag(flight: SendRecord) -> Tag | None:
     match flight.name:
         case "Produce":
             return Tag(flight.message["value"])
@@ -91,10 +63,10 @@ def _tag(flight: SendRecord) -> Tag | None:
     return None
 
 
-def _caption_append(step: NarratedStep) -> str | None:
+def caption_log(step: NarratedStep) -> str | None:
     log = plain(step.changed["log"])
     if len(log) <= len(step.before["log"]):
-        return None
+        return f"{step.node} truncates its log."
     return f"{step.node} appends “{log[-1]['value']}”."
 
 

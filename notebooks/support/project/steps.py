@@ -1,6 +1,6 @@
 """Checks for the tasks of the unit "Final project".
 
-The tasks: a program, a workload, a rule, a system model, a counterexample by hand, and the fix.
+The tasks: a program, a workload, a rule, a system model, and the fix.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from labkit.authoring import (
     Call,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -304,32 +305,6 @@ def check_model(find: Find) -> str:
     return " ".join(fault.describe() for fault in model.faults)
 
 
-# --- The counterexample by hand
-
-
-def check_counterexample(find: Find) -> str:
-    """Check that the learner's faults lose an acknowledged record, and stay in the model."""
-    cluster = three_orders(find("Broker"))
-    setup_faults = len(cluster.faults)
-    find("lose_figs")(cluster)
-    cluster.run(FAILOVER_SECONDS)
-    faults = list(cluster.faults)[setup_faults:]
-    assert not any(MODEL.forbids(fault) for fault in faults), (
-        "Stay in the system model: for example, no disk is ever lost."
-    )
-    assert "controller" not in Past.of(cluster.trace).crashed, "The controller never crashes."
-    assert len(faults) <= 2, f"You have injected {len(faults)} faults. Two are enough."
-
-    violation = durability(cluster.trace)
-    if violation is None and not any(cluster.up(broker) for broker in BROKERS):
-        raise AssertionError("Both brokers are down, so neither leads. One of them must run.")
-    assert violation is not None, (
-        "Every leader had “figs”. In the counterexample, which step removed the record from a "
-        "log, and what kept that broker from fetching it again?"
-    )
-    return f"{violation.message}. It had been on both disks, and no disk failed."
-
-
 # --- The fix
 
 
@@ -378,7 +353,6 @@ STEPS = (
     StepCheck("the workload", ("producer",), check_workload),
     StepCheck("the rule", ("find_lost_record",), check_rule),
     StepCheck("the system model", ("system_model",), check_model),
-    StepCheck("lose the figs", ("lose_figs",), check_counterexample),
     StepCheck(
         "the fix",
         ("FixedBroker",),
@@ -392,5 +366,6 @@ STEPS = (
         ),
         report_fix,
         seeds=range(24),
+        repairs=Repair("lose the figs", replaces={"Broker": "FixedBroker"}),
     ),
 )

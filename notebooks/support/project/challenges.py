@@ -1,0 +1,179 @@
+"""The challenges of the unit "Final project": brokers without replication, and Kafka's bug."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
+from labkit.authoring.attempt import Move
+from labkit.view.director import Element, Focus, Item, Records, join_names
+
+from .animations import caption_log, draw_log, label, tag
+from .kafka import BROKERS, Produce, kafka
+from .steps import FAILOVER_SECONDS, ORDERS, three_orders
+
+Find = Callable[[str], Any]
+
+LATENCY = 0.02
+SPEED = 0.05  # a message is then in sight for 0.4 s, and a failover takes about seven seconds
+GROCERIES = (*ORDERS, "milk", "rice")
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node != "ann":
+        return draw_log(node, state)
+    return [Records([Item(f"{len(state['replies'])} acknowledged", "green")], capacity=1)]
+
+
+FOCUS = Focus(
+    watch=label,
+    draw=_draw,
+    messages=tag,
+    says={"role": "{node} is now the {role}.", "log": caption_log, "drop": ""},
+)
+
+
+def _running_brokers(cluster: Cluster) -> list[Any]:
+    return [cluster.nodes[id] for id in BROKERS if cluster.up(id)]
+
+
+def _leaders(cluster: Cluster) -> list[Any]:
+    return [broker for broker in _running_brokers(cluster) if broker.role == "leader"]
+
+
+def _values(broker: Any) -> list[str]:
+    return [record.value for record in broker.log]
+
+
+def leader_lacks_an_order(cluster: Cluster) -> str | None:
+    orders: list[Any] = [operation.request for operation in cluster.history if operation.reply]
+    for leader in _leaders(cluster):
+        missing = [order.value for order in orders if order.value not in _values(leader)]
+        if missing:
+            return f"{leader.id} leads without the {join_names(missing)} that Ann was promised."
+    return None
+
+
+# --- Before the learner has written the replication
+
+
+def unreplicated_shop(find: Find) -> Cluster:
+    """Return the notebook's brokers that do not replicate, with Ann's first order on its way."""
+    cluster = Cluster(nodes=kafka(find("Unreplicated")), seed=1, latency=LATENCY)
+    cluster.run(0.0)
+    _order(cluster)
+    return cluster
+
+
+def _can_order(cluster: Cluster) -> bool:
+    is_waiting = cluster.history[-1].outcome == "pending"
+    return bool(_leaders(cluster)) and not is_waiting and len(cluster.history) < len(GROCERIES)
+
+
+def _order(cluster: Cluster) -> None:
+    leader = max(_leaders(cluster), key=lambda broker: broker.epoch)
+    order = Produce(value=GROCERIES[len(cluster.history)])
+    cluster.client("ann").invoke(leader.id, order, timeout=3 * LATENCY)
+
+
+def _status(cluster: Cluster) -> str:
+    if not _leaders(cluster):
+        return "No broker leads."
+    return leader_lacks_an_order(cluster) or "The leader has every acknowledged order."
+
+
+def _place_three_orders(attempt: Attempt) -> None:
+    attempt.run(until=_can_order)
+    for _ in ORDERS[1:]:
+        attempt.press("Ann orders")
+        attempt.run(until=_can_order)
+
+
+TWO_BROKERS = Challenge(
+    name="two brokers",
+    cluster=unreplicated_shop,
+    controls=("crash", "restart"),
+    actions=(Action("Ann orders", _order, enabled=_can_order),),
+    focus=replace(FOCUS, title="What becomes of Ann's orders if the leader crashes?"),
+    speed=SPEED,
+    status=_status,
+    horizon=2.0,
+    preview=_place_three_orders,
+)
+
+
+# --- Kafka's bug, in the learner's brokers
+
+
+def _describe_broker(cluster: Cluster, id: str) -> str:
+    if not cluster.up(id):
+        return f"{id} is down."
+    return f"{id} {'has' if 'figs' in _values(cluster.nodes[id]) else 'lacks'} the figs."
+
+
+def _ask_for_fault(cluster: Cluster, moves: Sequence[Move]) -> str | None:
+    """Pause at the start and after each fault, since the next one may be due at the same moment."""
+    last_time = moves[-1].time if moves else cluster.history[-1].completed
+    if cluster.now != last_time:
+        return None
+    situation = " ".join(_describe_broker(cluster, id) for id in BROKERS)
+    return f"{situation} Inject a fault now, or let time pass."
+
+
+def _obstacle(cluster: Cluster) -> str | None:
+    """Say why the attempt is over, if it is."""
+    if not cluster.up("controller"):
+        return "You crashed the controller, which the system model rules out."
+    if not cluster.up("b2") or "figs" not in _values(cluster.nodes["b2"]):
+        return None
+    if cluster.nodes["b2"].role == "leader":
+        return "b2 has taken over, and it has the figs."
+    if cluster.nodes["b2"].watermark < len(ORDERS):
+        return None
+
+    changes = cluster.trace.select("state", node="b2")
+    lengths = [len(event.data["log"]) for event in changes if "log" in event.data]
+    if lengths != sorted(lengths):
+        return "b2 dropped the figs, but b1 was there to send them again."
+    return "b2 has heard that the figs are committed, so its high watermark now covers them."
+
+
+def _explain_kept_figs(cluster: Cluster) -> Loss:
+    situation = " ".join(_describe_broker(cluster, id) for id in BROKERS)
+    reason = _obstacle(cluster) or f"No other broker has taken over. {situation}"
+    return Loss(reason, rewind_to=cluster.history[-1].completed)
+
+
+def _restart_follower_and_crash_leader(attempt: Attempt) -> None:
+    attempt.say("b2 restarts and truncates its log. b1 crashes before it can send the figs again.")
+    attempt.crash("b2")
+    attempt.restart("b2")
+    attempt.crash("b1")
+    attempt.finish()
+
+
+LOSE_THE_FIGS = Challenge(
+    name="lose the figs",
+    cluster=lambda find: three_orders(find("Broker")),
+    goals=(
+        Goal(
+            "Ann's figs are on both disks, and acknowledged. Get a leader that lacks them.",
+            reached=leader_lacks_an_order,
+            hint="Only one of your methods removes records. When does it run, and what is the "
+            "high watermark of b2 right now?",
+            solution=_restart_follower_and_crash_leader,
+            turn=_ask_for_fault,
+            is_lost=lambda cluster: _obstacle(cluster) is not None,
+            why_lost=_explain_kept_figs,
+        ),
+    ),
+    controls=("crash", "restart"),
+    focus=FOCUS,
+    speed=SPEED,
+    horizon=FAILOVER_SECONDS,
+)
+
+CHALLENGES = (TWO_BROKERS, LOSE_THE_FIGS)
