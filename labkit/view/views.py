@@ -33,8 +33,6 @@ class ViewHeight:
 VIEW_HEIGHTS = {
     "ballots": ViewHeight(base=138, per_node=33, maximum=570),
     "cluster": ViewHeight(base=360),
-    "commit": ViewHeight(base=218, per_node=59, maximum=900),
-    "elections": ViewHeight(base=138, per_node=33, maximum=570),
     "history": ViewHeight(base=120, per_client=40, maximum=600),
     "load": ViewHeight(base=100, per_node=29, maximum=570),
     "logs": ViewHeight(base=110, per_node=33, maximum=540),

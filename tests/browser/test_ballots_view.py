@@ -4,6 +4,7 @@ import re
 
 from playwright.sync_api import Page, expect
 
+from labkit import Cluster, Node
 from labkit.view import Replay
 from tests.view.protocol_runs import rival_ballots
 from tests.view.runs import eventful_run
@@ -65,3 +66,15 @@ def test_clicking_a_promise_seeks_to_it_and_marks_later_ballots_as_future(page: 
     expect(page.locator("[data-view=ballots] thead .lk-cell", has_text="ballot 15")).to_have_class(
         re.compile("lk-is-future")
     )
+
+
+class Promiser(Node):
+    def start(self):
+        self.promised = 1
+
+
+def test_promises_without_acceptances_are_not_shown_as_ballots(page: Page, tmp_path):
+    cluster = Cluster(Promiser, size=3)
+    cluster.run(0.1)
+    show(page, tmp_path, cluster.trace.document(), 0.1)
+    expect(page.locator("[data-view=ballots] .lk-empty")).to_contain_text("a single decision only")

@@ -56,8 +56,8 @@ def test_more_views_make_the_frame_taller():
 
 
 def test_the_views_argument_overrides_those_named_in_the_document():
-    document = eventful_run() | {"views": ["cluster", "elections"]}
-    assert unpack(Replay(document).html())["views"] == ["cluster", "elections"]
+    document = eventful_run() | {"views": ["cluster", "logs"]}
+    assert unpack(Replay(document).html())["views"] == ["cluster", "logs"]
     assert Replay(document, views=["logs"]).views == ["logs"]
 
 

@@ -1,8 +1,6 @@
 /* The list of all views. docs/views.md explains how to write one. */
 import { ballotsView } from "../views/ballots.js";
 import { clusterView } from "../views/cluster.js";
-import { commitView } from "../views/commit.js";
-import { electionsView } from "../views/elections.js";
 import { historyView } from "../views/history.js";
 import { loadView } from "../views/load.js";
 import { logsView } from "../views/logs.js";
@@ -16,8 +14,6 @@ import { tableView } from "../views/table.js";
 const views = [
   ballotsView,
   clusterView,
-  commitView,
-  electionsView,
   historyView,
   loadView,
   logsView,
