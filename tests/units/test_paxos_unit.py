@@ -3,7 +3,8 @@
 import pytest
 
 from labkit import Cluster
-from tests.harness.units import rejection, solved
+from tests.harness.plays import NEXT, play
+from tests.harness.units import rejection, rematch, solved
 
 ACCEPTS_WITHOUT_PROMISING = """
 class Faithful(Faithful):
@@ -57,3 +58,44 @@ def test_the_duel_does_not_depend_on_how_the_learner_wrote_the_acceptors_handler
     assert isinstance(client.call("A", names["Prepare"](n=2)), names["Promise"])
     assert client.call("A", names["Prepare"](n=1)) == names["Refused"](n=1)
     assert client.call("A", names["Accept"](n=1, value="left")) == names["Refused"](n=1)
+
+
+def deliveries(order):
+    """Spell out moves such as "ask:alpha left:beta"."""
+    requests = {"ask": "bob Prepare", "left": "ann Accept", "right": "bob Accept"}
+    for word in order.split():
+        request, clerk = word.split(":")
+        yield "deliver", f"{requests[request]} {clerk}"
+        yield NEXT
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, "left:alpha left:beta", "Alpha and Beta accepted “left” before Bob asked"),
+        (0, "left:alpha ask:alpha", "Alpha has told Bob about “left”"),
+        (0, "ask:alpha ask:beta right:beta right:gamma", "Beta and Gamma have accepted Bob's"),
+        (1, "ask:alpha left:alpha ask:beta", "second reply before Ann's sign"),
+        (1, "ask:beta left:alpha left:beta ask:alpha", "Alpha has told Bob about “left”"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("paxos", "two signs", goal, deliveries(moves)).loss.reason
+
+
+def test_a_split_and_one_crash_leave_the_island_without_a_law():
+    moves = [*deliveries("left:alpha right:beta"), ("crash", "gamma")]
+    assert "never be a law" in play("paxos", "left or right", 0, moves).status
+
+
+NARROW_FIX = """
+class Faithful(Faithful):
+    def accept(self, msg, sender):
+        if msg.n > 1:
+            return Reporting.accept(self, msg, sender)
+"""
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    assert not rematch("paxos", "keep a promise", NARROW_FIX).still_works
+    assert "and then" in rejection("paxos", "keep a promise", NARROW_FIX)

@@ -1,228 +1,310 @@
-"""The challenge of the unit "Paxos": asking first is not enough."""
+"""The opening and the challenge of the unit "Paxos". In both, the learner delivers the requests."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import replace
 from typing import Any
 
-from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
-from labkit.view.director import Element, Focus, NarratedStep, Records, SendRecord, Tag
+from labkit import Cluster, Node
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Past, Step
+from labkit.view.director import (
+    Element,
+    Focus,
+    Item,
+    NarratedStep,
+    Records,
+    SendRecord,
+    Tag,
+    join_names,
+)
 
-from .animations import ACCEPTORS, QUORUM, caption_sign, draw_acceptances, label_value, tag_proposal
+from .animations import (
+    ACCEPTORS,
+    QUORUM,
+    VALUE_COLOURS,
+    caption_sign,
+    draw_acceptances,
+    label_value,
+    tag_proposal,
+)
 
-PROPOSALS = {"ann": (1, "left"), "bob": (2, "right")}  # (number, wish)
-# The island runs in real time, so this leaves a person time to catch a message.
-LATENCY = 2.0
-# Ann hesitates before she proposes, so that pressing both buttons at once is not a solution: Bob's
-# value is then accepted first.
-HESITATION = {"ann": 3.0, "bob": 0.0}
-
-
-class Prepare(Message):
-    n: int
-
-
-class Promise(Message):
-    n: int
-    accepted_n: int
-    accepted_value: str | None
-
-
-class Accept(Message):
-    n: int
-    value: str
-
-
-class Accepted(Message):
-    n: int
+PROPOSERS = ("ann", "bob")
+LATENCY = 0.01
+SPEED = 0.015  # a reply takes under a second on screen, so the next move never has to wait long
 
 
-class Reporting(Node):
-    """Reports what it has accepted, and accepts any newer proposal."""
-
-    def start(self) -> None:
-        self.accepted_n = 0
-        self.accepted_value: str | None = None
-
-    @on(Prepare)
-    def prepare(self, msg: Prepare, sender: str) -> Promise | None:
-        return Promise(n=msg.n, accepted_n=self.accepted_n, accepted_value=self.accepted_value)
-
-    @on(Accept)
-    def accept(self, msg: Accept, sender: str) -> Accepted | None:
-        if msg.n <= self.accepted_n:
-            return None
-        self.accepted_n = msg.n
-        self.accepted_value = msg.value
-        return Accepted(n=msg.n)
-
-
-class Promising(Reporting):
-    """Also ignores every request with a lower number than one that it has replied to."""
-
-    def start(self) -> None:
-        super().start()
-        self.promised = 0
-
-    def prepare(self, msg: Prepare, sender: str) -> Promise | None:
-        self.promised = max(self.promised, msg.n)
-        return super().prepare(msg, sender) if msg.n == self.promised else None
-
-    def accept(self, msg: Accept, sender: str) -> Accepted | None:
-        self.promised = max(self.promised, msg.n)
-        return super().accept(msg, sender) if msg.n == self.promised else None
-
-
-class Proposer(Node):
-    """Handles the replies to one proposal. Its button sends the Prepare messages."""
-
-    def start(self) -> None:
-        self.promises: list[Promise] = []
-        self.accepted_by: set[str] = set()
-        self.value: str | None = None
-        self.chosen: str | None = None
-
-    @on(Promise)
-    def promise(self, msg: Promise, sender: str) -> None:
-        self.promises.append(msg)
-        if len(self.promises) == QUORUM:
-            self.after(HESITATION[self.id], self.propose)
-
-    def propose(self) -> None:
-        n, wish = PROPOSALS[self.id]
-        newest = max(self.promises[:QUORUM], key=lambda promise: promise.accepted_n)
-        self.value = newest.accepted_value or wish
-        for acceptor in ACCEPTORS:
-            self.send(acceptor, Accept(n=n, value=self.value))
-
-    @on(Accepted)
-    def count(self, msg: Accepted, sender: str) -> None:
-        self.accepted_by.add(sender)
-        if len(self.accepted_by) == QUORUM:
-            self.chosen = self.value
-
-
-ACCEPTOR_PROGRAMS = {"only report": Reporting, "also promise": Promising}
-
-
-def island(acceptors: str) -> Cluster:
-    """Three acceptors, and two proposers who have not started yet."""
-    nodes: dict[str, type[Node]] = dict.fromkeys(ACCEPTORS, ACCEPTOR_PROGRAMS[acceptors])
-    cluster = Cluster(nodes=nodes | dict.fromkeys(PROPOSALS, Proposer), seed=1, latency=LATENCY)
-    cluster.run(0.1)
+def _island(acceptor: type[Node], proposer: type[Node]) -> Cluster:
+    """Return the island once nothing moves. Only replies and Ann's Prepare arrive by themselves."""
+    nodes = dict.fromkeys(ACCEPTORS, acceptor) | dict.fromkeys(PROPOSERS, proposer)
+    cluster = Cluster(nodes=nodes, latency=LATENCY)
+    cluster.link("ann", withhold=[{"$": "Accept"}])
+    cluster.link("bob", withhold=[{"$": "Prepare"}, {"$": "Accept"}])
+    cluster.run(4 * LATENCY)
     return cluster
 
 
-def _starting(proposer: str) -> Action:
-    n, _ = PROPOSALS[proposer]
+def _deliver(attempt: Attempt, proposer: str, kind: str, *clerks: str) -> None:
+    """Deliver a proposer's requests to some clerks, and wait for what follows from each."""
+    for clerk in clerks:
+        for request in attempt.in_flight():
+            if (request.sender, request.name, request.receiver) == (proposer, kind, clerk):
+                attempt.deliver(request)
+        attempt.run(until=lambda cluster: cluster.is_idle)
 
-    def ask(cluster: Cluster) -> None:
-        for acceptor in ACCEPTORS:
-            cluster.send(proposer, acceptor, Prepare(n=n))
 
-    def has_not_asked(cluster: Cluster) -> bool:
-        return not any(cluster.trace.select("send", node=proposer))
+def _signs(cluster: Cluster) -> set[str]:
+    return {node.chosen for id, node in cluster.nodes.items() if id in PROPOSERS} - {None}
 
-    return Action(f"{proposer.title()} starts", ask, enabled=has_not_asked)
+
+# --- the opening
+
+
+def _describe_law(cluster: Cluster) -> str:
+    acceptances = Past.of(cluster.trace).sent(kind="Accepted")
+    supported = [acceptance.receiver for acceptance in acceptances]
+    favourite = max(PROPOSERS, key=supported.count)
+    missing_count = QUORUM - supported.count(favourite)
+    if missing_count <= 0:
+        return f"Two clerks have accepted {favourite.title()}'s proposal, so it is the law."
+
+    clerks = [node for id, node in cluster.nodes.items() if id in ACCEPTORS]
+    if sum(clerk.accepted_value is None for clerk in clerks) < missing_count:
+        return "Neither proposal can get two clerks now. There will never be a law."
+    return "There is no law yet."
+
+
+def _let_ann_win(attempt: Attempt) -> None:
+    _deliver(attempt, "ann", "Accept", "alpha")
+    _deliver(attempt, "bob", "Accept", "gamma")
+    _deliver(attempt, "ann", "Accept", "beta")
+
+
+# --- the challenge
 
 
 def two_signs(cluster: Cluster) -> str | None:
-    signs = {cluster.nodes[proposer].chosen for proposer in PROPOSALS} - {None}
-    if len(signs) < 2:
+    if len(_signs(cluster)) < 2:
         return None
     return (
         "Both “left” and “right” were chosen. A clerk told Bob that it had accepted nothing, and "
-        "then accepted Ann's older proposal: the answer did not stay true."
+        "accepted Ann's older proposal too: the answer did not stay true."
     )
 
 
-def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    elements = draw_acceptances(node, state)
-    if state.get("promised"):
-        promise = f"nothing below {state['promised']}"
-        elements.append(Records([promise], title="promised", capacity=1))
-    return elements
+def second_sign_after_the_first(cluster: Cluster) -> str | None:
+    if not two_signs(cluster) or any(_early_replies(Past.of(cluster.trace))):
+        return None
+    return (
+        "“Left” was already the law when Bob proposed “right”. His quorum did overlap Ann's, but "
+        "he had asked the clerk in both too early."
+    )
 
 
-def _tag(flight: SendRecord) -> Tag:
+def _deliveries(past: Past, proposer: str, kind: str) -> list[Step]:
+    """Return the steps in which the clerks have received one kind of request from a proposer."""
+    return [
+        step
+        for step in past.steps()
+        if step.message and (step.message.sender, step.message.kind) == (proposer, kind)
+    ]
+
+
+def _clerks(steps: list[Step]) -> str:
+    return join_names(sorted(step.node.title() for step in steps))
+
+
+def _acceptances(past: Past, proposer: str) -> list[Step]:
+    deliveries = _deliveries(past, proposer, "Accept")
+    return [step for step in deliveries if past.sent(step.node, "Accepted", to=proposer)]
+
+
+def _ahead_of(steps: list[Step], rivals: list[Step]) -> list[Step]:
+    """Return those steps that no rival step at the same clerk precedes."""
+    return [
+        step
+        for step in steps
+        if not any(rival.node == step.node and rival.seq < step.seq for rival in rivals)
+    ]
+
+
+def _mistakes(past: Past) -> Iterator[Loss]:
+    """Yield a loss for each move that rules out two different signs."""
+    for promise in past.sent(kind="Promise", to="bob")[:QUORUM]:
+        if promise["accepted_value"] == "left":
+            reason = (
+                f"{promise.sender.title()} has told Bob about “left”. He cannot rule out that it "
+                "is the law, so he gives up “right”."
+            )
+            yield Loss(reason, rewind_to=promise.time)
+
+    for_ann = _acceptances(past, "ann")
+    witnesses = _ahead_of(for_ann, _deliveries(past, "bob", "Prepare"))[:QUORUM]
+    if len(witnesses) == QUORUM:
+        reason = (
+            f"{_clerks(witnesses)} accepted “left” before Bob asked them. Any two replies include "
+            "one of theirs, so he is sure to hear of it."
+        )
+        yield Loss(reason, rewind_to=witnesses[-1].time)
+
+    overtaken = _ahead_of(_acceptances(past, "bob"), for_ann)[:QUORUM]
+    if len(overtaken) == QUORUM:
+        reason = (
+            f"{_clerks(overtaken)} have accepted Bob's number 2. Ann's number 1 is too low for "
+            "them now, so she gets no majority."
+        )
+        yield Loss(reason, rewind_to=overtaken[-1].time)
+
+    for proposer in PROPOSERS:
+        accepted = _acceptances(past, proposer)
+        refusals = [step for step in _deliveries(past, proposer, "Accept") if step not in accepted]
+        if len(refusals) >= QUORUM:
+            reason = f"{_clerks(refusals)} refused {proposer.title()}, who gets no majority."
+            yield Loss(reason, rewind_to=refusals[QUORUM - 1].time)
+
+
+def _early_replies(past: Past) -> Iterator[Loss]:
+    """Yield a loss if Bob's second reply was sent before Ann had a majority."""
+    questions = _deliveries(past, "bob", "Prepare")
+    if len(questions) < QUORUM:
+        return
+    last_question = questions[QUORUM - 1]
+    if sum(step.seq < last_question.seq for step in _acceptances(past, "ann")) < QUORUM:
+        reason = "Bob had his second reply before Ann's sign was up."
+        yield Loss(reason, rewind_to=last_question.time)
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    if not cluster.is_idle:
+        return None
+    past = Past.of(cluster.trace)
+    waiting_count = len(past.sent()) - len(past.received())
+    if waiting_count == 0:
+        return None
+    return f"Which request arrives next? Click it. Still waiting: {waiting_count}."
+
+
+def _goal(text: str, *rules: Callable[[Past], Iterator[Loss]], **details: Any) -> Goal:
+    """Return a goal that is lost by the earliest move that one of the rules objects to."""
+
+    def first_loss(cluster: Cluster) -> Loss | None:
+        past = Past.of(cluster.trace)
+        losses = [loss for rule in rules for loss in rule(past)]
+        return min(losses, key=lambda loss: loss.rewind_to or 0.0, default=None)
+
+    return Goal(
+        text,
+        turn=_prompt,
+        is_lost=lambda cluster: cluster.is_idle and first_loss(cluster) is not None,
+        why_lost=lambda cluster: first_loss(cluster) or "No two signs contradict each other.",
+        **details,
+    )
+
+
+def _let_both_replies_go_stale(attempt: Attempt) -> None:
+    attempt.say("Let Bob ask while there is nothing to report.")
+    _deliver(attempt, "bob", "Prepare", "alpha", "beta")
+    attempt.say("Ann's number is lower, so her proposal must arrive first.")
+    _deliver(attempt, "ann", "Accept", "alpha", "beta")
+    _deliver(attempt, "bob", "Accept", "alpha", "beta")
+
+
+def _let_one_reply_go_stale(attempt: Attempt) -> None:
+    attempt.say("Bob asks Beta, and then Beta helps Ann to her majority.")
+    _deliver(attempt, "bob", "Prepare", "beta")
+    _deliver(attempt, "ann", "Accept", "alpha", "beta")
+    attempt.say("Gamma still knows nothing.")
+    _deliver(attempt, "bob", "Prepare", "gamma")
+    _deliver(attempt, "bob", "Accept", "beta", "gamma")
+
+
+# --- the picture
+
+
+def _describe_reply(reply: Mapping[str, Any]) -> tuple[str, str | None]:
+    """Return the text and the colour of a Promise or an Accepted."""
+    if "accepted_value" not in reply:
+        return "yes", None
+    value = reply["accepted_value"]
+    return f"has {value or 'nothing'}", VALUE_COLOURS.get(value)
+
+
+def _draw_replies(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node in ACCEPTORS:
+        return []
+    items = []
+    for clerk, reply in state.get("answers", {}).items():
+        text, colour = _describe_reply(reply)
+        items.append(Item(f"{clerk}: {text}", colour=colour))
+    return [Records(items, title="replies: needs 2", stacked=True, capacity=QUORUM)]
+
+
+def _tag(flight: SendRecord) -> Tag | None:
     if flight.name == "Prepare":
-        return Tag(f"ask {flight.message['n']}")
-    if flight.name == "Promise":
-        return Tag(f"has {flight.message['accepted_value'] or 'nothing'}")
-    return tag_proposal(flight)
+        return Tag(f"ask (#{flight.message['n']})")
+    if flight.name == "Accept":
+        return tag_proposal(flight)
+    if flight.name in ("Promise", "Accepted"):
+        text, colour = _describe_reply(flight.message)
+        return Tag(text, colour=colour)
+    return None
+
+
+def _caption_report(step: NarratedStep) -> str | None:
+    proposer = step.node.title()
+    if step.sent and step.sent[0].name == "Accept":
+        return f"{proposer} has two replies, and proposes “{step.sent[0].message['value']}”."
+    text, _ = _describe_reply(step.message)
+    return f"{proposer} hears that {step.sender.title()} {text}."
 
 
 def _caption_proposal(step: NarratedStep) -> str:
-    return f"{step.node.title()} has two replies, and proposes “{step.changed['value']}”."
+    verb = "accepts" if "accepted_n" in step.changed else "refuses"
+    return f"{step.node.title()} {verb} {step.sender.title()}'s “{step.message['value']}”."
 
 
-def _caption_refusal(step: NarratedStep) -> str | None:
-    if step.sent:
-        return None
-    return f"A clerk ignores {step.sender.title()}: number {step.message['n']} is too low."
-
-
-def let_bobs_replies_go_stale(attempt: Attempt) -> None:
-    attempt.say("Let Bob ask, and pause him before the replies arrive.")
-    attempt.press("Bob starts")
-    attempt.run(LATENCY / 2)
-    attempt.pause("bob")
-    attempt.run(2 * LATENCY)
-    attempt.say("Meanwhile, let Ann try to get her value chosen.")
-    attempt.press("Ann starts")
-    attempt.run(4.5 * LATENCY + HESITATION["ann"])
-    attempt.say("Resume Bob. His replies still say “nothing”.")
-    attempt.resume("bob")
-    attempt.run(2.5 * LATENCY)
-
+_FOCUS = Focus(
+    watch=label_value,
+    draw=_draw_replies,
+    messages=_tag,
+    groups={"wants left": ["ann"], "wants right": ["bob"]},
+    says={"chosen": caption_sign, "Promise": _caption_report, "Accept": _caption_proposal},
+)
 
 CHALLENGES = (
     Challenge(
+        name="left or right",
+        cluster=lambda find: _island(find("Acceptor"), find("Proposer")),
+        controls=("deliver", "crash"),
+        focus=replace(
+            _FOCUS, title="Can one crash leave the island without a law?", draw=draw_acceptances
+        ),
+        speed=SPEED,
+        status=_describe_law,
+        preview=_let_ann_win,
+    ),
+    Challenge(
         name="two signs",
-        cluster=island,
+        cluster=lambda find: _island(find("Reporting"), find("Asking")),
         goals=(
-            Goal(
+            _goal(
                 "Make Ann and Bob put up different signs.",
+                _mistakes,
                 reached=two_signs,
-                hint=(
-                    "Bob must ask before Ann's proposal arrives, but propose after it. You can "
-                    "pause him in between."
-                ),
-                solution=let_bobs_replies_go_stale,
+                hint="Bob must not hear of “left”, and Ann must not arrive after a higher number.",
+                solution=_let_both_replies_go_stale,
             ),
-            Goal(
-                "Do it again, when each reply is also a promise to accept nothing older.",
-                reached=two_signs,
-                hint="Try both orders: Bob asks a clerk before it accepts “left”, or after.",
-                solution=let_bobs_replies_go_stale,
-                impossible=(
-                    "Ann's quorum and Bob's have a clerk in common. If it accepts “left” first, it "
-                    "tells Bob, and he proposes “left”. If Bob asks first, it refuses Ann."
-                ),
-                settings={"acceptors": "also promise"},
+            _goal(
+                "Do it again, but let Ann put up her sign before Bob has his second reply.",
+                _mistakes,
+                _early_replies,
+                reached=second_sign_after_the_first,
+                hint="One clerk has to be in both majorities. When should Bob ask that one?",
+                solution=_let_one_reply_go_stale,
             ),
         ),
-        controls=("pause", "drop", "delay"),
-        actions=tuple(_starting(proposer) for proposer in PROPOSALS),
-        parameters=(
-            Parameter(
-                "acceptors", "Acceptors", values=tuple(ACCEPTOR_PROGRAMS), default="only report"
-            ),
-        ),
-        focus=Focus(
-            watch=label_value,
-            draw=_draw,
-            messages=_tag,
-            groups={"Proposers": list(PROPOSALS), "Acceptors": list(ACCEPTORS)},
-            says={
-                "value": _caption_proposal,
-                "Prepare": _caption_refusal,
-                "Accept": _caption_refusal,
-                "chosen": caption_sign,
-            },
-        ),
-        speed=1.0,
-        delay=10.0,
+        controls=("deliver",),
+        focus=_FOCUS,
+        speed=SPEED,
     ),
 )

@@ -13,6 +13,7 @@ from labkit.authoring import (
     Envelope,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -331,5 +332,6 @@ STEPS = (
         ),
         report_promises,
         seeds=range(1, PROMISE_RUNS + 1),
+        repairs=Repair("two signs", replaces={"Reporting": "Faithful"}),
     ),
 )
