@@ -4,7 +4,8 @@ import pytest
 
 from labkit import Cluster
 from labkit.protocols.raft.nodes.log import AppendEntries, Entry, RaftLog
-from tests.harness.units import rejection
+from tests.harness.plays import NEXT, play
+from tests.harness.units import rejection, rematch
 
 SURE = """
 class Sure(Server):
@@ -73,3 +74,39 @@ def test_a_follower_commits_only_as_far_as_the_message_reaches():
     follower = cluster.nodes["follower"]
     assert [entry.term for entry in follower.log] == [1, 1, 2, 2]
     assert follower.commit_index == 2
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, [("crash", "n1")], "crashed before it said “saved”"),
+        (0, [NEXT, ("crash", "n2")], "every running server has Rosa"),
+        (0, [NEXT, ("crash", "n1"), ("crash", "n2"), ("crash", "n3")], "Fewer than three"),
+    ],
+)
+def test_a_crash_that_does_not_lose_rosa_is_explained(goal, moves, reason):
+    assert reason in play("raft-log", "uninvite Rosa", goal, moves).loss.reason
+
+
+TYPE_AT_N1 = [("press", "Type a name at n1"), NEXT]
+DIVERGE = [("partition", "n1"), *TYPE_AT_N1, NEXT, ("press", "Type a name at n2"), NEXT]
+
+
+@pytest.mark.parametrize("goal", [0, 1])
+@pytest.mark.parametrize(
+    ("moves", "reason"),
+    [
+        ([*TYPE_AT_N1, ("crash", "n1")], "has every saved name: Max"),
+        ([("partition", "n1"), *TYPE_AT_N1], "never told “saved”"),
+        ([*DIVERGE, ("heal",)], "gave up Max"),
+        ([*DIVERGE, ("crash", "n2")], "No new leader"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("raft-log", "lose a saved name", goal, moves).loss.reason
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    waits_for_a_heartbeat = SURE.format("await self.sleep(0.06)")
+    assert not rematch("raft-log", "three have it", waits_for_a_heartbeat).still_works
+    assert "is saved, but" in rejection("raft-log", "three have it", waits_for_a_heartbeat)

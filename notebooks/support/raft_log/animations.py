@@ -24,48 +24,6 @@ from labkit.view.director import (
 
 ROLE_COLOURS = {"leader": "blue", "candidate": "amber"}
 TERM_COLOURS = ("tint1", "tint2", "tint3", "tint4")
-GUESTS_SHOWN = 5
-
-
-def evening(cluster: Cluster) -> Replay:
-    """The leader acknowledges writes and crashes before it has replicated them."""
-    requests = list(cluster.trace.select("invoke"))
-    surviving = max(len(node.log) for node in cluster.nodes.values() if node.role == "leader")
-
-    def draw_end_of_log(node: str, state: Mapping[str, Any]) -> list[Element]:
-        """Draw every list from the same position on, so that a shorter one looks shorter."""
-        first = len(requests) - GUESTS_SHOWN + 1
-        if "log" not in state:
-            saved = range(first, len(state["replies"]) + 1)
-            return [Records([str(number) for number in saved], title="told “saved”")]
-
-        numbers = range(first, len(state["log"]) + 1)
-        unconfirmed = _unconfirmed_positions(node, state)
-        guests = [str(number) for number in numbers if number not in unconfirmed]
-        elements: list[Element] = [Records(guests, title="last guests", durable=True)]
-        at_risk = [Item(str(number), colour="red") for number in numbers if number in unconfirmed]
-        if at_risk:
-            elements.append(Records(at_risk, title="no known copy", durable=True))
-        return elements
-
-    def caption_election(step: NarratedStep) -> str | None:
-        if step.changed["role"] != "leader":
-            return None
-        return f"{step.node} is elected. Its log ends at guest {surviving}."
-
-    return Replay(
-        cluster,
-        title="Does “saved” mean safe?",
-        watch=label_role,
-        draw=draw_end_of_log,
-        messages=tag_write,
-        says={"Write": "{node} stores {command}, and replies “saved”.", "role": caption_election},
-        start=requests[-2].time,
-        outcome=(
-            f"The new leader has {surviving} names.",
-            f"Ann was told “saved” {len(requests)} times.",
-        ),
-    )
 
 
 def rosa(cluster: Cluster) -> Replay:
@@ -74,12 +32,6 @@ def rosa(cluster: Cluster) -> Replay:
     request = next(event for event in trace.select("invoke") if event.data.command == "Rosa")
     replies = trace.select("ok", node=request.node)
     saved_at = next(event.time for event in replies if event.id == request.id)
-
-    def draw_guests(node: str, state: Mapping[str, Any]) -> list[Element]:
-        if "log" not in state:
-            return [Records([_guest(name) for name in _saved_names(state)], title="told “saved”")]
-        guests = [_guest(name) for name in _names(state["log"])]
-        return [Records(guests, title="log", durable=True)]
 
     def caption_acknowledgement(step: NarratedStep) -> str | None:
         return "Ann is told that Rosa is saved." if step.time == saved_at else None
@@ -153,6 +105,20 @@ def repair(cluster: Cluster) -> Replay:
     )
 
 
+def draw_guests(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw a server's log, or the names that Ann believes to be saved."""
+    if "log" not in state:
+        return [Records([_guest(name) for name in _saved_names(state)], title="told “saved”")]
+    guests = [_guest(name) for name in _names(state["log"])]
+    return [Records(guests, title="log", durable=True)]
+
+
+def caption_leader(step: NarratedStep) -> str | None:
+    if step.changed["role"] != "leader":
+        return None
+    return f"{step.node} is elected leader of term {step.message['term']}."
+
+
 def label_role(node: str, state: Mapping[str, Any]) -> Label:
     return (state["role"], ROLE_COLOURS.get(state["role"])) if "role" in state else None
 
@@ -162,19 +128,6 @@ def tag_write(flight: SendRecord) -> Tag | None:
     if flight.name == "Write":
         return Tag(flight.message["command"])
     return Tag("saved", colour="green") if flight.name in ("Done", "Saved") else None
-
-
-def _unconfirmed_positions(node: str, state: Mapping[str, Any]) -> list[int]:
-    """Return the positions, from 1, of a leader's own entries that no follower has confirmed."""
-    if state["role"] != "leader":
-        return []
-    copies = [log for server, log in state["copies"].items() if server != node]
-    confirmed_count = max(map(len, copies), default=0)
-    return [
-        position
-        for position, entry in enumerate(plain(state["log"]), start=1)
-        if position > confirmed_count and entry["term"] == state["term"]
-    ]
 
 
 def _guest(name: str) -> Item:

@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter
 from labkit.view.director import Element, Focus, Item, NarratedStep, Records, join_names, plain
 
-from .animations import TERM_COLOURS, label_role, tag_write
+from .animations import TERM_COLOURS, caption_leader, label_role, tag_write
+from .opening import OPENING, leaders
 from .whole_logs import Careful, Done, Entry, RequestVote, Vote, Write
 
 SERVERS = ("n1", "n2", "n3")
@@ -20,7 +21,8 @@ LATENCY = 0.02
 # Long enough for the four messages of a write, and shorter than any election timeout. So a name is
 # only ever saved in the term in which it was typed, and Figure 8 is left for the next task.
 WRITE_TIMEOUT = 0.1
-ELECTION_SECONDS = 1.0  # long enough for several elections
+START_TIME = 0.5  # the first election is over
+ELECTION_SECONDS = 1.5  # long enough for several elections
 
 
 class Saved(Done):
@@ -28,6 +30,14 @@ class Saved(Done):
 
 
 class ByLastTerm(Careful):
+    def start(self) -> None:
+        super().start()
+        self.overwritten: list[str] = []  # the names that the last change of the log removed
+
+    def store_log(self, log: list[Entry]) -> None:
+        self.overwritten = [entry.command for entry in self.log if entry not in log]
+        super().store_log(log)
+
     def done(self, entry: Entry) -> Saved:
         super().done(entry)
         return Saved(entry=entry)
@@ -54,12 +64,8 @@ PROGRAMS = {"length": ByLength, "last term, then length": ByLastTerm}
 def wedding(compare: str) -> Cluster:
     """Three servers with empty logs, which have just elected their first leader."""
     cluster = Cluster(PROGRAMS[compare], size=len(SERVERS), seed=7, latency=LATENCY)
-    cluster.run(0.5)
+    cluster.run(START_TIME)
     return cluster
-
-
-def _leaders(cluster: Cluster) -> list[str]:
-    return [id for id, node in cluster.nodes.items() if node.role == "leader"]
 
 
 def _typing_at(server: str) -> Action:
@@ -70,14 +76,14 @@ def _typing_at(server: str) -> Action:
     def can_type(cluster: Cluster) -> bool:
         writes = cluster.history
         is_waiting = any(write.outcome == "pending" for write in writes)
-        return server in _leaders(cluster) and len(writes) < len(GUESTS) and not is_waiting
+        return server in leaders(cluster) and len(writes) < len(GUESTS) and not is_waiting
 
     return Action(f"Type a name at {server}", type_name, enabled=can_type)
 
 
 def leader_lacks_saved_name(cluster: Cluster) -> str | None:
     saved_entries = [write.reply.entry for write in cluster.history if write.outcome == "ok"]
-    for id in _leaders(cluster):
+    for id in leaders(cluster):
         leader = cluster.nodes[id]
         for entry in saved_entries:
             if leader.term > entry.term and entry not in leader.log:
@@ -86,6 +92,48 @@ def leader_lacks_saved_name(cluster: Cluster) -> str | None:
                     f"{entry.term}. A log can be long enough to win, and still be out of date."
                 )
     return None
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    """Describe the situation whenever the leaders change, or Ann can type again."""
+    writes = cluster.history
+    ids = leaders(cluster)
+    if not ids or any(write.outcome == "pending" for write in writes):
+        return None
+    situation = join_names([f"{id} leads term {cluster.nodes[id].term}" for id in ids])
+    if not writes:
+        return f"{situation}. Ann has typed nothing yet."
+    verb = "was saved" if writes[-1].outcome == "ok" else "got no reply"
+    return f"{situation}. The last name, {writes[-1].request.command}, {verb}."
+
+
+def _describe_overwrite(cluster: Cluster) -> str | None:
+    """Say how the last running server with a diverging log has lost it, if that has happened."""
+    for id, node in cluster.nodes.items():
+        if node.overwritten and all(other.log == node.log for other in cluster.nodes.values()):
+            return (
+                f"{id} heard from the leader of term {node.term} before it could win an election, "
+                f"and gave up {join_names(node.overwritten)}. No saved name was lost."
+            )
+    return None
+
+
+def _why_nothing_is_lost(cluster: Cluster) -> Loss:
+    saved = [write.reply.entry for write in cluster.history if write.outcome == "ok"]
+    newest_leader = max(leaders(cluster), key=lambda id: cluster.nodes[id].term, default=None)
+    if not saved:
+        reason = "Ann was never told “saved”. That takes a name on two of the three servers."
+    elif overwrite := _describe_overwrite(cluster):
+        reason = overwrite
+    elif newest_leader is None or cluster.nodes[newest_leader].term < saved[-1].term:
+        reason = "No new leader is running. A candidate needs the vote of one other server."
+    else:
+        names = join_names([entry.command for entry in saved])
+        reason = f"{newest_leader} leads, and has every saved name: {names}."
+
+    # Every fault can be undone, but a new try needs a name for each side of a partition.
+    has_names_left = len(cluster.history) + 2 <= len(GUESTS)
+    return Loss(reason, rewind_to=None if has_names_left else START_TIME)
 
 
 def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -106,12 +154,6 @@ def _records(entries: list[dict[str, Any]], title: str) -> Records:
     return Records(items, title=title, stacked=True, durable=True, capacity=ENTRIES_SHOWN)
 
 
-def _caption_election(step: NarratedStep) -> str | None:
-    if step.changed["role"] != "leader":
-        return None
-    return f"{step.node} is elected leader of term {step.message['term']}."
-
-
 def _caption_write(step: NarratedStep) -> str:
     name = step.message["command"]
     if "log" not in step.changed:
@@ -130,26 +172,27 @@ def _caption_saved(step: NarratedStep) -> str:
 
 
 def grow_a_stale_log(attempt: Attempt) -> None:
-    (old_leader,) = _leaders(attempt.cluster)
+    (old_leader,) = leaders(attempt.cluster)
     attempt.say(f"Cut {old_leader} off, and type two names there. Neither is saved.")
     attempt.partition({old_leader})
     for _ in range(2):
         attempt.press(f"Type a name at {old_leader}")
-        attempt.run(2 * WRITE_TIMEOUT)
+        attempt.next_turn()
 
-    attempt.run(until=lambda cluster: len(_leaders(cluster)) == 2, limit=ELECTION_SECONDS)
-    (new_leader,) = set(_leaders(attempt.cluster)) - {old_leader}
+    attempt.run(until=lambda cluster: len(leaders(cluster)) == 2, limit=ELECTION_SECONDS)
+    (new_leader,) = set(leaders(attempt.cluster)) - {old_leader}
     attempt.say(f"Type one name at {new_leader}.")
     attempt.press(f"Type a name at {new_leader}")
-    attempt.run(WRITE_TIMEOUT)
+    attempt.next_turn()
 
     attempt.say(f"Crash {new_leader}, and only then heal the partition.")
     attempt.crash(new_leader)
     attempt.heal()
-    attempt.run(ELECTION_SECONDS)
+    attempt.finish()
 
 
 CHALLENGES = (
+    OPENING,
     Challenge(
         name="lose a saved name",
         cluster=wedding,
@@ -163,12 +206,19 @@ CHALLENGES = (
                     "you heal."
                 ),
                 solution=grow_a_stale_log,
+                turn=_prompt,
+                is_lost=lambda cluster: _describe_overwrite(cluster) is not None,
+                why_lost=_why_nothing_is_lost,
+                settings={"compare": "length"},
             ),
             Goal(
                 "Do it again, when voters first compare the terms of the last entries.",
                 reached=leader_lacks_saved_name,
                 hint="Try the same faults. Whose vote does the server with the long log need?",
                 solution=grow_a_stale_log,
+                turn=_prompt,
+                is_lost=lambda cluster: _describe_overwrite(cluster) is not None,
+                why_lost=_why_nothing_is_lost,
                 impossible=(
                     "Here a name is saved in the term in which it was typed, on two of the three "
                     "servers. A log without it ends in an older term, or is shorter. Every "
@@ -187,12 +237,12 @@ CHALLENGES = (
             draw=_draw_log,
             messages=tag_write,
             says={
-                "role": _caption_election,
+                "role": caption_leader,
                 "Write": _caption_write,
                 "log": _caption_overwrite,
                 "ok": _caption_saved,
             },
         ),
-        horizon=5.0,
+        horizon=ELECTION_SECONDS,
     ),
 )

@@ -14,6 +14,7 @@ from labkit.authoring import (
     Envelope,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -329,6 +330,7 @@ STEPS = (
         ),
         report_replication,
         seeds=range(1, 9),
+        repairs=Repair("uninvite Rosa", replaces={"Quick": "Sure"}),
     ),
     StepCheck(
         "who may lead",

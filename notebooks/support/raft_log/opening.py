@@ -1,0 +1,135 @@
+"""The opening of the unit "Raft: the log": a leader that says "saved" too early."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import Attempt, Challenge, Goal, Loss
+from labkit.view.director import Element, Focus, NarratedStep, SendRecord, Tag
+
+from .animations import caption_leader, draw_guests, label_role, tag_write
+from .whole_logs import Done, Write
+
+QUORUM = 3
+LATENCY = 0.01
+# Rosa is typed this long after the election. She then reaches the leader just after a heartbeat,
+# and a prompt reply reaches Ann before the next one.
+TYPING_DELAY = 0.21
+
+
+def leaders(cluster: Cluster) -> list[str]:
+    """Return the running servers that believe that they lead."""
+    return [id for id, node in cluster.nodes.items() if node.role == "leader"]
+
+
+def guest_list(find: Callable[[str], Any]) -> Cluster:
+    """Return five servers that all have Tom, while Rosa is on her way to the leader."""
+    cluster = Cluster(find("Quick"), size=5, seed=7, latency=LATENCY)
+    cluster.run(until=leaders)
+    (leader,) = leaders(cluster)
+    ann = cluster.client("ann")
+    ann.invoke(leader, Write(command="Tom"), timeout=TYPING_DELAY - LATENCY)
+    cluster.run(TYPING_DELAY)
+    ann.invoke(leader, Write(command="Rosa"), timeout=None)
+    cluster.run(LATENCY / 2)
+    return cluster
+
+
+def _servers_without_rosa(cluster: Cluster) -> list[str]:
+    return [
+        id
+        for id, node in cluster.nodes.items()
+        if all(entry.command != "Rosa" for entry in node.log)
+    ]
+
+
+def rosa_is_gone(cluster: Cluster) -> str | None:
+    write = cluster.history[-1]
+    for leader in leaders(cluster):
+        if write.outcome == "ok" and leader in _servers_without_rosa(cluster):
+            return (
+                f"{leader} now leads, and has never heard of Rosa. When {write.to} said “saved”, "
+                "the name was on no other disk."
+            )
+    return None
+
+
+def _find_loss(cluster: Cluster) -> Loss | None:
+    write = cluster.history[-1]
+    sends = cluster.trace.select("send", node=write.to)
+    has_replied = any(isinstance(send.data, Done) and send.time > write.invoked for send in sends)
+    if len(cluster.nodes) < QUORUM:
+        reason = "Fewer than three servers are left, so they cannot elect a leader."
+    elif not cluster.up(write.to) and not has_replied:
+        reason = f"{write.to} crashed before it said “saved”, so Ann was promised nothing."
+    elif not _servers_without_rosa(cluster):
+        reason = f"{write.to} has sent its log, and every running server has Rosa now."
+    else:
+        return None
+    return Loss(reason, rewind_to=write.invoked + LATENCY / 2)
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    write = cluster.history[-1]
+    if not cluster.up(write.to):
+        return None
+    if write.outcome == "ok":
+        return "Ann has been told that Rosa is saved."
+    return f"Ann has typed Rosa, and waits for the reply of {write.to}."
+
+
+def _crash_after_the_reply(attempt: Attempt) -> None:
+    attempt.next_turn()
+    attempt.say("Ann has her reply, and only the leader has Rosa. Crash it.")
+    attempt.crash(attempt.cluster.history[-1].to)
+    attempt.finish()
+
+
+def _replicate(attempt: Attempt) -> None:
+    attempt.run(until=lambda cluster: not _servers_without_rosa(cluster))
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    return draw_guests(node, state) if "log" in state else []
+
+
+def _tag(flight: SendRecord) -> Tag | None:
+    return Tag("log") if flight.name == "AppendEntries" else tag_write(flight)
+
+
+def _caption_copy(step: NarratedStep) -> str:
+    return f"The followers store the log up to {step.changed['log'][-1]['command']}."
+
+
+OPENING = Challenge(
+    name="uninvite Rosa",
+    cluster=guest_list,
+    goals=(
+        Goal(
+            "Let Ann be told that Rosa is saved, and then get a leader elected without Rosa.",
+            reached=rosa_is_gone,
+            hint="Which servers have Rosa at the moment when Ann is told “saved”?",
+            solution=_crash_after_the_reply,
+            turn=_prompt,
+            is_lost=lambda cluster: _find_loss(cluster) is not None,
+            why_lost=lambda cluster: _find_loss(cluster) or "No new leader has been elected.",
+        ),
+    ),
+    controls=("crash",),
+    focus=Focus(
+        title="Does “saved” mean safe?",
+        watch=label_role,
+        draw=_draw,
+        messages=_tag,
+        says={
+            "Write": "{node} appends {command} to its log.",
+            "role": caption_leader,
+            "log": _caption_copy,
+            "drop": "",
+        },
+    ),
+    horizon=3.0,
+    preview=_replicate,
+)
