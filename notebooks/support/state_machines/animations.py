@@ -46,8 +46,8 @@ def places(cluster: Cluster) -> Replay:
         "Do the same commands give the same state?",
         {"Drive": caption_drive},
         _first_order_time(cluster),
-        _describe_agreement(cluster),
-        draw=_draw_moves,
+        describe_agreement(cluster),
+        draw=draw_moves,
     )
 
 
@@ -71,8 +71,8 @@ def explore(cluster: Cluster) -> Replay:
         "Does the same log give the same state?",
         {"moves": caption_apply},
         start,
-        _describe_agreement(cluster),
-        draw=_draw_moves,
+        describe_agreement(cluster),
+        draw=draw_moves,
     )
 
 
@@ -88,7 +88,7 @@ def done(cluster: Cluster) -> Replay:
         return f"{step.node} drops the uncommitted orders from its log." if has_shrunk else None
 
     outcome = (
-        _describe_agreement(cluster),
+        describe_agreement(cluster),
         f"Ann was told that {cluster.nodes['ann'].done} orders were done.",
     )
     says = {"Order": order, "log": log, "role": _caption_election}
@@ -119,7 +119,7 @@ def twice(cluster: Cluster) -> Replay:
             f"the rover is at {step.changed['place']} m."
         )
 
-    outcome = _describe_agreement(cluster), f"Ann ordered {cluster.nodes['ann'].done} m."
+    outcome = describe_agreement(cluster), f"Ann ordered {cluster.nodes['ann'].done} m."
     return _replay_rover(
         cluster,
         "What does a retry do to the rover?",
@@ -159,7 +159,7 @@ def _replay_rover(
     return Replay(
         cluster,
         title=title,
-        watch=_label,
+        watch=label_place,
         draw=draw or _draw_log,
         messages=_tag,
         says=says,
@@ -168,7 +168,7 @@ def _replay_rover(
     )
 
 
-def _label(node: str, state: Mapping[str, Any]) -> Label:
+def label_place(node: str, state: Mapping[str, Any]) -> Label:
     if "done" in state:
         return f"{state['done']} done", None
     if "place" not in state:
@@ -176,7 +176,7 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
     return f"{state['place']} m", "blue" if state.get("role") == "leader" else None
 
 
-def _draw_moves(node: str, state: Mapping[str, Any]) -> list[Element]:
+def draw_moves(node: str, state: Mapping[str, Any]) -> list[Element]:
     """Draw what a computer has told the rover to do, in order."""
     if "moves" not in state:
         return []
@@ -241,7 +241,7 @@ def _places(cluster: Cluster) -> dict[str, int]:
     return {id: node.place for id, node in cluster.nodes.items() if hasattr(node, "place")}
 
 
-def _describe_agreement(cluster: Cluster) -> str:
+def describe_agreement(cluster: Cluster) -> str:
     positions = [f"{place} m" for place in sorted(set(_places(cluster).values()))]
     if len(positions) == 1:
         return f"All computers put the rover at {positions[0]}."
