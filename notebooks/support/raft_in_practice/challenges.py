@@ -1,0 +1,109 @@
+"""The opening of the unit "Raft for the long run": one price, and a log that only grows."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import Action, Attempt, Challenge
+from labkit.protocols.raft import RaftLog
+from labkit.protocols.sessions import Put
+from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
+
+RAISE = "Raise the price"
+FIRST_PRICE = 101  # cents
+MISSED_PRICES = 4
+ENTRIES_SHOWN = 8
+LATENCY = 0.01
+WRITE_SECONDS = 5 * LATENCY  # a write takes four messages
+
+
+def _leaders(cluster: Cluster) -> list[str]:
+    return [id for id, node in cluster.nodes.items() if node.role == "leader"]
+
+
+def _raise_price(cluster: Cluster) -> None:
+    cents = FIRST_PRICE + len(cluster.history)
+    request = Put(key="espresso", value=cents, serial=cents)
+    cluster.client("ann").invoke(_leaders(cluster)[0], request, timeout=2 * WRITE_SECONDS)
+
+
+def _can_raise_price(cluster: Cluster) -> bool:
+    return bool(_leaders(cluster)) and cluster.history[-1].outcome != "pending"
+
+
+def cafe() -> Cluster:
+    """Return three servers, of which n3 is down and has missed all prices but the first."""
+    cluster = Cluster(RaftLog, size=3, seed=2, latency=LATENCY)
+    cluster.run(0.5)  # n1 is now the leader
+    _raise_price(cluster)
+    cluster.run(WRITE_SECONDS)
+    cluster.crash("n3")
+    for _ in range(MISSED_PRICES):
+        _raise_price(cluster)
+        cluster.run(WRITE_SECONDS)
+    return cluster
+
+
+def _raise_once(attempt: Attempt) -> None:
+    attempt.press(RAISE)
+    attempt.run(2 * WRITE_SECONDS)
+
+
+def _prices(entries: list[Mapping[str, Any]]) -> list[int]:
+    """Return the prices in a log. A new leader's first entry has none."""
+    return [entry["command"]["value"] for entry in entries if entry.get("command")]
+
+
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    if "store" not in state:
+        return None
+    price = state["store"].get("espresso", "?")
+    return f"price {price}", "blue" if state["role"] == "leader" else None
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "log" not in state:
+        return []
+    prices = _prices(state["log"])
+    items = [Item(str(price), colour="tint1" if price == prices[-1] else None) for price in prices]
+    return [Records(items, title="log", durable=True, capacity=ENTRIES_SHOWN)]
+
+
+def _tag(flight: SendRecord) -> Tag | None:
+    if flight.name == "Put":
+        return Tag(f"price {flight.message['value']}", colour="tint1")
+    prices = _prices(flight.message.get("entries", []))
+    if len(prices) == 1:
+        return Tag(str(prices[0]), colour="tint1")
+    return None
+
+
+def _caption_log(step: NarratedStep) -> str | None:
+    prices = _prices(step.changed["log"])
+    added_count = len(prices) - len(_prices(step.before["log"]))
+    if added_count > 1:
+        return f"{step.node} has to store {added_count} prices, although only the last one matters."
+    if added_count == 1:
+        return f"{step.node} appends the price {prices[-1]} to its log."
+    return None
+
+
+CHALLENGES = (
+    Challenge(
+        name="the price of an espresso",
+        cluster=cafe,
+        controls=("crash", "restart"),
+        actions=(Action(RAISE, _raise_price, enabled=_can_raise_price),),
+        focus=Focus(
+            title="When n3 restarts, how much must it fetch to learn one price?",
+            watch=_watch,
+            draw=_draw,
+            messages=_tag,
+            says={"log": _caption_log, "drop": ""},
+        ),
+        horizon=1.0,
+        preview=_raise_once,
+    ),
+)
