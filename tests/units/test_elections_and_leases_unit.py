@@ -6,8 +6,9 @@ from labkit import Cluster, Node
 from labkit.authoring.exercise import builder
 from labkit.catalog import import_file
 from labkit.course.notebook.steps import find_step
+from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
-from tests.harness.units import solved
+from tests.harness.units import rejection, rematch, solved
 
 FENCES_ONLY_WRITES = """
 class Fenced(Trusting):
@@ -43,3 +44,27 @@ def test_fencing_only_writes_loses_an_order_in_two_orders_of_arrival():
     part = find_step("fence off").judged
     losing = [order for seed, order in enumerate(arrivals) if part.run(build, seed).violation]
     assert losing == ["1212", "2112"]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, [], "w1's write arrived before w2 read the list"),
+        (0, [("pause", "w1")], "You left w1 paused"),
+        (0, [("delay", "w1 Fetch storage", 0.7)], "both orders are on it"),
+        (1, [("pause", "w1"), NEXT, NEXT, NEXT, ("resume", "w1")], "w1 noticed that its lease"),
+        (1, [NEXT, ("delay", "w1 Store storage", 0.4)], "it was never confirmed"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("elections-and-leases", "the lost order", goal, moves).loss.reason
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    assert not rematch("elections-and-leases", "fence off", FENCES_ONLY_WRITES).still_works
+    assert "erases it" in rejection("elections-and-leases", "fence off", FENCES_ONLY_WRITES)
+
+
+def test_a_paused_leader_gets_a_rival():
+    attempt = play("elections-and-leases", "the silent leader", 0, [("pause", "n3")])
+    assert "n2 and n3 each believe" in attempt.status

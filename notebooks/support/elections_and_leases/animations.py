@@ -37,9 +37,9 @@ def election(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who takes over?",
-        watch=_leader_label,
-        draw=_draw_timeout,
-        messages=_tag_election,
+        watch=leader_label,
+        draw=draw_timeout,
+        messages=tag_election,
         says={"role": role, "drop": ""},
         start=next(cluster.trace.select("crash")).time,
         outcome=_describe_leaders,
@@ -53,9 +53,9 @@ def cut(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who leads after the repair?",
-        watch=_leader_label,
-        draw=_draw_timeout,
-        messages=_tag_election,
+        watch=leader_label,
+        draw=draw_timeout,
+        messages=tag_election,
         says={"role": _caption_election, "drop": ""},
         start=start,
         end=heal_time + 0.01,
@@ -95,7 +95,7 @@ def ring(cluster: Cluster) -> Replay:
     )
 
 
-def _leader_label(node: str, state: Mapping[str, Any]) -> Label:
+def leader_label(node: str, state: Mapping[str, Any]) -> Label:
     leader = state["leader"]
     if leader is None:
         return "electing", "amber"
@@ -104,12 +104,12 @@ def _leader_label(node: str, state: Mapping[str, Any]) -> Label:
     return f"follows {leader}", FOLLOWER_TINTS.get(leader)
 
 
-def _draw_timeout(node: str, state: Mapping[str, Any]) -> list[Element]:
+def draw_timeout(node: str, state: Mapping[str, Any]) -> list[Element]:
     """Show the timer at whose end a candidate without an answer declares itself the leader."""
     return [Countdown("timer to win", timer="win")] if state["role"] == "candidate" else []
 
 
-def _tag_election(flight: SendRecord) -> Tag | None:
+def tag_election(flight: SendRecord) -> Tag | None:
     """Make the messages of an election stand out from the pings."""
     if flight.name == "Coordinator":
         return Tag(f"{flight.sender} leads", colour="blue")

@@ -2,21 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
-from labkit.protocols.lease_lock import (
-    LEASE,
-    Add,
-    Fetched,
-    LockServer,
-    Storage,
-    Store,
-    Stored,
-    Worker,
-)
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, Past
+from labkit.protocols.lease_lock import LEASE, Add, Added, Fetch, Fetched, LockServer, Store, Worker
 from labkit.view.director import (
     Countdown,
     Element,
@@ -30,15 +21,17 @@ from labkit.view.director import (
     join_names,
 )
 
+from .opening import OPENING
+
 # A worker's three round trips just fit into a lease, and a message takes a second on screen.
 LATENCY = 0.045
-SPEED = 0.035
+SPEED = 0.05
+START_TIME = 3.5 * LATENCY  # w1 has the lease, and its Fetch is halfway
 DELAY = 0.7  # long enough for a lease to expire, and for the next holder to write
 WORKERS = {"Ann": "w1", "Bob": "w2"}  # where each customer orders
 
 LEASE_ONLY = "lease only"
 CLOCK_CHECK = "clock check"
-FENCING = "fencing"
 
 
 class QuietWorker(Worker):
@@ -72,46 +65,15 @@ class CheckingWorker(QuietWorker):
             super().fetched(msg, sender)
 
 
-class FencedStorage(Storage):
-    """A storage server that remembers the last write that it refused, for the picture."""
-
-    def start(self) -> None:
-        super().start()
-        self.refused: str | None = None
-
-    @on(Store)
-    def store(self, msg: Store, sender: str) -> Stored | None:
-        reply: Stored | None = super().store(msg, sender)
-        if reply is None:
-            self.refused = sender
-        return reply
-
-
-class TrustingStorage(FencedStorage):
-    """A storage server that ignores the tokens."""
-
-    def let_in(self, token: int) -> bool:
-        return True
-
-
-def shop(defence: str) -> Cluster:
-    """Return a shop with two workers and no orders."""
+def shop(defence: str, find: Callable[[str], Any]) -> Cluster:
+    """Return a shop in which w1 has the lease for Ann's order, while w2 waits with Bob's."""
     worker = CheckingWorker if defence == CLOCK_CHECK else QuietWorker
-    storage = FencedStorage if defence == FENCING else TrustingStorage
-    nodes = {"lock": LockServer, "storage": storage, "w1": worker, "w2": worker}
-    return Cluster(nodes=nodes, latency=LATENCY)
-
-
-def _order_button(customer: str) -> Action:
-    """Return the button with which a customer orders, once."""
-
-    def order(cluster: Cluster) -> None:
-        cluster.client(customer).invoke(WORKERS[customer], Add(value=customer), timeout=None)
-
-    def has_not_ordered(cluster: Cluster) -> bool:
-        return all(operation.request.value != customer for operation in cluster.history)
-
-    return Action(f"{customer} orders", order, enabled=has_not_ordered)
+    nodes = {"lock": LockServer, "storage": find("Trusting"), "w1": worker, "w2": worker}
+    cluster = Cluster(nodes=nodes, latency=LATENCY)
+    for customer, worker_id in WORKERS.items():
+        cluster.client(customer).invoke(worker_id, Add(value=customer), timeout=None)
+    cluster.run(START_TIME)
+    return cluster
 
 
 def _confirmed(cluster: Cluster) -> list[str]:
@@ -132,33 +94,74 @@ def order_lost(cluster: Cluster, defence: str) -> str | None:
     return f"{lost[0]}'s order was confirmed, and is gone. {cause}"
 
 
-def _let_bob_order(attempt: Attempt) -> None:
-    attempt.say("Bob orders. w2 gets the lease when w1's has expired.")
-    attempt.press("Bob orders")
-    attempt.run(until=lambda cluster: "Bob" in _confirmed(cluster), limit=5)
+def _prompt(cluster: Cluster) -> str | None:
+    """Describe the latest read, write or confirmation."""
+    prompt = None
+    for event in cluster.trace.select("send", "ok"):
+        if event.kind == "ok":
+            prompt = f"{event.node}'s order has been confirmed."
+        elif isinstance(event.data, Fetch):
+            prompt = f"{event.node} has got lease {event.data.token}, and asks for the list."
+        elif isinstance(event.data, Store):
+            prompt = f"{event.node} has sent its new list: {join_names(event.data.value)}."
+    return prompt
+
+
+def _is_settled(cluster: Cluster) -> bool:
+    """Return whether the workers have finished, and all writes and confirmations have arrived."""
+    if any(cluster.nodes[worker].wish for worker in WORKERS.values()):
+        return False
+    sends = list(cluster.trace.select("send"))
+    writes = {send.id for send in sends if isinstance(send.data, Store)}
+    arrivals = {event.id for event in cluster.trace.select("deliver", "drop")}
+    confirmation_count = sum(isinstance(send.data, Added) for send in sends)
+    return writes <= arrivals and confirmation_count == len(_confirmed(cluster))
+
+
+def _explain_list(cluster: Cluster) -> str:
+    past = Past.of(cluster.trace)
+    for write in past.received("storage", "Store"):
+        if not past.sent("storage", "Stored", to=write.sender):
+            return (
+                f"The storage server refused {write.sender}'s write under lease {write['token']}."
+            )
+
+    orders = cluster.nodes["storage"].value
+    missing = [customer for customer in WORKERS if customer not in orders]
+    if not missing:
+        first, second = (WORKERS[customer] for customer in orders[:2])
+        if len(past.sent(second, "Fetch")) > 1:
+            return (
+                f"{second} noticed that its lease was over, and fetched the list again under a new "
+                "one. Both orders are on it."
+            )
+        return f"{first}'s write arrived before {second} read the list, so both orders are on it."
+
+    reason = f"{missing[0]}'s order is not on the list, but it was never confirmed."
+    last_faults = {event.node: event.kind for event in cluster.trace.select("pause", "resume")}
+    paused = [str(node) for node, kind in last_faults.items() if kind == "pause"]
+    return f"{reason} You left {join_names(paused)} paused." if paused else reason
+
+
+def _why_no_order_is_lost(cluster: Cluster) -> Loss:
+    return Loss(_explain_list(cluster), rewind_to=START_TIME)
 
 
 def _pause_the_holder(attempt: Attempt) -> None:
-    attempt.press("Ann orders")
-    attempt.run(until=lambda cluster: cluster.nodes["w1"].holding, limit=5)
-    attempt.run(LATENCY / 2)
-    attempt.say("w1 has asked for the list. Pause it.")
+    attempt.say("w1 has asked for the list. Pause it until Bob has been served.")
     attempt.pause("w1")
-    _let_bob_order(attempt)
+    attempt.run(until=lambda cluster: "Bob" in _confirmed(cluster))
     attempt.say("Resume w1, which carries on where it stopped.")
     attempt.resume("w1")
-    attempt.run(2 * LATENCY)
+    attempt.finish()
 
 
 def _delay_the_write(attempt: Attempt) -> None:
-    attempt.press("Ann orders")
-    attempt.run(until=lambda cluster: cluster.nodes["w1"].writing, limit=5)
-    attempt.run(LATENCY / 2)
+    attempt.next_turn()
     attempt.say("w1 has checked its clock and sent its write. Delay that.")
-    (write,) = attempt.in_flight()
+    (write,) = (message for message in attempt.in_flight() if message.name == "Store")
     attempt.delay(write, DELAY)
-    _let_bob_order(attempt)
-    attempt.run(until=lambda cluster: attempt.achievement, limit=DELAY)
+    attempt.finish()
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -174,10 +177,7 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "storage":
         orders = [Item(customer, colour="green") for customer in state["value"]]
-        elements: list[Element] = [Records(orders, title="orders")]
-        if state["refused"]:
-            elements.append(Records([Item(f"{state['refused']}'s write refused", colour="red")]))
-        return elements
+        return [Records(orders, title="orders", capacity=len(WORKERS))]
     if node == "lock" and state["holder"]:
         return [Countdown("free again", timer="expire")]
     if state.get("holding"):
@@ -206,12 +206,13 @@ def _caption_holder(step: NarratedStep) -> str | None:
 
 
 def _caption_store(step: NarratedStep) -> str:
-    if not step.sent:
+    if not any(reply.name == "Stored" for reply in step.sent):
         return f"The storage server refuses {step.sender}'s write."
     return f"{step.sender} stores the list: {join_names(step.message['value'])}."
 
 
 CHALLENGES = (
+    OPENING,
     Challenge(
         name="the lost order",
         cluster=shop,
@@ -224,6 +225,10 @@ CHALLENGES = (
                     "resumes, if Bob has been served meanwhile?"
                 ),
                 solution=_pause_the_holder,
+                settings={"defence": LEASE_ONLY},
+                turn=_prompt,
+                is_lost=_is_settled,
+                why_lost=_why_no_order_is_lost,
             ),
             Goal(
                 "Do it again, although each worker now checks its clock just before it writes.",
@@ -231,25 +236,14 @@ CHALLENGES = (
                 hint="Let w1 pass its check. Then delay its write until Bob has been served.",
                 solution=_delay_the_write,
                 settings={"defence": CLOCK_CHECK},
-            ),
-            Goal(
-                "Now try it against a storage server that fences off old leases.",
-                reached=order_lost,
-                hint="Send a late write as before, and watch the storage server.",
-                solution=_pause_the_holder,
-                impossible=(
-                    "The leases are numbered, and this storage server refuses a write once it "
-                    "knows of a newer lease. That takes no clock, so no pause or delay can fool it."
-                ),
-                settings={"defence": FENCING},
+                turn=_prompt,
+                is_lost=_is_settled,
+                why_lost=_why_no_order_is_lost,
             ),
         ),
         controls=("pause", "delay"),
-        actions=tuple(_order_button(customer) for customer in WORKERS),
         parameters=(
-            Parameter(
-                "defence", "Defence", values=(LEASE_ONLY, CLOCK_CHECK, FENCING), default=LEASE_ONLY
-            ),
+            Parameter("defence", "Defence", values=(LEASE_ONLY, CLOCK_CHECK), default=LEASE_ONLY),
         ),
         focus=Focus(
             watch=_watch,
@@ -259,7 +253,7 @@ CHALLENGES = (
             says={"holder": _caption_holder, "Store": _caption_store},
         ),
         speed=SPEED,
-        horizon=1.5,
+        horizon=DELAY + LEASE,
         delay=DELAY,
     ),
 )

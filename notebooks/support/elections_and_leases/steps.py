@@ -12,6 +12,7 @@ from labkit import Cluster, Trace
 from labkit.authoring import (
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -210,5 +211,6 @@ STEPS = (
         lambda trace: "No order disappeared, in whichever order the two workers' requests arrived.",
         seeds=range(len(ARRIVALS)),
         shrinking=0,
+        repairs=Repair("the lost order", replaces={"Trusting": "Fenced"}),
     ),
 )

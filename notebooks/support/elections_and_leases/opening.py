@@ -1,0 +1,56 @@
+"""The opening of the unit "Who is in charge?": servers that replace a silent leader."""
+
+from __future__ import annotations
+
+from labkit import Cluster
+from labkit.authoring import Attempt, Challenge
+from labkit.protocols.bully import Bully
+from labkit.view.director import Focus, SendRecord, Tag, join_names
+
+from .animations import draw_timeout, leader_label, tag_election
+
+LATENCY = 0.02
+QUESTIONS = {"Election": "anyone higher?", "Answer": "I am"}
+
+
+def small_shop() -> Cluster:
+    """Return three servers that have elected n3, just before they ping it."""
+    cluster = Cluster(Bully, size=3, seed=1, latency=LATENCY)
+    cluster.run(0.58)
+    return cluster
+
+
+def _describe_leaders(cluster: Cluster) -> str:
+    leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]
+    if len(leaders) > 1:
+        return f"{join_names(leaders)} each believe that they are in charge."
+    return f"{leaders[0]} is in charge." if leaders else "Nobody is in charge."
+
+
+def _crash_the_leader(attempt: Attempt) -> None:
+    attempt.run(LATENCY / 2)
+    attempt.crash("n3")
+    attempt.run(until=lambda cluster: cluster.nodes["n1"].leader == "n2")
+
+
+def _tag(flight: SendRecord) -> Tag | None:
+    if flight.name in QUESTIONS:
+        return Tag(QUESTIONS[flight.name], colour="amber")
+    return tag_election(flight)
+
+
+OPENING = Challenge(
+    name="the silent leader",
+    cluster=small_shop,
+    controls=("crash", "restart", "pause"),
+    focus=Focus(
+        title="Can two servers be in charge at once?",
+        watch=leader_label,
+        draw=draw_timeout,
+        messages=_tag,
+        says={"role": "{node} becomes a {role}.", "drop": ""},
+    ),
+    status=_describe_leaders,
+    horizon=1.0,
+    preview=_crash_the_leader,
+)
