@@ -3,6 +3,7 @@
 import pytest
 
 from labkit import Cluster
+from tests.harness.plays import NEXT, play
 from tests.harness.units import rejection, solved, violations
 from notebooks.support.shards.ring import baskets_given, fifth_server_joins, make_ring, shares
 
@@ -86,3 +87,24 @@ def test_problem_2_the_old_owner_serves_a_stale_read():
     cluster.run(0.6)
     assert cluster.client("ann").call("new", names["Add"](thing=1)) == names["Added"]()
     assert cluster.client("ann").call("old", names["Look"]()).things == []
+
+
+MOVE = [("press", "Move the basket"), NEXT]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, [*MOVE, NEXT, *MOVE], "No transfer arrived while the other"),
+        (0, [*MOVE, ("delay", "n1 Basket n2", 0.5)], "n2 had the basket when a copy of move 1"),
+        (1, [*MOVE, NEXT, ("drop", "n2 Thanks n1")], "n2 had the basket when a copy of move 1"),
+        (1, [*MOVE, NEXT, ("drop", "n2 Thanks n1"), *MOVE], "it remembers move 2"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("shards", "there and back", goal, moves).loss.reason
+
+
+def test_the_fifth_server_makes_baskets_move_between_old_servers():
+    attempt = play("shards", "a fifth server", 0, [("press", "Add the fifth server")])
+    assert attempt.status.startswith("XX")

@@ -6,11 +6,13 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
+from .opening import OPENING
+
 LATENCY = 0.05
-SPEED = 0.035  # a message takes over a second on screen
+SPEED = 0.05  # a message takes a second on screen
 RETRY_TIMEOUT = 0.15
 DELAY = 0.5  # long enough for a retry, and for the move back
 SERVERS = ("n1", "n2")
@@ -40,6 +42,7 @@ class Server(Node):
     def start(self) -> None:
         self.is_owner = self.id == "n1"
         self.last_move = 0
+        self.open_transfers = 0
 
     @on(HandOver)
     async def hand_over(self, msg: HandOver, sender: str) -> None:
@@ -49,11 +52,13 @@ class Server(Node):
         self.last_move += 1
         basket = Basket(move=self.last_move)
         (other,) = set(SERVERS) - {self.id}
+        self.open_transfers += 1
         while True:
             try:
                 await self.call(other, basket, timeout=RETRY_TIMEOUT)
             except TimeoutError:
                 continue
+            self.open_transfers -= 1
             return
 
     @on(Basket)
@@ -97,16 +102,57 @@ def two_owners(cluster: Cluster) -> str | None:
     return "Both own the basket. A server that had passed it on took an old transfer for a new one."
 
 
+def _prompt(cluster: Cluster) -> str | None:
+    """Describe the situation whenever the basket is sent, or has got a new owner."""
+    if owners := _owners(cluster):
+        return f"{owners[0]} owns the basket."
+    transfers = [send for send in cluster.trace.select("send") if isinstance(send.data, Basket)]
+    latest = transfers[-1]
+    copy_count = sum(transfer.data == latest.data for transfer in transfers)
+    if copy_count > 1:
+        return f"{latest.node} has not been thanked, and sends copy {copy_count} of the basket."
+    return f"{latest.node} has sent the basket to {latest.peer}."
+
+
+def _is_settled(cluster: Cluster) -> bool:
+    """Return whether the basket was sent more than once, and nothing is under way any more."""
+    if any(cluster.nodes[server].open_transfers for server in SERVERS):
+        return False
+    sends = list(cluster.trace.select("send"))
+    has_all_arrived = len(sends) == len(list(cluster.trace.select("deliver", "drop")))
+    return has_all_arrived and sum(isinstance(send.data, Basket) for send in sends) > 1
+
+
+def _explain_single_owner(cluster: Cluster) -> str:
+    past = Past.of(cluster.trace)
+    if not past.sent(kind="Basket"):
+        return "The basket has never left n1."
+    for step in reversed(list(past.steps())):
+        if step.message is None or step.message.kind != "Basket" or step.changed:
+            continue
+        copy = f"a copy of move {step.message['move']}"
+        if step.after["is_owner"]:
+            return f"{step.node} had the basket when {copy} arrived, so it ignored the copy."
+        return f"{step.node} ignored {copy}, because it remembers move {step.after['last_move']}."
+    return "No transfer arrived while the other server had the basket."
+
+
+def _why_one_owner(cluster: Cluster) -> Loss:
+    first_transfer = next(cluster.trace.select("send", node="n1"), None)
+    rewind_to = first_transfer.time if first_transfer else None
+    return Loss(_explain_single_owner(cluster), rewind_to=rewind_to)
+
+
 def _delay_the_first_transfer(attempt: Attempt) -> None:
     attempt.press(MOVE)
-    attempt.run(1.5 * LATENCY)
+    attempt.next_turn()
     attempt.say("Delay the basket. n1 will retry.")
     (transfer,) = attempt.in_flight()
     attempt.delay(transfer, DELAY)
     attempt.run(until=_owners, limit=DELAY)
     attempt.say("Move it back before the first copy arrives.")
     attempt.press(MOVE)
-    attempt.run(DELAY)
+    attempt.finish()
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -140,6 +186,7 @@ def _caption_arrival(step: NarratedStep) -> str:
 
 
 CHALLENGES = (
+    OPENING,
     Challenge(
         name="there and back",
         cluster=shop,
@@ -149,12 +196,19 @@ CHALLENGES = (
                 reached=two_owners,
                 hint="A retry makes a second copy. When would n2 accept both of them?",
                 solution=_delay_the_first_transfer,
+                turn=_prompt,
+                is_lost=_is_settled,
+                why_lost=_why_one_owner,
+                settings={"accepts": IF_EMPTY},
             ),
             Goal(
                 "Do it again, now that the servers compare the numbers of the moves.",
                 reached=two_owners,
                 hint="Let an old transfer arrive late, and watch its receiver.",
                 solution=_delay_the_first_transfer,
+                turn=_prompt,
+                is_lost=_is_settled,
+                why_lost=_why_one_owner,
                 impossible=(
                     "A server remembers its last move even when the basket is gone. So each move "
                     "is accepted once, and only after its sender has given the basket up."

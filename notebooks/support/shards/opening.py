@@ -1,0 +1,155 @@
+"""The opening of the unit "Shards": a fifth server joins, and the notebook's `home` changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from labkit import Cluster, Message, Node, on
+from labkit.authoring import Action, Attempt, Challenge
+from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
+
+from .ring import NEW_SERVER, OLD_SERVERS, Joined
+
+SERVERS = (*OLD_SERVERS, NEW_SERVER)
+CLIENTS = ("ann", "bob", "eve", "joe", "kim", "liz", "max", "sue", "tom", "ali", "ida", "ben")
+FIRST_CLIENTS = 8  # who have a basket at the start
+NEW_CLIENT = "A new client"
+LATENCY = 0.02
+SPEED = 0.015  # slow enough to follow several baskets at once
+
+
+class Open(Message):
+    """Opens a basket for a client."""
+
+    client: str
+
+
+class Opened(Message):
+    """The reply to `Open`."""
+
+
+class Transfer(Message):
+    """A client's basket, on its way to its new server."""
+
+    client: str
+
+
+def four_servers(find: Callable[[str], Any]) -> Cluster:
+    """Return four servers with a few baskets, and a fifth that is not in use."""
+    home = find("home")
+
+    class Keeper(Node):
+        def start(self) -> None:
+            self.servers: tuple[str, ...] = OLD_SERVERS
+            self.baskets = [name for name in CLIENTS[:FIRST_CLIENTS] if self.home(name) == self.id]
+            self.moved_here: list[str] = []
+
+        def home(self, client: str) -> str:
+            return str(home(client, self.servers))
+
+        @on(Open)
+        def open(self, msg: Open, sender: str) -> Opened:
+            self.baskets.append(msg.client)
+            return Opened()
+
+        @on(Joined)
+        def rebalance(self, msg: Joined, sender: str) -> None:
+            self.servers = SERVERS
+            for client in list(self.baskets):
+                if self.home(client) != self.id:
+                    self.baskets.remove(client)
+                    self.send(self.home(client), Transfer(client=client))
+
+        @on(Transfer)
+        def take_over(self, msg: Transfer, sender: str) -> None:
+            self.baskets.append(msg.client)
+            self.moved_here.append(msg.client)
+
+    cluster = Cluster(nodes=dict.fromkeys(SERVERS, Keeper), latency=LATENCY)
+    cluster.run(LATENCY)
+    return cluster
+
+
+def _client_count(cluster: Cluster) -> int:
+    return FIRST_CLIENTS + len(cluster.history)
+
+
+def _open_basket(cluster: Cluster) -> None:
+    client = CLIENTS[_client_count(cluster)]
+    server = cluster.nodes[NEW_SERVER].home(client)
+    cluster.client("shop").invoke(server, Open(client=client), timeout=None)
+
+
+def _can_open_basket(cluster: Cluster) -> bool:
+    return cluster.is_idle and _client_count(cluster) < len(CLIENTS)
+
+
+def _join(cluster: Cluster) -> None:
+    for server in SERVERS:
+        cluster.send(NEW_SERVER, server, Joined())
+
+
+def _can_join(cluster: Cluster) -> bool:
+    return not any(cluster.trace.select("send", node=NEW_SERVER))
+
+
+def _count_moves(cluster: Cluster) -> str:
+    moved_count = sum(len(node.moved_here) for node in cluster.nodes.values())
+    if moved_count == 0:
+        return ""
+    needless_count = moved_count - len(cluster.nodes[NEW_SERVER].moved_here)
+    return (
+        f"{moved_count} of {_client_count(cluster)} baskets have moved, "
+        f"{needless_count} of them from one old server to another."
+    )
+
+
+def _welcome_clients(attempt: Attempt) -> None:
+    while attempt.can_press(NEW_CLIENT):
+        attempt.press(NEW_CLIENT)
+        attempt.run(until=lambda cluster: cluster.is_idle)
+
+
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    is_spare = node == NEW_SERVER and node not in state["servers"]
+    return "spare" if is_spare else "", None
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node not in SERVERS:
+        return []
+    baskets = [
+        Item(client, colour="tint2" if client in state["moved_here"] else "tint1")
+        for client in state["baskets"]
+    ]
+    return [Records(baskets, title="baskets", capacity=4)]
+
+
+def _tag(flight: SendRecord) -> Tag | None:
+    if "client" not in flight.message:
+        return None
+    return Tag(flight.message["client"], colour="tint2" if flight.name == "Transfer" else "tint1")
+
+
+OPENING = Challenge(
+    name="a fifth server",
+    cluster=four_servers,
+    actions=(
+        Action(NEW_CLIENT, _open_basket, enabled=_can_open_basket),
+        Action("Add the fifth server", _join, enabled=_can_join),
+    ),
+    focus=Focus(
+        title="How many baskets move when a fifth server joins?",
+        watch=_watch,
+        draw=_draw,
+        messages=_tag,
+        says={
+            "Open": "The name “{client}” leads to {node}.",
+            "Joined": "Each server works out again where its baskets belong.",
+        },
+    ),
+    speed=SPEED,
+    status=_count_moves,
+    preview=_welcome_clients,
+)
