@@ -4,6 +4,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.check import Past
+from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, solved, violations
 
 DECIDES_ALONE = """
@@ -67,3 +68,24 @@ def test_problem_2_a_majority_sees_the_same_under_both_decisions(rental, commits
     assert past.received("rental", "Decided")[0]["go"] == commits
     for company in ("airline", "hotel"):
         assert [message.kind for message in past.received(company)] == ["CanYou"]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, [NEXT, ("crash", "agency")], "The hotel never voted yes"),
+        (0, [NEXT, NEXT, NEXT, ("crash", "agency")], "sent its decision, so both"),
+        (1, [NEXT, NEXT, NEXT, ("partition", "hotel")], "It waits, and does not guess"),
+        (1, [NEXT, ("crash", "airline")], "The airline has crashed"),
+        (2, [NEXT, NEXT, ("partition", "hotel")], "Neither company received PreCommit"),
+        (2, [NEXT, NEXT, NEXT, ("crash", "agency")], "so both committed"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("atomic-commit", "half a trip", goal, moves).loss.reason
+
+
+def test_crossing_bookings_split_the_last_trip():
+    moves = [("deliver", "ann Book airline"), ("deliver", "bob Book hotel")]
+    attempt = play("atomic-commit", "the last trip to Lisbon", 0, moves)
+    assert "Ann has a flight without a room" in attempt.status

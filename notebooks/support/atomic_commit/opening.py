@@ -1,0 +1,97 @@
+"""The opening of the unit "All or nothing": two bookings race for the last seat and room."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from labkit import Cluster, Node
+from labkit.authoring import Attempt, Challenge
+from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
+
+from .animations import CAPACITY, PLACES
+
+TRIPS = {"ann": CAPACITY, "bob": CAPACITY + 1}  # all earlier trips are booked
+TINTS = {"ann": "tint1", "bob": "tint2"}
+LATENCY = 0.02
+
+
+def last_places(find: Callable[[str], Any]) -> Cluster:
+    """Return two companies with one place each, and four bookings that wait to be delivered."""
+    company_class: Any = find("Company")
+
+    class NearlyFull(company_class):
+        def start(self) -> None:
+            super().start()
+            self.booked = list(range(1, CAPACITY))
+
+    nodes = dict.fromkeys(PLACES, NearlyFull) | dict.fromkeys(TRIPS, Node)
+    cluster = Cluster(nodes=nodes, latency=LATENCY)
+    cluster.link(withhold=[{"$": "Book"}])
+    cluster.run(LATENCY)
+    for traveller, trip in TRIPS.items():
+        for company in PLACES:
+            cluster.send(traveller, company, find("Book")(trip=trip))
+    cluster.run(LATENCY / 2)
+    return cluster
+
+
+def _buyer(booked: list[int]) -> str | None:
+    return next((traveller for traveller, trip in TRIPS.items() if trip in booked), None)
+
+
+def _describe_trips(cluster: Cluster) -> str:
+    passenger = _buyer(cluster.nodes["airline"].booked)
+    guest = _buyer(cluster.nodes["hotel"].booked)
+    if passenger is None or guest is None:
+        return ""
+    if passenger == guest:
+        return f"{passenger.title()} has the whole trip. Can it end differently?"
+    return f"{passenger.title()} has a flight without a room, and {guest.title()} the opposite."
+
+
+def _deliver_in_order(attempt: Attempt) -> None:
+    for booking in attempt.in_flight():
+        attempt.run(LATENCY)
+        attempt.deliver(booking)
+
+
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    if node in TRIPS:
+        return "", TINTS[node]
+    return "full" if _buyer(state["booked"]) else "1 free", None
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node in TRIPS:
+        return []
+    buyer = _buyer(state["booked"])
+    place = Item(buyer.title(), colour=TINTS[buyer]) if buyer else Item("free", tentative=True)
+    return [Records([place], title=f"the last {PLACES[node]}")]
+
+
+def _tag(flight: SendRecord) -> Tag:
+    return Tag(f"a {PLACES[flight.receiver]}, please", colour=TINTS[flight.sender])
+
+
+def _caption_booking(step: NarratedStep) -> str:
+    if step.changed:
+        return f"{step.sender.title()} gets the last {PLACES[step.node]}."
+    return f"The {step.node} has no {PLACES[step.node]} for {step.sender.title()}."
+
+
+OPENING = Challenge(
+    name="the last trip to Lisbon",
+    cluster=last_places,
+    controls=("deliver",),
+    focus=Focus(
+        title="One seat and one room are left. Does somebody always get both?",
+        watch=_watch,
+        draw=_draw,
+        messages=_tag,
+        groups={f"trip {trip}": [traveller] for traveller, trip in TRIPS.items()},
+        says={"Book": _caption_booking},
+    ),
+    status=_describe_trips,
+    preview=_deliver_in_order,
+)
