@@ -3,6 +3,7 @@
 import pytest
 
 from labkit.check import History, serializable
+from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, rejection, violations
 
 MOVE = "class Orderly(Mover):\n    async def move(self, source, target):"
@@ -78,3 +79,29 @@ def test_problem_2_is_serializable_but_not_strictly():
     transactions = {"1": [["r", "x", 0], ["r", "y", 1]], "2": [["w", "x", 1]], "3": [["w", "y", 1]]}
     assert holds("serializable", transactions, "122331")
     assert not holds("strict-serializable", transactions, "122331")
+
+
+ANN = [("press", "Ann's next step"), NEXT]
+BOB = [("press", "Bob's next step"), NEXT]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, BOB, "Bob got to the holiday before Ann, so he counts 10"),
+        (0, 3 * ANN, "Ann got to the bicycle before Bob, so he counts 11"),
+        (1, ANN, "he counts 9 € there. His sum will be at most 20"),
+        (1, 3 * BOB, "Bob got to the bicycle before Ann"),
+        (2, BOB + ANN + BOB, "Bob locked the holiday first"),
+        (2, 4 * ANN + 2 * BOB, "Ann locked the holiday first"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("isolation", "miscount the savings", goal, moves).loss.reason
+
+
+def test_two_reads_before_either_write_lose_a_euro():
+    moves = []
+    for request in ("ann Read", "bob Read", "ann Euros", "bob Euros"):
+        moves += [("deliver", f"{request} bank"), ("finish",)]
+    assert "Lost: 1 €" in play("isolation", "the piggy bank", 0, moves).status

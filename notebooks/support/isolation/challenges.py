@@ -6,16 +6,18 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 from .animations import draw_bank
+from .opening import OPENING
 
 LATENCY = 0.02
 SPEED = 0.04  # a step takes a second on screen
-OPENING = 10  # euros in each bank
-TOTAL = 2 * OPENING
+FIRST_BALANCE = 10  # euros in each bank
+TOTAL = 2 * FIRST_BALANCE
 AMOUNTS = {"ann": {"holiday": -1, "bicycle": 1}, "bob": {"holiday": 0, "bicycle": 0}}
+UNFINISHED = "Bob has not read both banks."
 
 SHORT_LOCKS = "short locks"
 TWO_PHASE = "two-phase"
@@ -59,7 +61,7 @@ class Bank(Node):
     """A piggy bank with an exclusive lock, for two clients."""
 
     def start(self) -> None:
-        self.euros = OPENING
+        self.euros = FIRST_BALANCE
         self.holder: str | None = None
         self._blocked: list[tuple[Use, str]] = []
 
@@ -137,6 +139,50 @@ def too_much(cluster: Cluster) -> str | None:
     return f"Bob counts {TOTAL + 1} euros: he has seen the same euro in both banks."
 
 
+def _prompt(cluster: Cluster) -> str | None:
+    return "Who takes the next step, Ann or Bob?" if cluster.is_idle else None
+
+
+def _find_wrong_order(cluster: Cluster, first_users: Mapping[str, str]) -> Loss | None:
+    """Return a loss if a bank was first used by another client than the goal requires."""
+    past = Past.of(cluster.trace)
+    for bank, client in first_users.items():
+        uses = past.received(bank, "Use")
+        if not uses or uses[0].sender == client:
+            continue
+        if client == "ann":
+            reason = f"Bob got to the {bank} before Ann, so he counts {FIRST_BALANCE} € there."
+        else:
+            balance = FIRST_BALANCE + AMOUNTS["ann"][bank]
+            reason = f"Ann got to the {bank} before Bob, so he counts {balance} € there."
+        bound = "at least" if first_users["holiday"] == "ann" else "at most"
+        return Loss(f"{reason} His sum will be {bound} {TOTAL}.", rewind_to=uses[0].time)
+    return None
+
+
+def _miscount(total: int, first_users: Mapping[str, str], **details: Any) -> Goal:
+    """Return the goal of a wrong total, which requires that these clients use each bank first."""
+    return Goal(
+        f"Make Bob count {total} euros.",
+        settings={"locking": SHORT_LOCKS},
+        turn=_prompt,
+        is_lost=lambda cluster: _find_wrong_order(cluster, first_users) is not None,
+        why_lost=lambda cluster: _find_wrong_order(cluster, first_users) or UNFINISHED,
+        **details,
+    )
+
+
+def _why_right_total(cluster: Cluster) -> Loss | str:
+    if _bobs_total(cluster) is None:
+        return UNFINISHED
+    first_use = next(cluster.trace.select("send"))
+    reason = (
+        f"Bob counts {TOTAL} euros. {str(first_use.node).title()} locked the holiday first, and "
+        "kept that lock until the bicycle was locked too."
+    )
+    return Loss(reason, rewind_to=first_use.time)
+
+
 def _schedule(*turns: tuple[str, int]) -> Callable[[Attempt], None]:
     """Return a solution in which the clients take turns, each for a number of steps."""
 
@@ -144,7 +190,7 @@ def _schedule(*turns: tuple[str, int]) -> Callable[[Attempt], None]:
         for name, step_count in turns:
             for _ in range(step_count):
                 attempt.press(f"{name}'s next step")
-                attempt.run(2.5 * LATENCY)
+                attempt.run(until=lambda cluster: cluster.is_idle)
 
     return solve
 
@@ -188,18 +234,21 @@ def _caption_use(step: NarratedStep) -> str:
 
 
 CHALLENGES = (
+    OPENING,
     Challenge(
         name="miscount the savings",
         cluster=savings,
         goals=(
-            Goal(
-                f"Make Bob count {TOTAL - 1} euros.",
+            _miscount(
+                TOTAL - 1,
+                {"holiday": "ann", "bicycle": "bob"},
                 reached=too_little,
                 hint="When is Ann's euro in neither bank, while neither is locked?",
                 solution=_schedule(("Ann", 2), ("Bob", 3)),
             ),
-            Goal(
-                f"Make Bob count {TOTAL + 1} euros.",
+            _miscount(
+                TOTAL + 1,
+                {"holiday": "bob", "bicycle": "ann"},
                 reached=too_much,
                 hint="Bob must see the euro before it leaves, and again after it has arrived.",
                 solution=_schedule(("Bob", 2), ("Ann", 4), ("Bob", 1)),
@@ -214,6 +263,9 @@ CHALLENGES = (
                     "So Bob sees both banks before Ann's transfer, or both after it."
                 ),
                 settings={"locking": TWO_PHASE},
+                turn=_prompt,
+                is_lost=lambda cluster: _bobs_total(cluster) is not None,
+                why_lost=_why_right_total,
             ),
         ),
         actions=tuple(_step_button(client) for client in AMOUNTS),

@@ -1,0 +1,79 @@
+"""The opening of the unit "Isolation": the learner orders the reads and writes of two savers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import Attempt, Challenge, Past
+from labkit.view.director import Element, Focus, NarratedStep, Records, SendRecord, Tag
+
+from .animations import draw_bank
+
+TINTS = {"ann": "tint1", "bob": "tint2"}
+LATENCY = 0.02
+SPEED = 0.03  # a reply and the next request take just over a second on screen
+
+
+def piggy_bank(find: Callable[[str], Any]) -> Cluster:
+    """Return a bank and two savers, whose requests wait until they are delivered."""
+    saver = find("Saver")
+    nodes = {"ann": saver, "bank": find("PiggyBank"), "bob": saver}
+    cluster = Cluster(nodes=nodes, latency=LATENCY)
+    cluster.link(None, "bank", one_way=True, withhold=[{"$": "Read"}, {"$": "Euros"}])
+    cluster.run(2 * LATENCY)
+    return cluster
+
+
+def _count_euros(cluster: Cluster) -> str:
+    paid = len(Past.of(cluster.trace).received("bank", "Euros"))
+    balance = cluster.nodes["bank"].euros
+    summary = f"Paid in: {paid} €. In the bank: {balance} €."
+    return f"{summary} Lost: {paid - balance} €." if balance < paid else summary
+
+
+def _take_turns(attempt: Attempt) -> None:
+    for saver in ("ann", "ann", "bob", "bob"):
+        (request,) = (message for message in attempt.in_flight() if message.sender == saver)
+        attempt.deliver(request)
+        attempt.run(until=lambda cluster: cluster.is_idle)
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node == "bank":
+        return draw_bank(node, state)
+    return [Records([f"last read: {state.get('seen', '?')} €"])]
+
+
+def _tag(flight: SendRecord) -> Tag:
+    if flight.name != "Euros":
+        text = flight.name.lower()
+    elif flight.sender == "bank":
+        text = f"{flight.message['amount']} €"
+    else:
+        text = f"write {flight.message['amount']} €"
+    return Tag(text, colour=TINTS.get(flight.sender))
+
+
+def _caption_euros(step: NarratedStep) -> str:
+    if step.node == "bank":
+        return f"{step.sender.title()} writes {step.message['amount']} €."
+    return f"{step.node.title()} reads {step.message['amount']} €, and adds one."
+
+
+OPENING = Challenge(
+    name="the piggy bank",
+    cluster=piggy_bank,
+    controls=("deliver",),
+    focus=Focus(
+        title="Can a euro vanish, although every message arrives?",
+        watch=lambda node, state: ("", TINTS.get(node)),
+        draw=_draw,
+        messages=_tag,
+        says={"Euros": _caption_euros},
+    ),
+    speed=SPEED,
+    status=_count_euros,
+    preview=_take_turns,
+)
