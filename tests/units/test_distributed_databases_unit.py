@@ -4,8 +4,9 @@ import pytest
 
 from labkit import Cluster
 from labkit.course.publish.guarantees import search_guarantees
+from tests.harness.plays import play
 from tests.harness.suites import COURSE
-from tests.harness.units import judge, passes, rejection, solved, violations
+from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 
 UNIT = "distributed-databases"
 VOTE = "class SteadySeat(SteadySeat):\n    def vote(self, name):\n        return "
@@ -138,3 +139,22 @@ def test_problem_2_the_middle_of_the_interval_reverses_two_writes():
     cluster.run(1.0)
     replies = [cluster.client("Ann").call(group, names["Write"]("Ann")) for group in "ba"]
     assert [round(reply.timestamp, 2) for reply in replies] == [1.0, 0.95]
+
+
+@pytest.mark.parametrize(
+    ("name", "error_a", "error_b", "reason"),
+    [
+        ("rewrite history", 30, 0, "30 ms ahead of clock b, which is not enough"),
+        ("rewrite history", -30, 20, "looks even later"),
+        ("fool TrueTime", 100, -50, "150 ms ahead of clock b, which is not enough"),
+        ("fool TrueTime", 100, 100, "The two clocks agree"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(name, error_a, error_b, reason):
+    assert reason in play(UNIT, name, 0, error_a=error_a, error_b=error_b).loss.reason
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    short_wait = STAMP.format(timestamp="now", wait=0.02)
+    assert not rematch(UNIT, "in true order", short_wait).still_works
+    assert "gets the timestamp" in rejection(UNIT, "in true order", short_wait)

@@ -1,131 +1,145 @@
-"""The challenge of the unit "Spanner: a distributed database": clocks that exceed their bound."""
+"""The challenges of the unit "Spanner: a distributed database": clocks that reverse two writes."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from labkit import Cluster
+from labkit import Cluster, Node
 from labkit.authoring import Attempt, Challenge, Goal, Parameter
-from labkit.view.director import Countdown, Element, Focus, Label, NarratedStep
+from labkit.view.director import Focus, Label
 
 from .animations import caption_version, draw_versions, tag_versions
-from .clocks import SWAP_TIME, Ann, Interval
+from .clocks import EPSILONS, SWAP_TIME, Ann
 from .evenings import LATENCY
 
-MAX_ERROR = 100  # milliseconds
-ERRORS = tuple(range(-MAX_ERROR, MAX_ERROR + 1, 25))
+# The clocks' errors, in milliseconds. In each table, one clock alone cannot reverse the order.
+ERRORS_WITHIN_BOUNDS = {"a": (-30, 0, 30), "b": (-20, 0, 20)}
+LARGE_ERRORS = dict.fromkeys(EPSILONS, (-100, -50, 0, 50, 100))
 SWAP_SECONDS = 0.6  # enough for two round trips and two of the longest waits
 
+Errors = Mapping[str, tuple[int, ...]]
 
-def two_clocks(error_a: int, error_b: int, bound: int, find: Callable[[str], Any]) -> Cluster:
-    """Return two groups just before Ann changes seats. The numbers are milliseconds."""
-    epsilon = bound / 1000
-    errors = {"a": error_a / 1000, "b": error_b / 1000}
-    shard_class: Any = find("Shard")
 
-    class WaitingShard(shard_class):
-        """Follows Spanner's rule, and shows its wait."""
-
-        def start(self) -> None:
-            super().start()
-            self.wait: dict[str, float] | None = None
-
-        def truetime(self) -> Interval:
-            return Interval(earliest=self.now - epsilon, latest=self.now + epsilon)
-
-        async def timestamp(self) -> float:
-            interval = self.truetime()
-            true_time = self.now - errors[self.id]  # only for the picture
-            self.wait = {"start": true_time, "end": true_time + 2 * epsilon, **interval._asdict()}
-            await self.sleep(2 * epsilon)
-            self.wait = None
-            return interval.latest
-
-    cluster = Cluster(nodes={"a": WaitingShard, "b": WaitingShard, "Ann": Ann}, latency=LATENCY)
-    for group, error in errors.items():
-        cluster.clock(group, offset=error)
-    cluster.run(SWAP_TIME - LATENCY)
+def _two_clocks(shard: type[Node], error_a: int, error_b: int) -> Cluster:
+    """Return two groups just before Ann changes seats."""
+    cluster = Cluster(nodes={"a": shard, "b": shard, "Ann": Ann}, latency=LATENCY)
+    cluster.clock("a", offset=error_a / 1000)
+    cluster.clock("b", offset=error_b / 1000)
+    cluster.run(SWAP_TIME - LATENCY / 2)
     return cluster
 
 
-def order_reversed(cluster: Cluster) -> str | None:
+def _clock_settings(errors: Errors) -> tuple[Parameter, ...]:
+    return tuple(
+        Parameter(f"error_{group}", f"Clock {group} is ahead by", values, default=0, unit="ms")
+        for group, values in errors.items()
+    )
+
+
+def _has_swapped(cluster: Cluster) -> bool:
+    return len(cluster.nodes["Ann"].timestamps) == 2
+
+
+def _describe_timestamps(cluster: Cluster) -> str:
+    first, second = cluster.nodes["Ann"].timestamps
+    return (
+        f"The return of seat A has the timestamp {first:.2f}, and the purchase of B {second:.2f}."
+    )
+
+
+def order_reversed(cluster: Cluster, error_b: int) -> str | None:
     """Describe how Ann's second transaction has got the smaller timestamp, if it has."""
     timestamps = cluster.nodes["Ann"].timestamps
     if timestamps == sorted(timestamps):
         return None
-    return (
-        f"Ann's first transaction has the timestamp {timestamps[0]:.2f}, and her second "
-        f"{timestamps[1]:.2f}. A clock was outside its bound, and no node noticed."
+    if abs(error_b) / 1000 > EPSILONS["b"]:
+        return f"{_describe_timestamps(cluster)} Clock b was outside its bound, and nobody noticed."
+    return f"{_describe_timestamps(cluster)} The records have them in the wrong order."
+
+
+def _why_in_order(cluster: Cluster, error_a: int, error_b: int) -> str:
+    if not _has_swapped(cluster):
+        return "Ann is still waiting for a confirmation."
+    lead = error_a - error_b
+    if lead > 0:
+        cause = f"Clock a is {lead} ms ahead of clock b, which is not enough."
+    elif lead < 0:
+        cause = f"Clock b is {-lead} ms ahead of clock a, so the purchase looks even later."
+    else:
+        cause = "The two clocks agree."
+    return f"{_describe_timestamps(cluster)} {cause}"
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    if cluster.now >= SWAP_TIME:
+        return None
+    return "Ann is about to return seat A, and then to buy seat B. Set the two clocks."
+
+
+def _pull_the_clocks_apart(errors: Errors) -> Callable[[Attempt], None]:
+    def solve(attempt: Attempt) -> None:
+        attempt.set("error_a", max(errors["a"]))
+        attempt.set("error_b", min(errors["b"]))
+        attempt.say("Put a's clock ahead, and b's clock behind.")
+        attempt.finish()
+
+    return solve
+
+
+def _reversal(text: str, hint: str, errors: Errors) -> Goal:
+    return Goal(
+        text,
+        reached=order_reversed,
+        hint=hint,
+        solution=_pull_the_clocks_apart(errors),
+        turn=_prompt,
+        is_lost=_has_swapped,
+        why_lost=_why_in_order,
     )
 
 
-def _pull_the_clocks_apart(attempt: Attempt) -> None:
-    attempt.set("error_a", MAX_ERROR)
-    attempt.set("error_b", -MAX_ERROR)
-    attempt.say("Put a's clock ahead, and b's clock behind.")
-    attempt.run(SWAP_SECONDS)
-
-
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return ("locked", "amber") if state.get("wait") else ("", None)
+    return ("locked", "amber") if state.get("locked_since") else ("", None)
 
 
-def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    elements = draw_versions(node, state)
-    if wait := state.get("wait"):
-        title = f"until {wait['latest']:.2f} is past"
-        elements.append(Countdown(title, start=wait["start"], end=wait["end"]))
-    return elements
-
-
-def _caption_wait(step: NarratedStep) -> str:
-    wait = step.changed["wait"]
-    if wait is None:
-        return caption_version(step)
-    interval = f"{wait['earliest']:.2f} to {wait['latest']:.2f}"
-    return f"At {step.time:.2f} s, TrueTime tells group {step.node}: {interval}."
-
+_FOCUS = Focus(
+    title="Do the records show what happened first?",
+    watch=_watch,
+    draw=draw_versions,
+    messages=tag_versions,
+    groups={"group a": ["a"], "client": ["Ann"], "group b": ["b"]},
+    says={"versions": caption_version},
+)
 
 CHALLENGES = (
     Challenge(
-        name="fool TrueTime",
-        cluster=two_clocks,
+        name="rewrite history",
+        cluster=lambda error_a, error_b, find: _two_clocks(find("Shard"), error_a, error_b),
         goals=(
-            Goal(
-                "Give Ann's second transaction a smaller timestamp than her first.",
-                reached=order_reversed,
-                hint=(
-                    "How much true time passes between the moments at which a and b choose their "
-                    "timestamps? The clocks must differ by more than that."
-                ),
-                solution=_pull_the_clocks_apart,
-                settings={"bound": 50},
-            ),
-            Goal(
-                "Do it again, now that TrueTime allows for an error of 100 ms.",
-                reached=order_reversed,
-                hint="Compare each timestamp with the true start and end of its wait.",
-                solution=_pull_the_clocks_apart,
-                impossible=(
-                    "Both clocks are within the bound. So the first timestamp has passed when Ann "
-                    "gets her confirmation, and the second has not when she sends her next request."
-                ),
-                settings={"bound": MAX_ERROR},
+            _reversal(
+                "Make the timestamps say that Ann bought seat B before she returned seat A.",
+                "How much true time passes between the two? The clocks must differ by more.",
+                ERRORS_WITHIN_BOUNDS,
             ),
         ),
-        parameters=(
-            Parameter("error_a", "Error of a", values=ERRORS, default=0, unit="ms"),
-            Parameter("error_b", "Error of b", values=ERRORS, default=0, unit="ms"),
-            Parameter("bound", "ε", values=(50, MAX_ERROR), default=50, unit="ms"),
+        parameters=_clock_settings(ERRORS_WITHIN_BOUNDS),
+        focus=_FOCUS,
+        horizon=SWAP_SECONDS,
+        preview=lambda attempt: attempt.run(until=_has_swapped),
+    ),
+    Challenge(
+        name="fool TrueTime",
+        cluster=lambda error_a, error_b, find: _two_clocks(find("OrderedShard"), error_a, error_b),
+        goals=(
+            _reversal(
+                "Reverse the timestamps of Ann's two transactions, although the groups wait.",
+                "Group a allows for an error of 100 ms, and group b for only 20 ms.",
+                LARGE_ERRORS,
+            ),
         ),
-        focus=Focus(
-            watch=_watch,
-            draw=_draw,
-            messages=tag_versions,
-            groups={"group a": ["a"], "client": ["Ann"], "group b": ["b"]},
-            says={"wait": _caption_wait},
-        ),
+        parameters=_clock_settings(LARGE_ERRORS),
+        focus=_FOCUS,
         horizon=SWAP_SECONDS,
     ),
 )

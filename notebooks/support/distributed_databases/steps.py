@@ -14,6 +14,7 @@ from labkit.authoring import (
     Evidence,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -307,5 +308,6 @@ STEPS = (
         report_waits,
         seeds=range(len(ERROR_FRACTIONS)),
         shrinking=0,
+        repairs=Repair("rewrite history", replaces={"Shard": "OrderedShard"}),
     ),
 )
