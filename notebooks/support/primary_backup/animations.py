@@ -72,7 +72,7 @@ def draw_seats(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 
 def tag_message(flight: SendRecord) -> Tag:
-    return Tag(MESSAGE_TEXTS[flight.name].format_map(flight.message))
+    return Tag(MESSAGE_TEXTS.get(flight.name, flight.name).format_map(flight.message))
 
 
 def _latest(items: Sequence[Item]) -> Sequence[Item]:

@@ -1,105 +1,50 @@
-"""The challenge of the unit "One backup": a lost sale, and a split brain."""
+"""The challenges of the unit "One backup": a lost sale, and a split brain."""
 
 from __future__ import annotations
 
-from labkit import Cluster, Message, Node, on
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import Attempt, Challenge, Goal, Loss
 from labkit.view.director import Focus, NarratedStep
 
 from .animations import draw_seats, label_count, tag_message
 
 FANS = ("ann", "bob")
-# The offices run in real time. A synchronous purchase takes four messages, so a fan's timeout
-# expires only if something is broken.
-LATENCY = 1.5
-FAN_TIMEOUT = 7.0
-BACKUP_TIMEOUT = 3.5
-BOB_ARRIVES = 2.0  # later than Ann, so that their messages do not cover each other
+LATENCY = 0.01  # below the average in the tasks' checks, so that a learner's timeouts still fit
+SPEED = LATENCY / 1.5  # A message is on screen for a second and a half.
+FAN_TIMEOUT = 4.7 * LATENCY  # A synchronous purchase takes four messages.
+BOB_ARRIVES = 1.3 * LATENCY  # later than Ann, so that their messages do not cover each other
+START = LATENCY / 5  # Ann's first request does not cover the middle of her link yet.
+HORIZON = 3 * FAN_TIMEOUT  # enough for both fans to fail over, and to get a seat
 
 
-class Buy(Message):
-    pass
+def _box_office(find: Callable[[str], Any], office: str, seats_each: int) -> Cluster:
+    class Fan(find("Fan")):  # type: ignore[misc]
+        WANTS = seats_each
+        TIMEOUT = FAN_TIMEOUT
 
+        async def start(self) -> None:
+            self.seats: list[int] = []
+            self.buys_at = "office"
+            if self.id == "bob":
+                await self.sleep(BOB_ARRIVES)
+            await super().start()
 
-class Seat(Message):
-    number: int
-
-
-class Sold(Message):
-    number: int
-
-
-class Noted(Message):
-    pass
-
-
-class Backup(Node):
-    def start(self) -> None:
-        self.sold = 0
-
-    @on(Buy)
-    def buy(self, msg: Buy, sender: str) -> Seat:
-        self.sold += 1
-        return Seat(number=self.sold)
-
-    @on(Sold)
-    def hear(self, msg: Sold, sender: str) -> Noted:
-        self.sold = max(self.sold, msg.number)
-        return Noted()
-
-
-class AsynchronousOffice(Node):
-    def start(self) -> None:
-        self.sold = 0
-
-    @on(Buy)
-    async def buy(self, msg: Buy, sender: str) -> Seat:
-        self.sold += 1
-        number = self.sold
-        await self.replicate(Sold(number=number))
-        return Seat(number=number)
-
-    async def replicate(self, sale: Sold) -> None:
-        self.send("backup", sale)
-
-    @on(Noted)
-    def noted(self, msg: Noted, sender: str) -> None:
-        pass
-
-
-class SynchronousOffice(AsynchronousOffice):
-    async def replicate(self, sale: Sold) -> None:
-        while True:
-            try:
-                await self.call("backup", sale, timeout=BACKUP_TIMEOUT)
-                return
-            except TimeoutError:
-                continue
-
-
-class Fan(Node):
-    async def start(self) -> None:
-        self.seats: list[int] = []
-        self.buys_at = "office"
-        if self.id == "bob":
-            await self.sleep(BOB_ARRIVES)
-        while True:
-            try:
-                seat = await self.call(self.buys_at, Buy(), timeout=FAN_TIMEOUT)
-                self.seats.append(seat.number)
-            except TimeoutError:
-                self.buys_at = "backup" if self.buys_at == "office" else "office"
-
-
-OFFICES = {"asynchronous": AsynchronousOffice, "synchronous": SynchronousOffice}
-
-
-def box_office(replication: str) -> Cluster:
-    """Two fans who keep buying seats, and fail over after a timeout."""
-    nodes = {"office": OFFICES[replication], "backup": Backup, "ann": Fan, "bob": Fan}
+    nodes = {"office": find(office), "backup": find("Backup"), "ann": Fan, "bob": Fan}
     cluster = Cluster(nodes=nodes, seed=1, latency=LATENCY)
-    cluster.run(LATENCY / 5)  # Ann's first request does not cover the middle of her link yet
+    cluster.run(START)
     return cluster
+
+
+def asynchronous_office(find: Callable[[str], Any]) -> Cluster:
+    return _box_office(find, "Telling", seats_each=2)
+
+
+def synchronous_office(find: Callable[[str], Any]) -> Cluster:
+    return _box_office(find, "Careful", seats_each=3)
 
 
 def _tickets(cluster: Cluster) -> list[tuple[int, str]]:
@@ -107,12 +52,32 @@ def _tickets(cluster: Cluster) -> list[tuple[int, str]]:
     return [(seat, fan) for fan in FANS if cluster.up(fan) for seat in cluster.nodes[fan].seats]
 
 
-def _is_sale_in_flight(cluster: Cluster) -> bool:
-    """Return whether the backup may yet hear of a sale, which makes up for all earlier ones."""
-    trace = cluster.trace
-    sales = {event.id for event in trace.select("send") if isinstance(event.data, Sold)}
-    finished = {event.id for event in trace.select("deliver", "drop")}
-    return not sales <= finished
+def _sent(cluster: Cluster, sender: str, name: str) -> list[Any]:
+    """Return the events in which a node has sent messages of the class with this name."""
+    sends = cluster.trace.select("send", node=sender)
+    return [event for event in sends if type(event.data).__name__ == name]
+
+
+def _leaving_the_office(cluster: Cluster, name: str) -> list[int]:
+    """Return the seat numbers in the office's messages of one class that are still in flight."""
+    finished = {event.id for event in cluster.trace.select("deliver", "drop")}
+    sends = _sent(cluster, "office", name)
+    return [event.data.number for event in sends if event.id not in finished]
+
+
+def _are_fans_done(cluster: Cluster) -> bool:
+    fans = [cluster.nodes[fan] for fan in FANS if cluster.up(fan)]
+    return all(len(fan.seats) == fan.WANTS for fan in fans)
+
+
+# --- A lost sale
+
+
+def _unknown_seat(cluster: Cluster) -> int | None:
+    """Return the last seat that a fan has or is about to get, if the backup has not heard of it."""
+    held_seats = [seat for seat, _ in _tickets(cluster)]
+    last_seat = max([*held_seats, *_leaving_the_office(cluster, "Seat")], default=0)
+    return last_seat if last_seat > cluster.nodes["backup"].sold else None
 
 
 def sale_lost(cluster: Cluster) -> str | None:
@@ -120,97 +85,174 @@ def sale_lost(cluster: Cluster) -> str | None:
     if cluster.up("office") or not cluster.up("backup") or not tickets:
         return None
     seat, fan = max(tickets)
-    if seat <= cluster.nodes["backup"].sold or _is_sale_in_flight(cluster):
+    # A report that is still in flight makes up for all earlier ones.
+    if seat <= max([cluster.nodes["backup"].sold, *_leaving_the_office(cluster, "Sold")]):
         return None
     return (
-        f"{fan.title()} holds seat {seat}, but the only running office thinks that it is free. "
-        "Asynchronous replication has lost a confirmed sale."
+        f"{fan.title()} holds seat {seat}, but the backup thinks that it is free. The office "
+        "confirmed a sale that only it knew of."
     )
+
+
+def backup_is_behind(cluster: Cluster) -> str | None:
+    seat = _unknown_seat(cluster)
+    if seat is None:
+        return None
+    is_reported = seat in _leaving_the_office(cluster, "Sold")
+    if not cluster.up("office"):
+        return "The office is down, but its last report is on its way." if is_reported else None
+    if is_reported:
+        return f"The office sells seat {seat}. Click a message, a link or a node, or play on."
+    return f"The report of seat {seat} is lost, but the office still knows of that sale."
+
+
+def no_sale_can_be_lost(cluster: Cluster) -> bool:
+    if not cluster.up("backup"):
+        return True
+    has_stopped_selling = not cluster.up("office") or _are_fans_done(cluster)
+    return has_stopped_selling and _unknown_seat(cluster) is None
+
+
+def why_no_sale_is_lost(cluster: Cluster) -> Loss:
+    if not cluster.up("backup"):
+        reason = "The backup is down, so nobody can take over. It has to outlive the office."
+    elif cluster.up("office"):
+        reason = "The office is still running, and remembers every seat that it has sold."
+    elif not _tickets(cluster):
+        reason = "The office is down, but no fan holds a ticket, so no promise is broken."
+    else:
+        reason = (
+            f"The office is down, but the backup has counted up to seat "
+            f"{cluster.nodes['backup'].sold}, and no fan holds a later one."
+        )
+    return Loss(reason, rewind_to=START)
+
+
+def sell_and_burn(attempt: Attempt) -> None:
+    attempt.run(2.1 * LATENCY)  # Ann has her first seat, and the backup knows of it.
+    attempt.crash("office")
+    attempt.run(until=lambda cluster: len(_tickets(cluster)) == 3)
+
+
+def drop_and_crash(attempt: Attempt) -> None:
+    attempt.run(until=lambda cluster: _leaving_the_office(cluster, "Sold"))
+    attempt.say("Drop the report to the backup, and crash the office.")
+    (report,) = (message for message in attempt.in_flight() if message.name == "Sold")
+    attempt.drop(report)
+    attempt.crash("office")
+    attempt.finish()
+
+
+# --- A split brain
 
 
 def sold_twice(cluster: Cluster) -> str | None:
     seats = [seat for seat, _ in _tickets(cluster)]
-    if len(set(seats)) == len(seats):
+    seat = next((seat for seat in seats if seats.count(seat) > 1), None)
+    if seat is None:
         return None
-    seat = next(seat for seat in seats if seats.count(seat) > 1)
+    for seller in ("office", "backup"):
+        if [sale.data.number for sale in _sent(cluster, seller, "Seat")].count(seat) > 1:
+            return f"The {seller} sold seat {seat} twice."
     return (
-        f"The office and the backup both sold seat {seat}, although the office waited for the "
-        "backup. A fan failed over while the office was still selling."
+        f"The office and the backup both sold seat {seat}. A fan failed over while the office was "
+        "still selling."
     )
+
+
+def doors_open(cluster: Cluster) -> str | None:
+    if any(cluster.trace.select("deliver", "drop")):
+        return None
+    return "Both fans begin at the office. Click a link, a node or a message, or play on."
+
+
+def one_seller_is_left(cluster: Cluster) -> bool:
+    if _are_fans_done(cluster):
+        return True
+    if not cluster.up("backup"):
+        return not _sent(cluster, "backup", "Seat")
+    return not cluster.up("office") and not _sent(cluster, "backup", "Seat")
+
+
+def why_sold_once(cluster: Cluster) -> Loss:
+    crashed = [node for node in cluster.ids if not cluster.up(node)]
+    if "backup" in crashed:
+        reason = "The backup is down, and without its acknowledgement the office sells no new seat."
+    elif "office" in crashed:
+        reason = "The office is down, and the backup knows of every ticket that it handed out."
+    elif crashed:
+        reason = f"{crashed[0].title()} is down. It takes two fans to keep two sellers busy."
+    elif not _sent(cluster, "backup", "Seat"):
+        reason = "No fan bought from the backup, and the office alone never repeats a number."
+    else:
+        reason = (
+            "The backup sold seats, but no fan got one of them from the office too. For that, the "
+            "office needs a customer and the backup's acknowledgement."
+        )
+    return Loss(reason, rewind_to=START)
+
+
+def cut_off_ann(attempt: Attempt) -> None:
+    attempt.say("Cut only the link between Ann and the office.")
+    attempt.link("ann", "office", cut=True)
+    attempt.finish()
 
 
 def _caption_failover(step: NarratedStep) -> str:
     return f"{step.node.title()} gets no reply, and turns to the {step.changed['buys_at']}."
 
 
-def cut_and_crash(attempt: Attempt) -> None:
-    attempt.say("Cut the link between the offices.")
-    attempt.link("office", "backup", cut=True)
-    attempt.run(3 * LATENCY)
-    attempt.say("Now crash the office.")
-    attempt.crash("office")
-    attempt.run(LATENCY)
+def _caption_ticket(step: NarratedStep) -> str:
+    return f"{step.node.title()} gets seat {step.message['number']} from the {step.sender}."
 
 
-def cut_and_wait(attempt: Attempt) -> None:
-    attempt.say("Cut the link between the offices.")
-    attempt.link("office", "backup", cut=True)
-    attempt.run(3 * LATENCY)
-    attempt.say("The office waits for the backup, so no ticket leaves it. Now crash it.")
-    attempt.crash("office")
-    attempt.run(until=_tickets, limit=2 * FAN_TIMEOUT)
-
-
-def cut_off_ann(attempt: Attempt) -> None:
-    attempt.say("Cut only the link between Ann and the office.")
-    attempt.link("ann", "office", cut=True)
-    attempt.run(until=sold_twice, limit=4 * FAN_TIMEOUT)
-
-
+BOX_OFFICE = Focus(
+    watch=label_count,
+    draw=draw_seats,
+    messages=tag_message,
+    says={"buys_at": _caption_failover, "seats": _caption_ticket},
+)
 CHALLENGES = (
     Challenge(
-        name="one seat, two tickets",
-        cluster=box_office,
+        name="lose a sale",
+        cluster=asynchronous_office,
         goals=(
             Goal(
                 "Crash the office so that the backup does not know of a seat that a fan holds.",
                 reached=sale_lost,
-                hint="Before the crash, keep the office's sales from reaching the backup.",
-                solution=cut_and_crash,
+                hint="Each sale sends two messages. Let only one of them arrive.",
+                solution=drop_and_crash,
+                turn=backup_is_behind,
+                is_lost=no_sale_can_be_lost,
+                why_lost=why_no_sale_is_lost,
             ),
+        ),
+        controls=("crash", "link", "drop"),
+        focus=replace(BOX_OFFICE, title="Does every sale survive a crash of the office?"),
+        speed=SPEED,
+        horizon=HORIZON,
+        preview=sell_and_burn,
+    ),
+    Challenge(
+        name="one seat, two tickets",
+        cluster=synchronous_office,
+        goals=(
             Goal(
-                "Do the same to an office that replicates synchronously.",
-                reached=sale_lost,
-                hint="Cut the same link, and watch which tickets the fans get.",
-                solution=cut_and_wait,
-                impossible=(
-                    "A ticket leaves the office only after the backup has noted the sale. You can "
-                    "stop the office from selling, but a confirmed sale is durable."
-                ),
-                settings={"replication": "synchronous"},
-            ),
-            Goal(
-                "Replication is still synchronous. Get one seat sold twice anyway.",
+                "Get one seat sold twice, although the office waits for the backup.",
                 reached=sold_twice,
                 hint=(
                     "The backup sells to anyone who asks. Make one fan believe that the office has "
                     "crashed, but not the other."
                 ),
                 solution=cut_off_ann,
-                settings={"replication": "synchronous"},
+                turn=doors_open,
+                is_lost=one_seller_is_left,
+                why_lost=why_sold_once,
             ),
         ),
         controls=("crash", "link", "drop"),
-        parameters=(
-            Parameter("replication", "Replication", values=tuple(OFFICES), default="asynchronous"),
-        ),
-        focus=Focus(
-            watch=label_count,
-            draw=draw_seats,
-            messages=tag_message,
-            says={"buys_at": _caption_failover},
-        ),
-        speed=1.0,
-        horizon=60.0,
+        focus=BOX_OFFICE,
+        speed=SPEED,
+        horizon=HORIZON,
     ),
 )

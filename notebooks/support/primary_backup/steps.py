@@ -9,6 +9,7 @@ from labkit import Trace
 from labkit.authoring import (
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -25,7 +26,7 @@ OUTAGE = 1.5  # seconds: long enough for a fan to try the backup, and return to 
 # An office that gives up within a run of `cable` would make a correct `Firm` backup fail there.
 LONG_OUTAGE = 11.0
 LONG_OUTAGE_SEED = 8  # the last, so that most mistakes are shown in a short run
-CUT_TIME = 0.5  # when Ann's line to the office is cut
+CUT_TIME = 0.5  # when a fan's line to the office is cut
 FAILOVER_SECONDS = 0.55  # just over a fan's timeout
 CATCH_UP_SECONDS = 5.0  # long enough for the office to count past the backup's last seat
 
@@ -51,14 +52,20 @@ def fire(s: Scenario) -> None:
 
 
 def cable(s: Scenario) -> None:
-    """Cut the link between Ann and the primary. Bob can still reach it.
+    """Cut the link between one fan and the primary, which the other can still reach.
 
-    In every third run, both fans lose the backup for a while after the failover. Bob keeps asking
-    the office, which defeats a backup that refuses only the seats that are taken.
+    In every third run, both fans lose the backup for a while after the failover. One keeps asking
+    the office, which defeats a backup that refuses only the seats that are taken. In every fourth,
+    the offices also lose messages, and the primary crashes after the failover.
     """
     cluster = s.cluster
     cluster.run(CUT_TIME)
-    cluster.link("ann", "office", loss=1.0)
+    unlucky_fan = "ann" if cluster.seed % 2 else "bob"
+    cluster.link(unlucky_fan, "office", loss=1.0)
+    if cluster.seed % 4 == 0:
+        cluster.link("office", "backup", loss=0.3)
+        cluster.run(2 * FAILOVER_SECONDS)
+        cluster.crash("office")
     if cluster.seed % 3 == 0:
         cluster.run(FAILOVER_SECONDS)
         for fan in FANS:
@@ -100,7 +107,7 @@ def _sold_twice(past: Past, step: Step) -> Violation | None:
         return Violation(
             text, [fan, first_owner], hint=hint, diagnosis="interleaved", evidence=evidence
         )
-    if past.crashed:
+    if past.crashed and not any(sale["number"] >= seat for sale in past.received("backup", "Sold")):
         hint = (
             "The office burnt down before the backup knew of this sale. What must happen before "
             "it replies?"
@@ -228,6 +235,7 @@ STEPS = (
         report_all_sold,
         seeds=range(1, 9),
         shrinking=0,  # without the faults that keep fans from the backup, the reference fails too
+        repairs=Repair("lose a sale", replaces={"Telling": "Careful"}),
     ),
     StepCheck(
         "one seller",
@@ -241,5 +249,7 @@ STEPS = (
             roles={"office": "Careful", "backup": "Firm", **FANS},
         ),
         report_one_seller,
+        seeds=range(1, 9),
+        repairs=Repair("one seat, two tickets", replaces={"Backup": "Firm"}),
     ),
 )

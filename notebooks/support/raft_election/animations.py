@@ -32,11 +32,11 @@ def mornings(cluster: Cluster) -> Replay:
     """A second timer expires while the first leader's announcement is in flight."""
     return Replay(
         cluster,
-        title="Is the first to speak the only leader?",
-        watch=_label_role,
-        draw=_draw_timeout,
-        messages=lambda flight: Tag("I lead", colour="blue"),
-        says={"role": "{node}'s timeout expires. It declares itself leader."},
+        title=MORNING.title,
+        watch=MORNING.watch,
+        draw=MORNING.draw,
+        messages=MORNING.messages,
+        says=MORNING.says,
         start=_just_before_first_timer(cluster),
         outcome=_describe_leaders,
     )
@@ -45,27 +45,6 @@ def mornings(cluster: Cluster) -> Replay:
 def stuck(cluster: Cluster) -> Replay:
     """A split vote."""
 
-    def label_vote(node: str, state: Mapping[str, Any]) -> Label:
-        if state["role"] == "waiting" and state["voted_for"]:
-            return f"voted {state['voted_for']}", None
-        return _label_role(node, state)
-
-    def draw_votes(node: str, state: Mapping[str, Any]) -> list[Element]:
-        if state["voted_for"] is None:
-            return _draw_timeout(node, state)
-        if state["role"] == "waiting":
-            return []
-        return [Tally(sorted(state["votes"]), needed=MAJORITY, out_of=SERVERS)]
-
-    def tag_vote(flight: SendRecord) -> Tag | None:
-        return Tag("vote") if flight.name == "Yes" else None
-
-    def caption_vote(step: NarratedStep) -> str | None:
-        candidate = step.changed["voted_for"]
-        if candidate == step.node:
-            return f"{step.node} becomes a candidate."
-        return f"{step.node} votes for {candidate}."
-
     votes = [node.voted_for for node in cluster.nodes.values() if node.voted_for]
     vote_summary = ", ".join(
         f"{votes.count(candidate)} for {candidate}" for candidate in sorted(set(votes))
@@ -73,10 +52,10 @@ def stuck(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does a vote always elect a leader?",
-        watch=label_vote,
-        draw=draw_votes,
-        messages=tag_vote,
-        says={"voted_for": caption_vote},
+        watch=MORNING.watch,
+        draw=MORNING.draw,
+        messages=MORNING.messages,
+        says=MORNING.says,
         start=_just_before_first_timer(cluster),
         outcome=(_describe_leaders(cluster), f"Votes: {vote_summary}. A majority is {MAJORITY}."),
     )
@@ -104,12 +83,59 @@ def kill(cluster: Cluster) -> Replay:
     )
 
 
+def stubborn(cluster: Cluster) -> Replay:
+    """The first terms of servers whose timeouts are all the same."""
+    return Replay(
+        cluster.fork(at=0.65),
+        views=["elections"],
+        title="Who wins if all timeouts are equal?",
+        says={"Vote": "Every server has voted for itself in term {term}, and refuses the others."},
+        start=_just_before_first_timer(cluster),
+        outcome=("Nobody wins.", "Every term has five candidates, with one vote each."),
+    )
+
+
 def _label_role(node: str, state: Mapping[str, Any]) -> Label:
+    if state["role"] == "waiting" and state.get("voted_for"):
+        return f"voted {state['voted_for']}", None
     return state["role"], ROLE_COLOURS.get(state["role"])
 
 
-def _draw_timeout(node: str, state: Mapping[str, Any]) -> list[Element]:
-    return [Countdown("timeout")] if state["role"] == "waiting" else []
+def _draw_timeout_or_votes(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if state["role"] == "waiting":
+        return [] if state.get("voted_for") else [Countdown("timeout")]
+    if "votes" in state:
+        return [Tally(sorted(state["votes"]), needed=MAJORITY, out_of=SERVERS)]
+    return []
+
+
+def _tag_claim_or_vote(flight: SendRecord) -> Tag | None:
+    return {"ILead": Tag("I lead", colour="blue"), "Yes": Tag("vote")}.get(flight.name)
+
+
+def _caption_vote(step: NarratedStep) -> str:
+    candidate = step.changed["voted_for"]
+    if candidate == step.node:
+        return f"{step.node} becomes a candidate."
+    return f"{step.node} votes for {candidate}."
+
+
+def _caption_leader(step: NarratedStep) -> str | None:
+    if step.changed["role"] != "leader":
+        return None
+    if step.kind == "timer":
+        return f"{step.node}'s timeout expires. It declares itself leader."
+    return f"{step.node} counts its votes, and becomes leader."
+
+
+# For `Hasty`, and for the `Voter` that repairs it.
+MORNING = Focus(
+    title="Is the first to speak the only leader?",
+    watch=_label_role,
+    draw=_draw_timeout_or_votes,
+    messages=_tag_claim_or_vote,
+    says={"voted_for": _caption_vote, "role": _caption_leader},
+)
 
 
 def _draw_raft_server(node: str, state: Mapping[str, Any]) -> list[Element]:

@@ -1,17 +1,83 @@
-"""The challenge of the unit "Raft: an election": two leaders at once."""
+"""The challenges of the unit "Raft: an election": two leaders at once."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from itertools import combinations
+from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter
 from labkit.protocols.raft import RaftElection
+from labkit.view.director import join_names
 
-from .animations import MAJORITY, RAFT, SERVERS
+from .animations import MAJORITY, MORNING, RAFT, SERVERS
 
-ELECTION_SECONDS = 0.6  # long enough for a timeout to expire and the votes to arrive
+MORNING_SEED = 7  # Without a fault, the first announcement arrives before any other timeout.
+MORNING_START = 0.12  # shortly before the first timeout can expire
+RAFT_START = 0.5  # The first leader has been elected.
+HORIZON = 1.2  # enough for an election after three split votes
+
+
+# --- The first to speak
+
+
+def morning(find: Callable[[str], Any]) -> Cluster:
+    """Five servers that have just been switched on."""
+    cluster = Cluster(find("Hasty"), size=SERVERS, seed=MORNING_SEED)
+    cluster.run(MORNING_START)
+    return cluster
+
+
+def _in_role(cluster: Cluster, role: str) -> list[str]:
+    return [id for id, node in cluster.nodes.items() if node.role == role]
+
+
+def both_lead(cluster: Cluster) -> str | None:
+    leaders = _in_role(cluster, "leader")
+    if len(leaders) < 2:
+        return None
+    return (
+        f"{join_names(leaders)} both lead. Hearing of no leader does not mean that there is none."
+    )
+
+
+def before_anyone_hears(cluster: Cluster) -> str | None:
+    first_message = next(cluster.trace.select("send"), None)
+    if first_message is None or any(cluster.trace.select("deliver", "drop")):
+        return None
+    return f"{first_message.node} is the first to speak. Click a link or a server, or play on."
+
+
+def why_one_leads(cluster: Cluster) -> Loss:
+    leaders = _in_role(cluster, "leader")
+    if not leaders:
+        reason = "No running server leads. A crash does not recall messages that are on their way."
+    elif len(cluster.nodes) == 1:
+        reason = f"Only {leaders[0]} is still running, and a crashed server does not lead."
+    else:
+        reason = (
+            f"Only {leaders[0]} leads. Every other running server heard “I lead” before its own "
+            "timeout expired."
+        )
+    return Loss(reason, rewind_to=MORNING_START)
+
+
+def everyone_has_decided(cluster: Cluster) -> bool:
+    """Return whether every running server leads, or has heard that another does."""
+    informed = {event.node for event in cluster.trace.select("deliver")}
+    return informed.issuperset(_in_role(cluster, "waiting"))
+
+
+def cut_off_the_speaker(attempt: Attempt) -> None:
+    attempt.next_turn()
+    speaker = attempt.in_flight()[0].sender
+    attempt.say(f"Cut {speaker} off, so that nobody hears it.")
+    attempt.partition({speaker})
+    attempt.finish()
+
+
+# --- Raft
 
 
 def election(votes_needed: int) -> Cluster:
@@ -26,7 +92,7 @@ def election(votes_needed: int) -> Cluster:
             return len(servers) >= self.votes_needed
 
     cluster = Cluster(Server, size=SERVERS, seed=7)
-    cluster.run(0.5)
+    cluster.run(RAFT_START)
     return cluster
 
 
@@ -60,22 +126,84 @@ def two_leaders_in_one_term(cluster: Cluster) -> str | None:
     return None
 
 
+def who_leads(cluster: Cluster) -> str | None:
+    """Describe the leaders, so that the picture pauses whenever they change."""
+    claims = [f"{id} leads term {term}" for id, term in _leaders(cluster).items()]
+    if not claims:
+        return "No server leads at the moment. Make another move, or play on."
+    return f"{join_names(claims)}. Click a server, partition the network, or play on."
+
+
+def _split_vote(cluster: Cluster) -> str | None:
+    """Describe the split vote that has put one leader in a later term than another, if any."""
+    terms = _leaders(cluster)
+    if len(terms) < 2:
+        return None
+    behind = min(terms, key=terms.__getitem__)
+    ahead = max(terms, key=terms.__getitem__)
+    term = terms[behind]
+
+    trace = cluster.trace
+    requests = set()  # (candidate, receiver)
+    for event in trace.select("deliver"):
+        message = trace.message(event)
+        if type(message).__name__ == "RequestVote" and message.term == term:
+            requests.add((event.peer, event.node))
+    for first, second in combinations(sorted(cluster.nodes[ahead].votes - {behind}), 2):
+        if {(first, second), (second, first)} <= requests:
+            return (
+                f"The vote was split: {first} and {second} both stood for term {term}, which "
+                f"{behind} leads, so their side went on to term {terms[ahead]}. Try the same again."
+            )
+    return None
+
+
+def is_out_of_reach(cluster: Cluster, votes_needed: int) -> bool:
+    """Return whether a split vote has spoilt an attempt that could have succeeded."""
+    return votes_needed < MAJORITY and _split_vote(cluster) is not None
+
+
+def why_no_rival(cluster: Cluster, votes_needed: int) -> Loss:
+    if votes_needed < MAJORITY and (split_vote := _split_vote(cluster)):
+        return Loss(split_vote, rewind_to=RAFT_START, is_bad_luck=True)
+
+    terms = _leaders(cluster)
+    candidates = _in_role(cluster, "candidate")
+    if len(terms) > 1:
+        reason = (
+            f"{join_names(terms)} lead different terms, {join_names(terms.values())}. A new "
+            "election always has a new term, so two sides must each hold one."
+        )
+    elif candidates:
+        vote_count = len(cluster.nodes[candidates[0]].votes)
+        leadership = f"Only {join_names(terms)} leads" if terms else "No server leads"
+        reason = (
+            f"{leadership}. {candidates[0]} stands for election, but has only {vote_count} of the "
+            f"{votes_needed} votes that it needs."
+        )
+    elif not terms:
+        reason = "No running server leads, or stands for election."
+    else:
+        reason = f"Only {join_names(terms)} leads, and no running server stands against it."
+        if any(cluster.trace.select("crash")):
+            reason += " A server that crashes forgets its role."
+    return Loss(reason, rewind_to=RAFT_START)
+
+
 def cut_off_the_leader(attempt: Attempt) -> None:
     (leader,) = _leaders(attempt.cluster)
     attempt.say(f"Cut {leader} off, so that its heartbeats reach nobody.")
     attempt.partition({leader})
-    attempt.run(ELECTION_SECONDS)
+    attempt.finish()
 
 
 def hold_two_elections(attempt: Attempt) -> None:
     (leader,) = _leaders(attempt.cluster)
     followers = [id for id in attempt.cluster.ids if id != leader]
-    attempt.say("Split off two followers. They hold an election for term 2.")
+    attempt.say("Split off two followers, and restart the leader. Both sides hold an election.")
     attempt.partition(followers[:2])
-    attempt.run(ELECTION_SECONDS)
-    attempt.say("Restart the leader, so that its side holds one too.")
     attempt.restart(leader)
-    attempt.run(ELECTION_SECONDS)
+    attempt.run(until=two_leaders_in_one_term, limit=HORIZON / 2)
 
 
 def shrink_the_quorum(attempt: Attempt) -> None:
@@ -84,6 +212,25 @@ def shrink_the_quorum(attempt: Attempt) -> None:
 
 
 CHALLENGES = (
+    Challenge(
+        name="first to speak",
+        cluster=morning,
+        goals=(
+            Goal(
+                "Make two servers lead at the same time.",
+                reached=both_lead,
+                hint="What does a server do if the announcement never reaches it?",
+                solution=cut_off_the_speaker,
+                turn=before_anyone_hears,
+                is_lost=everyone_has_decided,
+                why_lost=why_one_leads,
+            ),
+        ),
+        controls=("crash", "link", "partition"),
+        focus=MORNING,
+        horizon=HORIZON,
+        preview=Attempt.finish,
+    ),
     Challenge(
         name="two leaders",
         cluster=election,
@@ -96,6 +243,9 @@ CHALLENGES = (
                     "the followers?"
                 ),
                 solution=cut_off_the_leader,
+                settings={"votes_needed": MAJORITY},
+                turn=who_leads,
+                why_lost=why_no_rival,
             ),
             Goal(
                 "Now get two leaders in the same term.",
@@ -107,6 +257,8 @@ CHALLENGES = (
                     "have to vote twice in the same term, and it never does, even after a restart."
                 ),
                 settings={"votes_needed": MAJORITY},
+                turn=who_leads,
+                why_lost=why_no_rival,
             ),
             Goal(
                 "Change the number of votes needed, and get two leaders in the same term.",
@@ -116,11 +268,14 @@ CHALLENGES = (
                     "the old leader needs a reason to hold an election."
                 ),
                 solution=shrink_the_quorum,
+                turn=who_leads,
+                is_lost=is_out_of_reach,
+                why_lost=why_no_rival,
             ),
         ),
         controls=("crash", "restart", "partition"),
         parameters=(Parameter("votes_needed", "Votes needed", values=(2, 3, 4), default=MAJORITY),),
         focus=RAFT,
-        horizon=5.0,
+        horizon=HORIZON,
     ),
 )

@@ -12,6 +12,7 @@ from labkit import Cluster, Trace
 from labkit.authoring import (
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -25,13 +26,21 @@ from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
 from labkit.view.director import join_names
 
-MORNINGS = range(1, 61)
+MORNINGS = range(1, 101)
+CALM_MORNINGS = range(1, 61)  # They come first, because their counterexamples are simpler.
 MAJORITY = 3  # of five
 
 
 def morning(s: Scenario) -> None:
-    """Five servers are switched on, and nothing goes wrong."""
-    s.cluster.run(0.6)
+    """Five servers are switched on. Some mornings bring a partition, a cut link and a crash."""
+    cluster = s.cluster
+    if cluster.seed not in CALM_MORNINGS:
+        servers = list(cluster.ids)
+        cluster.partition(s.random.sample(servers, s.random.randint(1, MAJORITY - 1)))
+        cluster.link(*s.random.sample(servers, 2), cut=True)
+        s.wait(0.15, up_to=0.3)  # while the timeouts expire
+        cluster.crash(s.random.choice(servers))
+    cluster.run(0.6)
 
 
 def voters(past: Past, node: str) -> set[str]:
@@ -90,6 +99,8 @@ somebody_leads = Rule(
 
 @somebody_leads.on_end
 def _no_leader(past: Past) -> Violation | None:
+    if past.crashed or any(message.dropped for message in past.sent()):
+        return None  # A `Voter` never asks twice, so it promises no progress after a fault.
     candidates = sorted({request.sender for request in past.sent(kind="Ask")})
     if not candidates or any(step.after["role"] == "leader" for step in past.steps()):
         return None
@@ -120,7 +131,9 @@ def _no_leader(past: Past) -> Violation | None:
 
 
 def report_elections(trace: Trace) -> str:
-    return f"In {len(MORNINGS)} runs, there was never more than one leader."
+    return (
+        f"In {len(MORNINGS)} runs, some with partitions and crashes, there were never two leaders."
+    )
 
 
 def check_night(find: Callable[[str], Any]) -> tuple[str, Trace]:
@@ -178,6 +191,7 @@ STEPS = (
         ),
         report_elections,
         seeds=MORNINGS,
+        repairs=Repair("first to speak", replaces={"Hasty": "Voter"}),
     ),
     StepCheck("a bad night", ("night",), check_night),
 )

@@ -53,8 +53,7 @@ def label_count(node: str, state: Mapping[str, Any]) -> Label:
 
 def tag_order(flight: SendRecord) -> Tag:
     """Write "order 3" or "coffee 3" on a message."""
-    message = flight.message
-    return Tag(f"{flight.name.lower()} {message['number']}", retry=message.get("retry", False))
+    return Tag(f"{flight.name.lower()} {flight.message.get('number', '')}".strip())
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:

@@ -2,180 +2,138 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
-from labkit import Cluster, Message, Node, on
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
-from labkit.view.director import Countdown, Element, Focus, Item, NarratedStep, Records
+from labkit import Cluster, Message
+from labkit.authoring import Attempt, Challenge, Goal, Loss
+from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
 
 from .animations import label_count, tag_order
 
-# The shop runs in real time, so these leave a person time to catch a message.
-LATENCY = 3.0
-TIMEOUT = 8
-DRINKING_SECONDS = 1.0
+LATENCY = 0.03  # A round trip fits well into Ann's timeout of 0.1 s.
+SPEED = LATENCY / 1.5  # A message is on screen for a second and a half.
+DELAY = 0.2  # An order that is this late arrives after its retry, and after the next order.
+COFFEES = 2  # The second gives another chance to a learner who has only watched the first.
+PRICE = "€3"
 
 
-class Order(Message):
-    number: int
-    retry: bool
+def cafe(find: Callable[[str], Any]) -> Cluster:
+    """The notebook's shop and customer. She shows her timeout, so that it can be drawn."""
 
+    class Ann(find("Ann")):  # type: ignore[misc]
+        ORDERS = COFFEES
 
-class Coffee(Message):
-    number: int
+        def call(self, to: str, msg: Message, *, timeout: float) -> Any:
+            self.waiting = (self.now, self.now + timeout)
+            return super().call(to, msg, timeout=timeout)
 
-
-class Shop(Node):
-    """Charges for every order that arrives."""
-
-    def start(self) -> None:
-        self.charges = self.disk.get("charges", [])  # the order numbers, as on a receipt
-        self.paid = len(self.charges)
-
-    @on(Order)
-    def order(self, msg: Order, sender: str) -> Coffee:
-        if self.admit(msg.number):
-            self.charges = self.disk["charges"] = [*self.charges, msg.number]
-            self.paid += 1
-        return Coffee(number=msg.number)
-
-    def admit(self, number: int) -> bool:
-        """Return whether this order is new to the shop, and remember it if the shop can."""
-        return True
-
-
-class MemoryShop(Shop):
-    def start(self) -> None:
-        super().start()
-        self.in_memory: set[int] = set()
-
-    def admit(self, number: int) -> bool:
-        is_new = number not in self.in_memory
-        self.in_memory.add(number)
-        return is_new
-
-
-class DiskShop(Shop):
-    def start(self) -> None:
-        super().start()
-        self.on_disk = self.disk.get("orders", set())
-
-    def admit(self, number: int) -> bool:
-        is_new = number not in self.on_disk
-        self.on_disk = self.disk["orders"] = self.on_disk | {number}
-        return is_new
-
-
-SHOPS = {"nowhere": Shop, "in memory": MemoryShop, "on disk": DiskShop}
-
-
-def cafe(remembers: str, timeout: float) -> Cluster:
-    """Ann, who retries every order until it is served, and a shop that may detect duplicates."""
-
-    class Ann(Node):
-        async def start(self) -> None:
-            # She may be crashed too, and must not order the same number again afterwards.
-            self.cups = self.disk.get("cups", 0)
-            while True:
-                await self.get_coffee(self.cups + 1)
-                self.cups = self.disk["cups"] = self.cups + 1
-                self.waiting: tuple[float, float] | None = None
-                await self.sleep(DRINKING_SECONDS)
-
-        async def get_coffee(self, number: int) -> None:
-            order = Order(number=number, retry=False)
-            while True:
-                self.waiting = (self.now, self.now + timeout)
-                try:
-                    await self.call("shop", order, timeout=timeout)
-                    return
-                except TimeoutError:
-                    order = Order(number=number, retry=True)
-
-    cluster = Cluster(nodes={"shop": SHOPS[remembers], "ann": Ann}, seed=1, latency=LATENCY)
-    cluster.run(LATENCY / 3)
+    cluster = Cluster(nodes={"shop": find("Shop"), "ann": Ann}, seed=1, latency=LATENCY)
+    cluster.run(LATENCY / 5)
     return cluster
 
 
-def _order_charged_twice(cluster: Cluster) -> int | None:
-    if not cluster.up("shop"):
-        return None
-    charges = cluster.nodes["shop"].charges
-    return next((number for number in charges if charges.count(number) > 1), None)
+def _arrived_orders(cluster: Cluster) -> list[int]:
+    trace = cluster.trace
+    return [trace.message(event).number for event in trace.select("deliver", node="shop")]
 
 
-def charged_twice_without_loss(cluster: Cluster) -> str | None:
-    number = _order_charged_twice(cluster)
-    if number is None or any(cluster.trace.select("drop", "crash")):
+def _in_flight_from(cluster: Cluster, sender: str) -> list[Any]:
+    trace = cluster.trace
+    finished = {event.id for event in trace.select("deliver", "drop")}
+    return [event.data for event in trace.select("send", node=sender) if event.id not in finished]
+
+
+def paid_twice(cluster: Cluster) -> str | None:
+    orders = _arrived_orders(cluster)
+    if not cluster.up("shop") or cluster.nodes["shop"].paid <= len(set(orders)):
         return None
+    number = orders[-1]
+    if orders.count(number) == 1:
+        return f"Ann paid twice for order {number}, although it arrived only once."
     return (
-        f"Nothing was lost, yet Ann paid twice for order {number}. To her, a late reply looks "
-        "exactly like a lost one."
+        f"Ann paid twice for order {number}: she asked again, and the shop charged for both copies."
     )
 
 
-def charged_twice_after_crash(cluster: Cluster) -> str | None:
-    number = _order_charged_twice(cluster)
-    if number is None:
-        return None
-    return (
-        f"Ann paid twice for order {number}. The shop lost its memory between two copies of the "
-        "order, and took the second for a new one."
-    )
+def paid_twice_without_loss(cluster: Cluster) -> str | None:
+    if sentence := paid_twice(cluster):
+        return f"{sentence} To her, a late message looks exactly like a lost one."
+    return None
 
 
-def _draw_ann(state: Mapping[str, Any]) -> list[Element]:
-    cups = [str(number) for number in range(1, state["cups"] + 1)]
-    elements: list[Element] = [Records(cups, title="coffees received", durable=True)]
-    if state["waiting"]:
-        start, end = state["waiting"]
-        elements.append(Countdown("timeout", start, end))
-    return elements
+def coffee_is_leaving(cluster: Cluster) -> str | None:
+    orders = _arrived_orders(cluster)
+    is_first_reply = bool(orders) and orders.count(orders[-1]) == 1
+    has_just_left = _in_flight_from(cluster, "shop") and not _in_flight_from(cluster, "ann")
+    if is_first_reply and has_just_left and cluster.nodes["ann"].cups < orders[-1]:
+        return f"Coffee {orders[-1]} is on its way to Ann. Click it to interfere, or let it arrive."
+    return None
+
+
+def has_finished(cluster: Cluster) -> bool:
+    return cluster.nodes["ann"].cups == COFFEES and not _in_flight_from(cluster, "ann")
+
+
+def why_paid_once(cluster: Cluster) -> Loss:
+    trace = cluster.trace
+    orders = _arrived_orders(cluster)
+    if len(orders) > len(set(orders)):
+        reason = "An order arrived twice, but this shop did not charge for it again."
+    elif _in_flight_from(cluster, "ann"):
+        reason = "Your delay is so long that the order has still not reached the shop."
+    elif any(trace.select("drop", node="shop")):
+        reason = (
+            "Ann asked again, but the shop cannot charge for an order that you drop. Each order "
+            "reached it only once."
+        )
+    else:
+        reason = "Each coffee arrived before Ann's timeout, so she never had to ask again."
+    first_arrival = next(trace.select("deliver", node="shop"), None)
+    return Loss(reason, rewind_to=first_arrival.time if first_arrival else None)
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    if node == "ann":
-        return _draw_ann(state)
-    charges = state["charges"]
-    receipt = [
-        Item(f"{number} again", colour="red") if number in charges[:index] else Item(str(number))
-        for index, number in enumerate(charges)
-    ]
-    elements: list[Element] = [Records(receipt, title="orders charged", durable=True)]
-    if "in_memory" in state:
-        elements.append(Records(list(map(str, sorted(state["in_memory"]))), title="in memory"))
-    if "on_disk" in state:
-        numbers = list(map(str, sorted(state["on_disk"])))
-        elements.append(Records(numbers, title="on disk", durable=True))
+    if node == "shop":
+        return [Records([PRICE] * state["paid"], title="till", capacity=COFFEES + 1)]
+    cups = [str(number) for number in range(1, state["cups"] + 1)]
+    elements: list[Element] = [Records(cups, title="coffees", capacity=COFFEES)]
+    if state["cups"] < COFFEES:
+        elements.append(Countdown("timeout", *state["waiting"]))
     return elements
 
 
-def _caption_order(step: NarratedStep) -> str | None:
+def _caption_order(step: NarratedStep) -> str:
     number = step.message["number"]
-    if "charges" not in step.changed:
-        return f"The shop recognizes order {number}, and does not charge."
-    again = " again" if number in step.before["charges"] else ""
+    if "paid" not in step.changed:
+        return f"The shop gets order {number}, and does not charge."
+    again = " again" if step.changed["paid"] > number else ""
     return f"The shop charges Ann for order {number}{again}."
 
 
+def _caption_retry(step: NarratedStep) -> str | None:
+    return f"Ann's timeout expires, and she repeats order {step.sent[0].message['number']}."
+
+
+def lose_an_order(attempt: Attempt) -> None:
+    attempt.run(2.3 * LATENCY)  # The second order is halfway.
+    attempt.drop(*attempt.in_flight())
+    attempt.run(until=has_finished)
+
+
+def drop_the_coffee(attempt: Attempt) -> None:
+    attempt.next_turn()
+    attempt.say("Drop the coffee, for which Ann has already paid.")
+    attempt.drop(*attempt.in_flight())
+    attempt.finish()
+
+
 def delay_the_coffee(attempt: Attempt) -> None:
-    attempt.run(LATENCY)
+    attempt.next_turn()
     attempt.say("Delay the coffee beyond Ann's timeout.")
     (coffee,) = attempt.in_flight()
-    attempt.delay(coffee, LATENCY)
-    attempt.run(TIMEOUT)
-
-
-def restart_before_the_retry(attempt: Attempt) -> None:
-    attempt.run(LATENCY)
-    attempt.say("Drop the coffee, so that Ann has to retry.")
-    (coffee,) = attempt.in_flight()
-    attempt.drop(coffee)
-    attempt.run(1.0)
-    attempt.say("Restart the shop before the retry arrives.")
-    attempt.restart("shop")
-    attempt.run(TIMEOUT)
+    attempt.delay(coffee, DELAY)
+    attempt.finish()
 
 
 CHALLENGES = (
@@ -184,49 +142,40 @@ CHALLENGES = (
         cluster=cafe,
         goals=(
             Goal(
-                "Make Ann pay twice for one order, without a lost message or a crash.",
-                reached=charged_twice_without_loss,
-                hint=(
-                    "Ann retries whenever her timeout expires. A round trip takes 6 seconds. If "
-                    "you have already dropped or crashed something, start again."
-                ),
+                "Make Ann pay twice for one order.",
+                reached=paid_twice,
+                hint="Ann asks again if her timeout expires. Let that happen after she has paid.",
+                solution=drop_the_coffee,
+                turn=coffee_is_leaving,
+                is_lost=has_finished,
+                why_lost=why_paid_once,
+            ),
+            Goal(
+                "Make her pay twice on a line that never loses a message.",
+                reached=paid_twice_without_loss,
+                hint="Ann waits for 0.1 seconds, and a round trip takes 0.06.",
                 solution=delay_the_coffee,
-                settings={"remembers": "nowhere"},
-            ),
-            Goal(
-                "This shop remembers order numbers, in memory. Make Ann pay twice anyway.",
-                reached=charged_twice_after_crash,
-                hint="Make Ann retry, and make the shop forget before the retry arrives.",
-                solution=restart_before_the_retry,
-                settings={"remembers": "in memory"},
-            ),
-            Goal(
-                "This shop remembers them on disk. Make Ann pay twice.",
-                reached=charged_twice_after_crash,
-                hint="Try the same faults, and watch what the shop remembers when it restarts.",
-                solution=restart_before_the_retry,
-                impossible=(
-                    "Every order that has been charged is on the disk, which survives a crash. So "
-                    "the shop recognizes every retry, and executes each order at most once."
-                ),
-                settings={"remembers": "on disk"},
+                forbids=("drop",),
+                turn=coffee_is_leaving,
+                is_lost=has_finished,
+                why_lost=why_paid_once,
             ),
         ),
-        controls=("crash", "restart", "drop", "delay"),
-        parameters=(
-            Parameter(
-                "remembers",
-                "The shop keeps order numbers",
-                values=tuple(SHOPS),
-                default="nowhere",
-            ),
-            Parameter("timeout", "Ann's timeout", values=(5, 8, 15), default=TIMEOUT, unit="s"),
-        ),
+        controls=("drop", "delay"),
         focus=Focus(
-            watch=label_count, draw=_draw, messages=tag_order, says={"Order": _caption_order}
+            title="Can Ann be charged twice for one coffee?",
+            watch=label_count,
+            draw=_draw,
+            messages=tag_order,
+            says={
+                "Order": _caption_order,
+                "cups": "Ann gets coffee {cups}.",
+                "waiting": _caption_retry,
+            },
         ),
-        speed=1.0,
-        horizon=60.0,
-        delay=LATENCY,
+        speed=SPEED,
+        horizon=1.0,
+        delay=DELAY,
+        preview=lose_an_order,
     ),
 )

@@ -1,6 +1,6 @@
 """Checks for the tasks of the unit "Ask, and maybe get an answer".
 
-The tasks: finding a bug in retries, and deduplication.
+The tasks: deduplication, and finding a bug in retries.
 """
 
 from __future__ import annotations
@@ -10,20 +10,27 @@ from typing import Any
 
 from labkit import Trace
 from labkit.authoring import (
+    Adversary,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
+    Step,
     StepCheck,
     Violation,
     cite,
     cite_stall,
     describe_step,
 )
+from labkit.explore import Delays, Duplicates, MessageLoss, SystemModel
 
 YEAR_SECONDS = 60.0  # the length of a run, in seconds
 OUTAGE_SECONDS = 12.0  # more than a hundred timeouts
 ORDERS = 100  # the number of coffees that Ann orders
+ATTACK_SECONDS = 1.5  # Without faults, she needs about twice as long for them.
+CALM_SECONDS = 5.0  # enough for all of them at the highest latency
+ATTACKS = 20  # as many as take about half a second
 
 
 def year(s: Scenario) -> None:
@@ -38,6 +45,12 @@ def year(s: Scenario) -> None:
         s.wait(OUTAGE_SECONDS)
         s.cluster.heal()
     s.cluster.run(YEAR_SECONDS)
+
+
+def bad_line(s: Scenario) -> None:
+    """Attack the first orders, and let Ann finish the others in peace."""
+    s.attack(seconds=ATTACK_SECONDS)
+    s.wait(CALM_SECONDS)
 
 
 def _cups_received(past: Past) -> int:
@@ -108,6 +121,29 @@ def _wrong_cups(past: Past) -> Violation | None:
     return None
 
 
+at_most_once = Rule("At most once", "Ann is never charged twice for one order.")
+
+
+@at_most_once.on_change("paid")
+def _charged_twice(past: Past, step: Step) -> Violation | None:
+    if step.message is None:
+        return None
+    number = step.message["number"]
+    first_charge = past.memory.setdefault(number, step)
+    if first_charge is step:
+        return None
+    return Violation(
+        f"Ann paid for order {number} twice",
+        ["shop"],
+        hint="A copy of any earlier order may still arrive. Record which ones have been charged",
+        diagnosis="charged-twice",
+        evidence=[
+            cite(step, f"the shop charges for order {number} again"),
+            cite(first_charge, f"the shop charges for order {number}"),
+        ],
+    )
+
+
 paid_once = Rule(
     "Exactly once", "Ann gets every coffee, and pays for each of them once.", "liveness"
 )
@@ -136,15 +172,6 @@ def _wrong_bill(past: Past) -> Violation | None:
         # Ann's very last retry may have been lost, which would put the blame on the network.
         evidence = cite_stall(past, past.received("shop")[-1])
         return Violation(text, ["shop"], hint=hint, diagnosis="retry-ignored", evidence=evidence)
-    if paid > ORDERS and duplicates:
-        text = f"{bill}. Order {duplicates[0]} arrived {arrivals[duplicates[0]]} times"
-        return Violation(
-            text,
-            ["shop"],
-            hint="Record which orders have been charged",
-            diagnosis="charged-twice",
-            evidence=evidence,
-        )
     if paid < min(cups, ORDERS):
         return Violation(
             bill,
@@ -182,10 +209,9 @@ def report_retries(trace: Trace) -> str:
 
 
 def report_bill(trace: Trace) -> str:
-    past = Past.of(trace)
     return (
-        f"Ann got {_cups_received(past)} coffees and paid for {_cups_paid_for(past)}: "
-        "each order was executed exactly once."
+        f"In {ATTACKS} runs with lost, late and duplicated messages, Ann paid for each coffee "
+        "exactly once."
     )
 
 
@@ -197,15 +223,18 @@ RETRY = Part(
     rules=(every_cup,),
     roles={"shop": "Shop", "ann": "Stubborn"},
 )
-ONCE = Part(
-    "once",
-    "Ann pays for each coffee once",
-    points=1,
-    scenario=year,
-    rules=(paid_once,),
-    roles={"shop": "Careful", "ann": "Stubborn"},
+BAD_LINE = SystemModel(
+    clusters={"shop": "Careful", "ann": "Ann"}, faults=(MessageLoss(), Delays(), Duplicates())
 )
+ONCE = Adversary(1, BAD_LINE, bad_line, (at_most_once, paid_once), runs=ATTACKS)
 STEPS = (
+    StepCheck(
+        "once",
+        ("Careful",),
+        ONCE,
+        report_bill,
+        seeds=range(ATTACKS),
+        repairs=Repair("pay twice", replaces={"Shop": "Careful"}),
+    ),
     StepCheck("retry", ("Stubborn",), RETRY, report_retries),
-    StepCheck("once", ("Careful",), ONCE, report_bill),
 )

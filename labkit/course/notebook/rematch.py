@@ -1,0 +1,216 @@
+"""A challenge that is played again, against the learner's repair of the code that it broke."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import wraps
+from typing import Any, Literal, NamedTuple
+
+from labkit.authoring.attempt import Attempt
+from labkit.authoring.challenge import Goal
+from labkit.authoring.step_check import Repair
+from labkit.check import no_errors
+from labkit.cluster import Cluster
+from labkit.course.notebook import attacks, progress
+from labkit.course.notebook.attacks import SavedAttack
+from labkit.course.notebook.challenge_game import Game, Rehearsal, Stop
+from labkit.course.notebook.challenges import locate_challenge
+from labkit.course.program.unit_code import finder
+from labkit.engine.stdlib.quiet import quietly
+from labkit.engine.trace.descriptions import join_names
+from labkit.errors import LabkitError
+
+# An attack that fails is judged to the end of its run, but shown for at most this many times as
+# long as it once took to win. That is enough to see what happens instead.
+SHOWN_DURATIONS = 2
+
+_HINT = (
+    "If your fix is right, this cannot be done. What does your code assume about the order, the "
+    "number or the timing of events? Try to make that false."
+)
+
+
+class Replayed(NamedTuple):
+    """What has come of the learner's attack on their fix.
+
+    Attributes:
+        kind: It still "works", the fix "raises" an exception, a move is "outdated", the fix has
+            "stopped" it, or there is "nothing" to replay.
+        headline: That in a few words.
+        reason: The sentences that follow.
+        attempt: The replay, if there is one.
+        shown_until: The virtual time up to which it is worth watching.
+    """
+
+    kind: Literal["works", "raises", "outdated", "stopped", "nothing"]
+    headline: str
+    reason: str
+    attempt: Attempt | None = None
+    shown_until: float = 0.0
+
+    @property
+    def still_works(self) -> bool:
+        """Whether the attack reaches the goal, or makes the fix raise an exception."""
+        return self.kind in ("works", "raises")
+
+    @property
+    def sentence(self) -> str:
+        """The headline and the reason."""
+        return f"{self.headline}. {self.reason}"
+
+
+class Rematch:
+    """A goal of a challenge, with the learner's fix in place of the faulty code.
+
+    Args:
+        repair: What replaces what.
+        notebook: The notebook's globals. Later changes to them are ignored.
+
+    Attributes:
+        challenge: A challenge with only that goal.
+        names: The names of the fix, for use in a sentence.
+    """
+
+    def __init__(self, repair: Repair, notebook: Mapping[str, Any]):
+        unit, original = locate_challenge(repair.challenge)
+        self.names = join_names(dict.fromkeys(repair.replaces.values()))
+        self._fixes = {faulty: notebook[fix] for faulty, fix in repair.replaces.items()}
+        self._find_given = finder(unit, notebook)
+        self._goal = original.goals[repair.goal]
+        self.challenge = replace(original, goals=(_against_fix(self._goal, self.names),))
+
+    def find(self, name: str) -> Any:
+        """Return the fix if this is the `name` of faulty code, and otherwise the unit's object."""
+        return self._fixes[name] if name in self._fixes else self._find_given(name)
+
+    def record_win(self, attempt: Attempt) -> str:
+        """Keep an `attempt` that has broken the fix. Return a warning if it cannot be stored."""
+        attack = attacks.save(attempt)
+        return progress.save(progress.BrokenFix(attack, name=self.challenge.name, key=self.names))
+
+    def replay_own_attacks(self) -> Replayed:
+        """Replay the learner's last win against a fix, and that against the faulty code."""
+        records: Sequence[progress.BrokenFix | progress.ReachedGoal | None] = (
+            progress.load(progress.BrokenFix, self.challenge.name, self.names),
+            progress.load(progress.ReachedGoal, self.challenge.name, self._goal.text),
+        )
+        results = [self.replay(record.attack) for record in records if record and record.attack]
+        if not results:
+            advice = f"Reach this goal above, and run this cell again: “{self._goal.text}”"
+            return Replayed("nothing", "You have no attack to replay yet", advice)
+        return next((result for result in results if result.still_works), results[0])
+
+    def replay(self, attack: SavedAttack) -> Replayed:
+        """Make the moves of an `attack` against the fix."""
+        try:
+            with quietly():
+                attempt, obstacles = attacks.repeat(attack, self.challenge, self.find)
+        except LabkitError as error:
+            return Replayed("nothing", "Your attack cannot be replayed", f"The cause: {error}.")
+
+        end = attempt.cluster.now
+        if attempt.achievement is not None:
+            return Replayed("works", "Your attack still works", attempt.achievement, attempt, end)
+        if exception := _exception_in(attempt.cluster):
+            return Replayed("raises", "Your attack ends in an exception", exception, attempt, end)
+
+        shown_seconds = SHOWN_DURATIONS * (attack.won_at - attempt.start_time)
+        last_move_time = attempt.moves[-1].time if attempt.moves else attempt.start_time
+        end = min(end, last_move_time + shown_seconds)
+        if obstacles:
+            reason = f"{obstacles[0]} What is left of the attack does not reach the goal."
+            return Replayed("outdated", "Your attack does not fit this code", reason, attempt, end)
+        reason = f"Against your {self.names}, the same moves miss the goal."
+        return Replayed("stopped", "Your attack no longer works", reason, attempt, end)
+
+
+def _against_fix(goal: Goal, names: str) -> Goal:
+    """Return a goal without its hint and its reasons for a loss, which presume the faulty code."""
+
+    @wraps(goal.reached)  # An attempt passes the parameters that the function names.
+    def reached(cluster: Cluster, **values: Any) -> str | None:
+        return None if _exception_in(cluster) else goal.reached(cluster, **values)
+
+    def why_lost(cluster: Cluster, moves: Sequence[object]) -> str:
+        if exception := _exception_in(cluster):
+            return exception
+        if not moves:
+            return f"You made no move, and your {names} kept the goal out of reach."
+        return f"Against your {names}, these moves miss the goal."
+
+    return replace(
+        goal,
+        text=f"Against your {names}: {goal.text}",
+        reached=reached,
+        hint=_HINT,
+        is_lost=lambda cluster: _exception_in(cluster) is not None,
+        why_lost=why_lost,
+    )
+
+
+def _exception_in(cluster: Cluster) -> str | None:
+    """Describe the exception that has crashed a node, if any has."""
+    if all(map(cluster.up, cluster.ids)):
+        return None  # This is asked after every step, and searching the trace is slow.
+    violation = no_errors(cluster.trace)
+    return f"{violation.message}." if violation else None
+
+
+class RematchGame(Game):
+    """A game that begins with the learner's own attack, which takes the place of "Show me".
+
+    Args:
+        rematch: The goal and the fix.
+        replayed: What has come of that attack.
+    """
+
+    is_rematch = True
+
+    def __init__(self, rematch: Rematch, replayed: Replayed):
+        super().__init__(rematch.challenge, rematch.find)
+        self._rematch = rematch
+        self._replayed = replayed
+        self.show_solution()
+
+    def show_solution(self) -> None:
+        """Begin an attempt that repeats the learner's attack, if there is one."""
+        if attempt := self._replayed.attempt:
+            self.play(attempt.initial_values, attempt.moves)
+            self._script_end = self._replayed.shown_until
+
+    def rehearse(self) -> Rehearsal:
+        """Try out the learner's attack. The goal's solution may not fit their code."""
+        attempt = self._replayed.attempt or self._rehearse(Attempt.finish)
+        return Rehearsal(traces=[attempt.cluster.trace], starts_by_itself=self.is_helped)
+
+    @property
+    def has_solution(self) -> bool:
+        """Whether there is an attack to replay."""
+        return self._replayed.attempt is not None
+
+    def _resume(self, attempt: Attempt) -> None:
+        super()._resume(attempt)
+        self.is_helped = False  # The replayed moves are the learner's own too.
+
+    def next_stop(self) -> Stop | None:
+        """Return where the picture must stop, with a verdict on the fix."""
+        stop = super().next_stop()
+        if stop is None or (stop.kind == "over" and self.attempt.achievement):
+            return stop
+        if self.is_helped:
+            replayed = self._replayed
+            kinds = {"works": "reached", "raises": "lost", "stopped": "held", "outdated": "over"}
+            return Stop(kinds[replayed.kind], stop.time, replayed.headline, replayed.reason)
+        if stop.kind == "reached":
+            text = f"{stop.text} The next check replays this attack."
+            return stop._replace(heading="You broke your fix", text=text)
+        if stop.kind != "lost":
+            return stop
+        if _exception_in(self.attempt.cluster):
+            return stop._replace(heading="The run ends in an exception")
+        return stop._replace(kind="held", heading="Your fix holds")
+
+    def _record_win(self) -> str:
+        self._replayed = self._rematch.replay(attacks.save(self.attempt))
+        return self._rematch.record_win(self.attempt)
