@@ -8,9 +8,14 @@ import os
 from typing import Any
 from unittest.mock import patch
 
+from labkit.authoring import Attempt
 from labkit.authoring.parts import RUNS_VARIABLE
+from labkit.course.notebook import attacks
+from labkit.course.notebook.challenges import find_challenge
+from labkit.course.notebook.rematch import Rematch, Replayed
 from labkit.course.notebook.steps import StepCard, check_step, find_step
 from labkit.course.program.definitions import statements
+from labkit.course.program.unit_code import finder
 from labkit.course.publish.guarantees import search_guarantees, solved_names
 from tests.harness.suites import COURSE
 
@@ -32,6 +37,15 @@ def solved(unit: str, code: str = "", *, step: str = "") -> dict[str, Any]:
 def judge(unit: str, step: str, code: str = "") -> StepCard:
     """Return the card that a learner sees who answers a step with this code."""
     return check_step(find_step(step), solved(unit, code, step=step))
+
+
+def rematch(unit: str, step: str, code: str = "") -> Replayed:
+    """Win the challenge that a step repairs by its solution, and replay that against an answer."""
+    check = find_step(step)
+    find = finder(COURSE.unit(unit), solved(unit, step=step))
+    attempt = Attempt(find_challenge(check.repairs.challenge), check.repairs.goal, find=find)
+    attempt.solve()
+    return Rematch(check, solved(unit, code, step=step)).replay(attacks.save(attempt))
 
 
 def passes(card: StepCard) -> bool:

@@ -21,6 +21,7 @@ import msgspec
 from labkit.authoring.result import ExerciseResult
 from labkit.catalog import find_course
 from labkit.course.files import sealed
+from labkit.course.notebook.attacks import SavedAttack
 from labkit.course.program.kernel import is_notebook
 
 FOLDER = ".progress"
@@ -50,6 +51,14 @@ class PassedStep(Record, frozen=True):
 
 class ReachedGoal(Record, frozen=True):
     """Records that the learner has reached a goal. `name` is its challenge, and `key` its text."""
+
+    attack: SavedAttack | None = None  # the latest win; earlier versions of labkit kept none
+
+
+class BrokenFix(Record, frozen=True):
+    """The learner's latest win against their own code. `name` is the challenge, `key` that code."""
+
+    attack: SavedAttack
 
 
 class Answer(Record, frozen=True):

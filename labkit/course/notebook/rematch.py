@@ -9,17 +9,21 @@ from typing import Any, Literal, NamedTuple
 
 from labkit.authoring.attempt import Attempt
 from labkit.authoring.challenge import Goal
-from labkit.authoring.step_check import Repair
+from labkit.authoring.step_check import StepCheck
 from labkit.check import no_errors
 from labkit.cluster import Cluster
 from labkit.course.notebook import attacks, progress
 from labkit.course.notebook.attacks import SavedAttack
 from labkit.course.notebook.challenge_game import Game, Rehearsal, Stop
+from labkit.course.notebook.challenge_view import ChallengeView
 from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.program.unit_code import finder
+from labkit.display import Card
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.descriptions import join_names
 from labkit.errors import LabkitError
+from labkit.view.fallback import NOTICE, Fallback
+from labkit.view.kernel import main_loop
 
 # An attack that fails is judged to the end of its run, but shown for at most this many times as
 # long as it once took to win. That is enough to see what happens instead.
@@ -64,7 +68,7 @@ class Rematch:
     """A goal of a challenge, with the learner's fix in place of the faulty code.
 
     Args:
-        repair: What replaces what.
+        check: A step that `repairs` the challenge.
         notebook: The notebook's globals. Later changes to them are ignored.
 
     Attributes:
@@ -72,17 +76,23 @@ class Rematch:
         names: The names of the fix, for use in a sentence.
     """
 
-    def __init__(self, repair: Repair, notebook: Mapping[str, Any]):
+    def __init__(self, check: StepCheck, notebook: Mapping[str, Any]):
+        repair = check.repairs
+        assert repair is not None
         unit, original = locate_challenge(repair.challenge)
-        self.names = join_names(dict.fromkeys(repair.replaces.values()))
-        self._fixes = {faulty: notebook[fix] for faulty, fix in repair.replaces.items()}
+        self.names = join_names(check.writes)
+        self._replacements = repair.replaces
+        self._notebook = dict(notebook)
         self._find_given = finder(unit, notebook)
         self._goal = original.goals[repair.goal]
         self.challenge = replace(original, goals=(_against_fix(self._goal, self.names),))
 
     def find(self, name: str) -> Any:
         """Return the fix if this is the `name` of faulty code, and otherwise the unit's object."""
-        return self._fixes[name] if name in self._fixes else self._find_given(name)
+        replacement = self._replacements.get(name)
+        if replacement is not None and replacement in self._notebook:
+            return self._notebook[replacement]
+        return self._find_given(replacement or name)
 
     def record_win(self, attempt: Attempt) -> str:
         """Keep an `attempt` that has broken the fix. Return a warning if it cannot be stored."""
@@ -155,6 +165,19 @@ def _exception_in(cluster: Cluster) -> str | None:
         return None  # This is asked after every step, and searching the trace is slow.
     violation = no_errors(cluster.trace)
     return f"{violation.message}." if violation else None
+
+
+def show(rematch: Rematch, replayed: Replayed) -> None:
+    """Display the live view of a `rematch`, which begins with the `replayed` attack."""
+    loop = main_loop()
+    if loop is None:
+        return
+    try:
+        view = ChallengeView(RematchGame(rematch, replayed), loop)
+    except LabkitError as error:
+        print(f"There is no live view of this code. The cause: {error}.")
+        return
+    Fallback(view, Card(NOTICE, ""))
 
 
 class RematchGame(Game):

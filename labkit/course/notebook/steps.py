@@ -7,6 +7,7 @@ import re
 import sys
 import traceback
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cache
 from html import escape
@@ -23,6 +24,7 @@ from labkit.catalog.cells import unwritten
 from labkit.course.files import sealed
 from labkit.course.files.unit_files import units_to_search
 from labkit.course.notebook.progress import record_step
+from labkit.course.notebook.rematch import Rematch, Replayed, show
 from labkit.course.program import skipped_cells
 from labkit.course.program.definitions import Cell, Definitions, Statement
 from labkit.course.program.kernel import (
@@ -33,8 +35,8 @@ from labkit.course.program.kernel import (
 )
 from labkit.course.program.unrun_edits import find_unrun_edit
 from labkit.display import Card, markup
-from labkit.engine.data.tracebacks import program_stack
-from labkit.engine.stdlib.quiet import noticing
+from labkit.engine.data.tracebacks import compile_cell, program_stack
+from labkit.engine.stdlib.quiet import noticing, quietly
 from labkit.engine.trace.descriptions import join_names
 from labkit.engine.trace.trace import Trace
 from labkit.explore.counterexamples import last_failure
@@ -101,6 +103,8 @@ class StepVerdict:
         counterexample: The run that shows the mistake, if one does.
         picture: A replay of a passing run, as HTML.
         remarks: Notes about earlier failures, and about output and breakpoints.
+        rematch: The challenge that the code repairs, with that code in it.
+        replayed: What has come of the learner's own attack there.
     """
 
     message: str
@@ -109,6 +113,8 @@ class StepVerdict:
     counterexample: Counterexample | None = None
     picture: str = ""
     remarks: tuple[Remark, ...] = ()
+    rematch: Rematch | None = None
+    replayed: Replayed | None = None
 
 
 class StepCard(Card):
@@ -121,6 +127,21 @@ class StepCard(Card):
     def __init__(self, html: str, text: str, counterexample: Counterexample | None):
         super().__init__(html, text)
         self.counterexample = counterexample
+
+
+class _RepairCard(StepCard):
+    """A card that is followed by the live view in which the learner attacks their fix."""
+
+    def __init__(self, card: StepCard, rematch: Rematch, replayed: Replayed):
+        super().__init__(card.html, card.text, card.counterexample)
+        self._rematch = rematch
+        self._replayed = replayed
+
+    def _ipython_display_(self) -> None:
+        from IPython.display import display
+
+        display(Card(self.html, self.text))  # type: ignore[no-untyped-call]
+        show(self._rematch, self._replayed)
 
 
 class _Attempt(NamedTuple):
@@ -141,7 +162,8 @@ def step(name: str) -> StepCard:
     """Check the notebook's code for a step.
 
     If the code does not pass, the reference code replaces it in the notebook's namespace, so that
-    later cells work.
+    later cells work. If the step repairs a challenge, the code faces the learner's own attack
+    first, and they can go on attacking it.
 
     Args:
         name: The step's name.
@@ -214,8 +236,11 @@ def check_step(check: StepCheck, notebook: dict[str, Any], unrun_edit: str = "")
         if holds_reference and all(in_place) and cells == previous_attempt.cells:
             # The learner's cells are unchanged, and the reference code has replaced their objects,
             # so there is nothing new to check.
-            last_failure.remember(previous_attempt.verdict.counterexample)
-            return _card(check, previous_attempt.verdict, unrun_edit, uses_reference=True)
+            verdict = previous_attempt.verdict
+            last_failure.remember(verdict.counterexample)
+            if verdict.rematch is not None:  # But the learner may have found a new attack.
+                verdict = replace(verdict, replayed=verdict.rematch.replay_own_attacks())
+            return _card(check, verdict, unrun_edit, uses_reference=True)
         del attempts[check.name]
 
     verdict = _verdict(check, notebook, holds_reference)
@@ -223,6 +248,8 @@ def check_step(check: StepCheck, notebook: dict[str, Any], unrun_edit: str = "")
     if verdict.passed:
         return _card(check, verdict, unrun_edit, uses_reference=False)
 
+    if verdict.rematch is not None:
+        verdict = replace(verdict, rematch=Rematch(check, _set_aside(check, notebook)))
     reference = _install_reference(check, notebook)
     attempts[check.name] = _Attempt(cells, reference, verdict)
     return _card(check, verdict, unrun_edit, uses_reference=bool(reference))
@@ -239,6 +266,38 @@ def _is_unwritten(check: StepCheck, notebook: Mapping[str, Any]) -> bool:
     if any(name not in notebook for name in check.writes):
         return True
     return any(unwritten(cell.source) for cell in _learners_cells(check, notebook))
+
+
+def _set_aside(check: StepCheck, notebook: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the notebook's globals, in which the learner's repair is defined again.
+
+    A function looks up global names when it runs. The notebook's own would therefore call the
+    reference code, once that has replaced the learner's.
+    """
+    assert check.repairs is not None
+    definitions = Definitions(executed_cells(notebook))
+    own_cells = _learners_cells(check, notebook)
+    own_names = set(check.writes)
+    repeated: dict[Cell, list[Statement]] = {}
+    for statement in definitions.select([*check.writes, *check.repairs.replaces.values()]):
+        cell = definitions.cell_of[statement]
+        is_affected = cell in own_cells or statement.reads & own_names
+        # The other nodes go on using the notebook's message classes.
+        defines_message = any(_is_message(notebook.get(name)) for name in statement.binds)
+        if is_affected and not defines_message:
+            repeated.setdefault(cell, []).append(statement)
+            own_names |= statement.binds
+
+    namespace = dict(notebook)
+    for cell, statements in repeated.items():
+        # A cell that raises has done so before, in the notebook, where the learner has seen it.
+        with quietly(), suppress(Exception):
+            exec(compile_cell(cell.label, cell.only(statements)), namespace)
+    return namespace
+
+
+def _is_message(value: object) -> bool:
+    return isinstance(value, type) and issubclass(value, Message)
 
 
 def _install_reference(check: StepCheck, notebook: dict[str, Any]) -> dict[str, Any]:
@@ -281,7 +340,7 @@ def _is_shared_message(
         return False
     value = notebook.get(statement.code.name)
     own_definition = definitions.last(statement.code.name)
-    if own_definition is None or not (isinstance(value, type) and issubclass(value, Message)):
+    if own_definition is None or not _is_message(value):
         return False
     return own_definition.tree == statement.tree
 
@@ -305,10 +364,26 @@ def _verdict(check: StepCheck, notebook: dict[str, Any], holds_reference: bool) 
             wrong=True,
         )
 
-    verdict = _run_check(check, notebook)
+    # Nobody has played the challenges of a solved notebook.
+    is_rematch = check.repairs is not None and not sealed.solved()
+    verdict = _face_attack(check, notebook) if is_rematch else _run_check(check, notebook)
     if not verdict.passed and (mistake := _python_mistake(check, notebook, verdict.message)):
         return StepVerdict(sentence(mistake), wrong=True, remarks=verdict.remarks)
     return verdict
+
+
+def _face_attack(check: StepCheck, notebook: dict[str, Any]) -> StepVerdict:
+    """Judge a repair by the learner's own attack, and if it survives that, by the step's check."""
+    rematch = Rematch(check, notebook)
+    replayed = rematch.replay_own_attacks()
+    verdict = StepVerdict(replayed.sentence, wrong=True)
+    last_failure.remember(None)
+    if replayed.kind != "works":
+        searched = _run_check(check, notebook)
+        # If the check fails too, its debugger explains an exception better than the replay does.
+        if not (searched.passed and replayed.still_works):
+            verdict = replace(searched, picture="")  # The live view takes its place.
+    return replace(verdict, rematch=rematch, replayed=replayed)
 
 
 def _run_check(check: StepCheck, notebook: dict[str, Any]) -> StepVerdict:
@@ -429,12 +504,13 @@ def _card(
         names = escape(join_names(check.writes))
         footer = f"<p>Until it passes, the cells below use the reference {names}.</p>"
 
+    remarks = (*_remarks_on_attack(verdict), *verdict.remarks)
     hints = _hints_html(check, verdict)
     if verdict.counterexample is not None:
         after_edit = "After an edit, run the edited cell, then this one."
         body = story_html(
             verdict.counterexample,
-            remarks=verdict.remarks,
+            remarks=remarks,
             folded_hints=hints,
             after_edit=after_edit,
             footer=footer,
@@ -445,14 +521,31 @@ def _card(
             state=_css_class(verdict),
             passed=verdict.passed,
             message=with_code(verdict.message),
-            remarks=[remark.html() for remark in verdict.remarks],
+            remarks=[remark.html() for remark in remarks],
             hints=hints,
             picture=verdict.picture,
             footer=footer,
             guide=guide_html() if verdict.wrong else "",
         )
     html = verdict_html(f"{warning_html(unrun_edit)}{body}")
-    return StepCard(html, f"{unrun_edit}\n{verdict.message}".strip(), verdict.counterexample)
+    card = StepCard(html, f"{unrun_edit}\n{verdict.message}".strip(), verdict.counterexample)
+    if verdict.rematch is None or verdict.replayed is None:
+        return card
+    return _RepairCard(card, verdict.rematch, verdict.replayed)
+
+
+def _remarks_on_attack(verdict: StepVerdict) -> list[Remark]:
+    """Say what has come of the learner's attack, unless the verdict or the view next to it does."""
+    replayed = verdict.replayed
+    if replayed is None or replayed.sentence == verdict.message:
+        return []
+    if replayed.attempt is None:
+        return [Remark(replayed.sentence)]
+    if verdict.passed:
+        return []
+    if replayed.still_works:
+        return [Remark(f"{replayed.headline}: see the last picture below.")]
+    return [Remark(f"{replayed.headline} (see the last picture below), but the check found this.")]
 
 
 def _css_class(verdict: StepVerdict) -> str:

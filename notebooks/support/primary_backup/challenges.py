@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss
+from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
 from labkit.view.director import Focus, NarratedStep
 
 from .animations import draw_seats, label_count, tag_message
@@ -60,9 +60,8 @@ def _sent(cluster: Cluster, sender: str, name: str) -> list[Any]:
 
 def _leaving_the_office(cluster: Cluster, name: str) -> list[int]:
     """Return the seat numbers in the office's messages of one class that are still in flight."""
-    finished = {event.id for event in cluster.trace.select("deliver", "drop")}
-    sends = _sent(cluster, "office", name)
-    return [event.data.number for event in sends if event.id not in finished]
+    flights = [flight for flight in messages_in_flight(cluster) if flight.sender == "office"]
+    return [flight.message.number for flight in flights if flight.name == name]
 
 
 def _are_fans_done(cluster: Cluster) -> bool:
@@ -95,15 +94,15 @@ def sale_lost(cluster: Cluster) -> str | None:
 
 
 def backup_is_behind(cluster: Cluster) -> str | None:
-    seat = _unknown_seat(cluster)
+    seat = _unknown_seat(cluster) if cluster.up("backup") else None
     if seat is None:
         return None
     is_reported = seat in _leaving_the_office(cluster, "Sold")
     if not cluster.up("office"):
         return "The office is down, but its last report is on its way." if is_reported else None
     if is_reported:
-        return f"The office sells seat {seat}. Click a message, a link or a node, or play on."
-    return f"The report of seat {seat} is lost, but the office still knows of that sale."
+        return f"The office sells seat {seat}, and reports the sale to the backup."
+    return f"No report of seat {seat} is on its way, but the office still knows of that sale."
 
 
 def no_sale_can_be_lost(cluster: Cluster) -> bool:
@@ -163,15 +162,14 @@ def sold_twice(cluster: Cluster) -> str | None:
 def doors_open(cluster: Cluster) -> str | None:
     if any(cluster.trace.select("deliver", "drop")):
         return None
-    return "Both fans begin at the office. Click a link, a node or a message, or play on."
+    return "Both fans begin at the office. Each turns to the backup after a timeout."
 
 
 def one_seller_is_left(cluster: Cluster) -> bool:
     if _are_fans_done(cluster):
         return True
-    if not cluster.up("backup"):
-        return not _sent(cluster, "backup", "Seat")
-    return not cluster.up("office") and not _sent(cluster, "backup", "Seat")
+    are_both_running = cluster.up("office") and cluster.up("backup")
+    return not are_both_running and not _sent(cluster, "backup", "Seat")
 
 
 def why_sold_once(cluster: Cluster) -> Loss:
@@ -181,7 +179,7 @@ def why_sold_once(cluster: Cluster) -> Loss:
     elif "office" in crashed:
         reason = "The office is down, and the backup knows of every ticket that it handed out."
     elif crashed:
-        reason = f"{crashed[0].title()} is down. It takes two fans to keep two sellers busy."
+        reason = f"{crashed[0].title()} is down, and nobody else holds a seat twice."
     elif not _sent(cluster, "backup", "Seat"):
         reason = "No fan bought from the backup, and the office alone never repeats a number."
     else:

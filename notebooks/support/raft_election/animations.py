@@ -139,9 +139,9 @@ MORNING = Focus(
 
 
 def _draw_raft_server(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw a follower's election timeout, and the votes of a candidate or a leader."""
+    """Draw the votes of a candidate or a leader. The ring around a server shows its timeout."""
     if state["role"] == "follower":
-        return [Countdown("timeout", timer="start_election")]
+        return []
     needed = state.get("votes_needed", MAJORITY)
     return [Tally(sorted(state["votes"]), needed, out_of=SERVERS)]
 

@@ -46,13 +46,13 @@ def before_anyone_hears(cluster: Cluster) -> str | None:
     first_message = next(cluster.trace.select("send"), None)
     if first_message is None or any(cluster.trace.select("deliver", "drop")):
         return None
-    return f"{first_message.node} is the first to speak. Click a link or a server, or play on."
+    return f"{first_message.node} is the first to speak. Nobody has heard it yet."
 
 
 def why_one_leads(cluster: Cluster) -> Loss:
     leaders = _in_role(cluster, "leader")
     if not leaders:
-        reason = "No running server leads. A crash does not recall messages that are on their way."
+        reason = "No running server leads. A server that has heard “I lead” never speaks up."
     elif len(cluster.nodes) == 1:
         reason = f"Only {leaders[0]} is still running, and a crashed server does not lead."
     else:
@@ -130,8 +130,8 @@ def who_leads(cluster: Cluster) -> str | None:
     """Describe the leaders, so that the picture pauses whenever they change."""
     claims = [f"{id} leads term {term}" for id, term in _leaders(cluster).items()]
     if not claims:
-        return "No server leads at the moment. Make another move, or play on."
-    return f"{join_names(claims)}. Click a server, partition the network, or play on."
+        return "No server leads at the moment."
+    return f"{join_names(claims)}."
 
 
 def _split_vote(cluster: Cluster) -> str | None:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message
-from labkit.authoring import Attempt, Challenge, Goal, Loss
+from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
 from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
 
 from .animations import label_count, tag_order
@@ -38,10 +38,8 @@ def _arrived_orders(cluster: Cluster) -> list[int]:
     return [trace.message(event).number for event in trace.select("deliver", node="shop")]
 
 
-def _in_flight_from(cluster: Cluster, sender: str) -> list[Any]:
-    trace = cluster.trace
-    finished = {event.id for event in trace.select("deliver", "drop")}
-    return [event.data for event in trace.select("send", node=sender) if event.id not in finished]
+def _in_flight_from(cluster: Cluster, sender: str) -> bool:
+    return any(message.sender == sender for message in messages_in_flight(cluster))
 
 
 def paid_twice(cluster: Cluster) -> str | None:
@@ -67,7 +65,7 @@ def coffee_is_leaving(cluster: Cluster) -> str | None:
     is_first_reply = bool(orders) and orders.count(orders[-1]) == 1
     has_just_left = _in_flight_from(cluster, "shop") and not _in_flight_from(cluster, "ann")
     if is_first_reply and has_just_left and cluster.nodes["ann"].cups < orders[-1]:
-        return f"Coffee {orders[-1]} is on its way to Ann. Click it to interfere, or let it arrive."
+        return f"The shop has served order {orders[-1]}, and the coffee is on its way to Ann."
     return None
 
 
@@ -111,7 +109,7 @@ def _caption_order(step: NarratedStep) -> str:
     return f"The shop charges Ann for order {number}{again}."
 
 
-def _caption_retry(step: NarratedStep) -> str | None:
+def _caption_retry(step: NarratedStep) -> str:
     return f"Ann's timeout expires, and she repeats order {step.sent[0].message['number']}."
 
 
