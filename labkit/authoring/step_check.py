@@ -18,7 +18,7 @@ class Repair:
     Attributes:
         challenge: The challenge's name.
         replaces: For each name of faulty code that the challenge passes to `find`, the name of
-            the learner's repair.
+            the learner's repair, or of given code that uses it.
         goal: The position of the goal that the repair puts out of reach.
 
     Example:

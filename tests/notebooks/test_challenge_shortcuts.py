@@ -25,24 +25,6 @@ def test_a_rumour_that_will_be_repeated_is_not_missed_for_good():
     assert attempt.achievement is None
 
 
-def test_a_dropped_coffee_is_not_a_double_charge_without_loss():
-    attempt = first_goal("pay twice")
-    attempt.run(3.0)
-    attempt.drop(*attempt.in_flight())
-    attempt.run(8.0)
-    assert attempt.cluster.nodes["shop"].charges == [1, 1]
-    assert attempt.achievement is None
-
-
-def test_crashing_both_offices_is_not_a_lost_sale():
-    attempt = first_goal("one seat, two tickets")
-    attempt.crash("backup")
-    attempt.run(5.0)
-    assert attempt.cluster.nodes["ann"].seats
-    attempt.crash("office")
-    assert attempt.achievement is None
-
-
 def test_a_deposed_leader_without_a_saved_name_is_not_a_new_leader():
     attempt = first_goal("lose a saved name")
     attempt.partition("n1")
@@ -61,16 +43,4 @@ def test_starting_both_proposers_at_once_gives_one_sign():
     attempt.press("Bob starts")
     attempt.run(30.0)
     assert attempt.cluster.nodes["bob"].chosen == "right"
-    assert attempt.achievement is None
-
-
-def test_a_sale_is_not_lost_while_a_later_one_is_on_its_way_to_the_backup():
-    attempt = first_goal("one seat, two tickets")
-    attempt.run(1.7)
-    (first_sale,) = (message for message in attempt.in_flight() if message.name == "Sold")
-    attempt.drop(first_sale)
-    attempt.run(2.0)
-    attempt.crash("office")
-    attempt.run(2.0)
-    assert attempt.cluster.nodes["backup"].sold == 2
     assert attempt.achievement is None

@@ -3,8 +3,11 @@
 import pytest
 
 from labkit import Cluster
-from tests.harness.units import rejection, solved, violations
-from notebooks.support.primary_backup.challenges import OFFICES, Backup, Fan
+from labkit.authoring import Attempt
+from labkit.course.notebook.challenges import find_challenge
+from tests.harness.challenges import finder
+from tests.harness.suites import COURSE
+from tests.harness.units import rejection, rematch, solved, violations
 
 UNIT = "primary-backup"
 STOPS_WAITING = """
@@ -20,6 +23,24 @@ class Careful(Office):
             except TimeoutError:
                 pass
         return Seat(number=number)
+"""
+DISTANT_BACKUP = """
+Fan.WANTS = 100
+
+class Careful(Careful):
+    def call(self, to, msg, timeout):
+        return super().call(to, msg, timeout=1.0)
+"""
+TELLS_TWICE = """
+class Careful(Telling):
+    def buy(self, msg, sender):
+        self.send("backup", Sold(number=self.sold + 1))
+        return super().buy(msg, sender)
+"""
+YIELDS_ONLY_TO_ANN = """
+class Firm(Firm):
+    def buy(self, msg, sender):
+        return super().buy(msg, sender) if sender == "ann" else Backup.buy(self, msg, sender)
 """
 ACKNOWLEDGES_FREE_SEATS = """
 class Firm(Backup):
@@ -46,10 +67,11 @@ def test_the_search_catches_a_split_brain():
 
 
 @pytest.mark.parametrize(
-    ("replication", "latency", "exposed"), [("asynchronous", 0.02, 2), ("synchronous", 0.1, 0)]
+    ("office", "latency", "exposed"), [("Telling", 0.02, 2), ("Careful", 0.1, 0)]
 )
-def test_latency_and_exposed_seats_are_as_calculated(replication, latency, exposed):
-    nodes = {"office": OFFICES[replication], "backup": Backup, "ann": Fan}
+def test_latency_and_exposed_seats_are_as_calculated(office, latency, exposed):
+    names = solved(UNIT, DISTANT_BACKUP)
+    nodes = {"office": names[office], "backup": names["Backup"], "ann": names["Fan"]}
     cluster = Cluster(nodes=nodes, latency=0.01)
     cluster.link("office", "backup", latency=0.04)
     cluster.run(0.005)  # so that each sample falls between two arrivals
@@ -90,3 +112,41 @@ class Careful(Office):
 def test_an_office_that_no_firm_backup_could_stop_is_rejected(attempts):
     code = GIVES_UP_LATE.format(attempts=attempts)
     assert "had not heard" in rejection("primary-backup", "wait for the backup", code)
+
+
+@pytest.mark.usefixtures("sweep")
+@pytest.mark.parametrize(
+    ("step", "code"), [("wait for the backup", TELLS_TWICE), ("one seller", YIELDS_ONLY_TO_ANN)]
+)
+def test_a_fix_that_stops_only_one_attack_is_rejected(step, code):
+    assert rematch(UNIT, step, code).kind == "stopped"
+    assert "seat" in rejection(UNIT, step, code)
+
+
+def crash_during_the_next_sale(attempt):
+    attempt.drop(next(message for message in attempt.in_flight() if message.name == "Sold"))
+    attempt.next_turn()
+    attempt.crash("office")
+
+
+@pytest.mark.parametrize(
+    ("name", "play", "reason"),
+    [
+        ("lose a sale", lambda attempt: attempt.crash("office"), "counted up to seat 1"),
+        ("lose a sale", lambda attempt: attempt.crash("backup"), "The backup is down"),
+        ("lose a sale", crash_during_the_next_sale, "counted up to seat 2"),
+        ("one seat, two tickets", lambda attempt: attempt.crash("office"), "The office is down"),
+        (
+            "one seat, two tickets",
+            lambda attempt: attempt.link("office", "backup", cut=True),
+            "the backup's acknowledgement",
+        ),
+    ],
+)
+def test_a_wrong_attempt_is_explained(name, play, reason):
+    attempt = Attempt(find_challenge(name), find=finder(COURSE.unit(UNIT)))
+    if attempt.prompt is None:
+        attempt.next_turn()
+    play(attempt)
+    attempt.finish()
+    assert reason in attempt.loss.reason

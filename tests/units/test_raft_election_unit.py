@@ -1,10 +1,22 @@
-"""The problems of the unit "Raft: an election"."""
+"""The challenges, the repair and the problems of the unit "Raft: an election"."""
 
 import pytest
 
 from labkit import Cluster
+from labkit.authoring import Attempt
+from labkit.course.notebook.challenges import find_challenge
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety, leader_of
+from tests.harness.challenges import finder
+from tests.harness.suites import COURSE
+from tests.harness.units import rejection, rematch
+
+UNIT = "raft-election"
+ONE_YES_SUFFICES = """
+class Voter(Voter):
+    def agreed(self, msg, sender):
+        self.role = "leader"
+"""
 
 
 class ThreeVotes(RaftElection):
@@ -35,3 +47,57 @@ def test_an_isolated_follower_gains_forty_terms_and_deposes_the_leader():
     cluster.heal()
     cluster.run(0.1)
     assert leader.role == "follower"
+
+
+@pytest.mark.usefixtures("sweep")
+def test_a_vote_that_stops_only_an_isolated_server_is_rejected():
+    code = ONE_YES_SUFFICES
+    assert rematch(UNIT, "one vote each", code).kind == "stopped"
+    assert "only 2 of 5 votes" in rejection(UNIT, "one vote each", code)
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        ("first to speak", 0, [("crash", "n1")], "No running server leads"),
+        ("first to speak", 0, [("crash", "n2")], "Only n1 leads"),
+        ("two leaders", 0, [("crash", "n1")], "forgets its role"),
+        ("two leaders", 0, [("partition", ["n2"])], "only 1 of the 3 votes"),
+        ("two leaders", 1, [("partition", ["n1"])], "lead different terms"),
+        ("two leaders", 1, [("partition", ["n4", "n5"]), ("crash", "n1")], "No server leads"),
+        ("two leaders", 2, [("partition", ["n4", "n5"])], "of the 3 votes"),
+        ("two leaders", 2, [("set", "votes_needed", 2), ("partition", ["n1"])], "different terms"),
+    ],
+)
+def test_a_wrong_attempt_is_explained(name, goal, moves, reason):
+    attempt = Attempt(find_challenge(name), goal, find=finder(COURSE.unit(UNIT)))
+    if attempt.prompt is None:
+        attempt.next_turn()
+    for move in moves:
+        attempt.make(*move)
+    attempt.finish()
+    assert reason in attempt.loss.reason
+    assert not attempt.loss.is_bad_luck
+
+
+def hold_two_elections(attempt, side):
+    attempt.partition(side)
+    attempt.crash("n1")
+    attempt.finish()
+
+
+@pytest.mark.parametrize("side", [("n2", "n5"), ("n3", "n5"), ("n4", "n5")])
+def test_a_split_vote_is_bad_luck_and_the_same_moves_win_after_rewinding(side):
+    losses = 0
+    for heartbeats in range(8):
+        attempt = Attempt(find_challenge("two leaders"), 2, values={"votes_needed": 2})
+        attempt.run(heartbeats * RaftElection.HEARTBEAT)
+        hold_two_elections(attempt, side)
+        if attempt.loss is not None:
+            losses += 1
+            assert attempt.loss.is_bad_luck and "The vote was split" in attempt.loss.reason
+            attempt = attempt.before_loss()
+            attempt.reseed(losses)
+            hold_two_elections(attempt, side)
+        assert attempt.achievement
+    assert losses

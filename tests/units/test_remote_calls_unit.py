@@ -3,7 +3,11 @@
 import pytest
 
 from labkit import Cluster
-from tests.harness.units import judge, rejection, solved, violations
+from labkit.authoring import Attempt
+from labkit.course.notebook.challenges import find_challenge
+from tests.harness.challenges import finder
+from tests.harness.suites import COURSE
+from tests.harness.units import judge, rejection, rematch, solved, violations
 
 GIVES_UP = """
 class Stubborn(Stubborn):
@@ -68,3 +72,27 @@ def test_one_number_suffices_only_for_one_order_at_a_time(comparison, arrivals, 
     for number in arrivals:
         cluster.client("ann").call("shop", names["Order"](number))
     assert cluster.nodes["shop"].paid == paid
+
+
+@pytest.mark.usefixtures("sweep")
+def test_a_shop_that_stops_only_the_dropped_coffee_is_rejected():
+    code = LAST_NUMBER.format("!=")
+    assert rematch("remote-calls", "once", code).kind == "stopped"
+    assert "twice" in rejection("remote-calls", "once", code)
+
+
+@pytest.mark.parametrize(
+    ("goal", "verb", "options", "reason"),
+    [
+        (0, "drop", {}, "cannot charge for an order that you drop"),
+        (0, "delay", {"seconds": 0.01}, "before Ann's timeout"),
+        (1, "delay", {"seconds": 0.03}, "before Ann's timeout"),
+        (1, "delay", {"seconds": 60}, "has still not reached the shop"),
+    ],
+)
+def test_a_wrong_move_on_the_first_order_is_explained(goal, verb, options, reason):
+    attempt = Attempt(find_challenge("pay twice"), goal, find=finder(COURSE.unit("remote-calls")))
+    attempt.make(verb, attempt.in_flight()[0].id, **options)
+    attempt.finish()
+    assert reason in attempt.loss.reason
+    assert "the coffee is on its way" in attempt.before_loss().prompt

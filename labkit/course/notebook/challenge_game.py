@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from labkit.authoring.attempt import IDLE_SECONDS, Attempt, Move
 from labkit.authoring.challenge import Challenge
 from labkit.cluster import Cluster
-from labkit.course.notebook import progress
+from labkit.course.notebook import attacks, progress
 from labkit.engine.data.kinds import MESSAGE_ACTIONS, NODE_ACTIONS
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
@@ -49,7 +49,8 @@ class Stop(NamedTuple):
     """A moment at which the picture stops, and says why.
 
     Attributes:
-        kind: "reached", "lost", "impossible", "waiting" for a move, or "over".
+        kind: "reached", "lost", "impossible", "waiting" for a move, "over", or "held" if the
+            learner's fix has withstood an attack.
         time: The virtual time.
         heading: The verdict, in a few words.
         text: Its reason.
@@ -88,7 +89,10 @@ class Game:
         explanation: Why the goal is impossible, once that may be said, or else "".
         notice: What the learner should know about the latest move, or "".
         has_new_prompt: Whether the latest move has brought up a new prompt.
+        is_rematch: Whether the cluster runs the learner's fix, so that a win is bad news.
     """
+
+    is_rematch = False
 
     def __init__(self, challenge: Challenge, find: Callable[[str], Any] | None = None):
         self.challenge = challenge
@@ -348,14 +352,24 @@ class Game:
         if stop.kind == "reached":
             self._is_achievement_seen = True
             if not self.is_helped:
-                record = progress.ReachedGoal(name=self.challenge.name, key=self.attempt.goal.text)
-                self.notice = progress.save(record)
+                self.notice = self._record_win()
         elif stop.kind == "impossible":
             self.explanation = self.attempt.goal.impossible
         elif self.attempt.loss is not None:
             self._count_attempt()
             if self.attempt.loss.is_bad_luck:
                 self._luck = self.attempt.luck + 1
+
+    def _record_win(self) -> str:
+        """Keep the goal and the moves that reached it. Return a warning if that fails."""
+        attack = attacks.save(self.attempt)
+        goal = self.attempt.goal
+        return progress.save(progress.ReachedGoal(attack, name=self.challenge.name, key=goal.text))
+
+    @property
+    def has_solution(self) -> bool:
+        """Whether `show_solution` has anything to show."""
+        return bool(self.challenge.goals)
 
     @property
     def reached_goals(self) -> list[bool]:

@@ -180,6 +180,7 @@ class ChallengeView(LiveView):
             "hint": attempt.goal.hint,
             "goal": attempt.goal_index,
             "goal_count": len(attempt.challenge.goals),
+            "is_rematch": self._game.is_rematch,
             "controls": attempt.controls,
             "actions": attempt.actions,
             "parameters": [_described(parameter) for parameter in attempt.parameters],
@@ -194,6 +195,7 @@ class ChallengeView(LiveView):
         return {
             "explanation": game.explanation,
             "notice": game.notice,
+            "has_solution": game.has_solution,
             "reached": game.reached_goals,
         }
 

@@ -50,7 +50,7 @@ def challenge(name: str) -> None:
         LabkitError: One of the challenge's functions has failed.
     """
     notebook = sys._getframe(1).f_globals
-    unit, named_challenge = _locate(name)
+    unit, named_challenge = locate_challenge(name)
     find = finder(unit, notebook)
     game = Game(named_challenge, find)
     loop = main_loop()
@@ -121,11 +121,12 @@ def challenges_of(unit: Unit) -> Sequence[Challenge]:
 
 def find_challenge(name: str) -> Challenge:
     """Return the current course's challenge with this `name`, or raise CourseError."""
-    _, named_challenge = _locate(name)
+    _, named_challenge = locate_challenge(name)
     return named_challenge
 
 
-def _locate(name: str) -> tuple[Unit, Challenge]:
+def locate_challenge(name: str) -> tuple[Unit, Challenge]:
+    """Like `find_challenge`, but also return the unit of the challenge with this `name`."""
     course = current_course()
     all_names = []
     for unit in units_to_search(course, "challenges.py", name):

@@ -19,6 +19,7 @@ from labkit.course.files.openings import Opening, stored_opening
 from labkit.course.notebook import plans, progress
 from labkit.course.notebook.progress import (
     Answer,
+    BrokenFix,
     DefenceState,
     PartScore,
     PassedStep,
@@ -250,7 +251,7 @@ def reset_progress(what: int | str) -> None:
         CourseError: There is no such unit or lab.
     """
     course = current_course()
-    records = _load_records(PartScore, PassedStep, Answer, ReachedGoal, DefenceState)
+    records = _load_records(PartScore, PassedStep, Answer, ReachedGoal, BrokenFix, DefenceState)
     if what != "all":
         entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
         records = _records_of(entry, _read(entry.notebook), records)
@@ -345,6 +346,7 @@ def _lab_counts(notebook: bytes, records: Sequence[Record]) -> dict[str, Count]:
 def _records_of(entry: Unit | Lab, notebook: bytes, records: Sequence[Record]) -> list[Record]:
     """Select the records that were made in one unit or lab."""
     names: dict[type[Record], set[str]] = {
+        BrokenFix: _first_arguments(notebook, "challenge"),
         ReachedGoal: _first_arguments(notebook, "challenge"),
         PassedStep: _first_arguments(notebook, "step"),
         Answer: _first_arguments(notebook, "run_prediction"),

@@ -142,12 +142,8 @@ def _against_fix(goal: Goal, names: str) -> Goal:
     def reached(cluster: Cluster, **values: Any) -> str | None:
         return None if _exception_in(cluster) else goal.reached(cluster, **values)
 
-    def why_lost(cluster: Cluster, moves: Sequence[object]) -> str:
-        if exception := _exception_in(cluster):
-            return exception
-        if not moves:
-            return f"You made no move, and your {names} kept the goal out of reach."
-        return f"Against your {names}, these moves miss the goal."
+    def why_lost(cluster: Cluster) -> str:
+        return _exception_in(cluster) or f"Against your {names}, this attempt misses the goal."
 
     return replace(
         goal,

@@ -389,7 +389,7 @@ export interface Outcome {
   /** The headline, followed by the details. */
   phrases: Phrase[];
   /** In a challenge: why the picture stops, and its verdict in a few words. */
-  kind?: "reached" | "lost" | "impossible" | "waiting" | "over";
+  kind?: "reached" | "lost" | "held" | "impossible" | "waiting" | "over";
   heading?: string;
   /** In a challenge: how many events had happened when the goal was reached. */
   count?: number;
@@ -900,6 +900,8 @@ export interface ChallengeOffer {
   goal_count: number;
   /** Whether the picture can move while the learner is still reading. */
   starts_by_itself: boolean;
+  /** Whether the learner attacks their own fix. */
+  is_rematch: boolean;
   rehearsals: Rehearsal[];
 }
 
@@ -914,6 +916,8 @@ export interface ChallengeParameter {
 
 /** The texts below a challenge's timeline. Each may be empty. */
 export interface ChallengeNotes {
+  /** Whether there is a solution to show, or in a rematch an attack to replay. */
+  has_solution: boolean;
   /** Why the goal is impossible. */
   explanation: string;
   /** What the learner should know about the latest move. */

@@ -44,7 +44,6 @@ def mornings(cluster: Cluster) -> Replay:
 
 def stuck(cluster: Cluster) -> Replay:
     """A split vote."""
-
     votes = [node.voted_for for node in cluster.nodes.values() if node.voted_for]
     vote_summary = ", ".join(
         f"{votes.count(candidate)} for {candidate}" for candidate in sorted(set(votes))
@@ -80,18 +79,6 @@ def kill(cluster: Cluster) -> Replay:
         says=RAFT.says,
         start=crash_time - 0.01,
         outcome=outcome,
-    )
-
-
-def stubborn(cluster: Cluster) -> Replay:
-    """The first terms of servers whose timeouts are all the same."""
-    return Replay(
-        cluster.fork(at=0.65),
-        views=["elections"],
-        title="Who wins if all timeouts are equal?",
-        says={"Vote": "Every server has voted for itself in term {term}, and refuses the others."},
-        start=_just_before_first_timer(cluster),
-        outcome=("Nobody wins.", "Every term has five candidates, with one vote each."),
     )
 
 

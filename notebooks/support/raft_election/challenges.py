@@ -15,7 +15,9 @@ from .animations import MAJORITY, MORNING, RAFT, SERVERS
 
 MORNING_SEED = 7  # Without a fault, the first announcement arrives before any other timeout.
 MORNING_START = 0.12  # shortly before the first timeout can expire
-RAFT_START = 0.5  # The first leader has been elected.
+# The followers' timeouts are far apart at this moment. Other random numbers do not move a timer
+# that is set, so a split vote here would defeat a right idea after every rewind.
+RAFT_START = 1.62
 HORIZON = 1.2  # enough for an election after three split votes
 
 

@@ -38,8 +38,8 @@ def _arrived_orders(cluster: Cluster) -> list[int]:
     return [trace.message(event).number for event in trace.select("deliver", node="shop")]
 
 
-def _in_flight_from(cluster: Cluster, sender: str) -> bool:
-    return any(message.sender == sender for message in messages_in_flight(cluster))
+def _is_order_in_flight(cluster: Cluster) -> bool:
+    return any(message.sender == "ann" for message in messages_in_flight(cluster))
 
 
 def paid_twice(cluster: Cluster) -> str | None:
@@ -63,14 +63,15 @@ def paid_twice_without_loss(cluster: Cluster) -> str | None:
 def coffee_is_leaving(cluster: Cluster) -> str | None:
     orders = _arrived_orders(cluster)
     is_first_reply = bool(orders) and orders.count(orders[-1]) == 1
-    has_just_left = _in_flight_from(cluster, "shop") and not _in_flight_from(cluster, "ann")
+    messages = messages_in_flight(cluster)
+    has_just_left = bool(messages) and messages[-1].sender == "shop"
     if is_first_reply and has_just_left and cluster.nodes["ann"].cups < orders[-1]:
         return f"The shop has served order {orders[-1]}, and the coffee is on its way to Ann."
     return None
 
 
 def has_finished(cluster: Cluster) -> bool:
-    return cluster.nodes["ann"].cups == COFFEES and not _in_flight_from(cluster, "ann")
+    return cluster.nodes["ann"].cups == COFFEES and not _is_order_in_flight(cluster)
 
 
 def why_paid_once(cluster: Cluster) -> Loss:
@@ -78,7 +79,7 @@ def why_paid_once(cluster: Cluster) -> Loss:
     orders = _arrived_orders(cluster)
     if len(orders) > len(set(orders)):
         reason = "An order arrived twice, but this shop did not charge for it again."
-    elif _in_flight_from(cluster, "ann"):
+    elif _is_order_in_flight(cluster):
         reason = "Your delay is so long that the order has still not reached the shop."
     elif any(trace.select("drop", node="shop")):
         reason = (

@@ -85,7 +85,8 @@ def test_elsewhere_a_failure_brings_the_guide_along(monkeypatch, tmp_path) -> No
 def test_the_bug_in_unit_2_shows_as_a_stale_value_in_the_step_that_the_evidence_cites() -> None:
     sources = {cell.id: cell.source for cell in cells.read(COURSE.units[1].notebook).cells}
     with notebook() as session:
-        session.run(sources["shop"])
+        for cell_id in ("imports", "shop"):
+            session.run(sources[cell_id])
         session.run(sources["stubborn"])
         counterexample = session.run(sources["retry"]).counterexample
     recording = counterexample.recording

@@ -91,9 +91,11 @@ function isEditingElsewhere(cell) {
 function reveal(output, scroller) {
   const view = scroller.getBoundingClientRect();
   // What the cell has printed belongs to it, if there is room.
-  const allOutputs = output.closest(".jp-OutputArea").getBoundingClientRect();
+  const area = output.closest(".jp-OutputArea");
+  const allOutputs = area.getBoundingClientRect();
   const fitsAll = allOutputs.height + MARGIN <= view.height;
-  const box = fitsAll ? allOutputs : output.getBoundingClientRect();
+  // A rematch must not push the verdict above it off the screen.
+  const box = fitsAll || area.querySelector(".lk-rematch") ? allOutputs : output.getBoundingClientRect();
 
   const roomAbove = box.top - view.top - MARGIN;
   const hiddenBelow = Math.max(0, box.bottom + MARGIN - view.bottom);

@@ -57,7 +57,7 @@ export class ChallengePlayer extends Player {
   }
 
   get isLost() {
-    return ["lost", "impossible"].includes(this.stop?.kind);
+    return ["lost", "held", "impossible"].includes(this.stop?.kind);
   }
 
   /** @override */

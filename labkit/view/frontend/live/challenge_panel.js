@@ -105,9 +105,10 @@ export class ChallengePanel {
     setText(this.goal, text);
     setChildren(this.hint, html("b", {}, "Hint. "), hint);
     this._showHint(false);
-    for (const element of [this.goalButtons, this.hintButton, this.solutionButton]) {
-      element.hidden = !goalCount;
-    }
+    this.goalButtons.hidden = !goalCount || offer.is_rematch;
+    this.hintButton.hidden = !goalCount;
+    setText(this.solutionButton.lastChild, offer.is_rematch ? "Replay my attack" : "Show me");
+    this.player.root.classList.toggle("lk-rematch", offer.is_rematch);
 
     const buttons = Array.from({ length: goalCount }, (_, index) => {
       const element = button({ onclick: () => this.session.chooseGoal(index) });
@@ -126,7 +127,8 @@ export class ChallengePanel {
   }
 
   /** @param {ChallengeNotes} notes */
-  setNotes({ explanation, notice, reached }) {
+  setNotes({ explanation, notice, reached, has_solution: hasSolution }) {
+    this.solutionButton.hidden = !hasSolution;
     if (explanation !== this._reason) {
       this._reason = explanation;
       this._showHint(false);
@@ -187,6 +189,9 @@ export class ChallengePanel {
       const isShown = stop.kind === "reached" && this.session.attempt.is_helped;
       const words = { heading: stop.heading, text: formatPhrase(stop.phrases[0]) };
       if (stop.kind === "waiting") return { kind: "turn", ...words };
+      // Against the learner's own fix, the colours of a win and a loss change places.
+      if (stop.kind === "held") return { kind: "reached", ...words };
+      if (stop.kind === "reached" && this._offer.is_rematch) return { kind: "lost", ...words };
       return { kind: isShown ? "shown" : stop.kind, ...words };
     }
     if (remark) return { kind: "remark", heading: "Watch", text: remark };
@@ -204,6 +209,7 @@ export class ChallengePanel {
     const { goal, goal_count: goalCount } = this._offer;
     const again = () => session.goBack("again");
     if (!goalCount) return { text: "Once more", take: again };
+    if (this._offer.is_rematch) return { text: "Try another attack", take: again };
     if (!this._reason) {
       if (session.attempt.is_helped) return { text: "Try it yourself", take: again };
       if (stop.kind === "lost") return { text: "Rewind", take: () => session.goBack("rewind") };

@@ -1,0 +1,125 @@
+"""A step that repairs a challenge faces the learner's own attack, and then their further ones."""
+
+import math
+
+import pytest
+
+from labkit.course import reset_progress
+from labkit.course.notebook import attacks, progress, steps
+from labkit.course.notebook.challenge_game import Game, Stop
+from labkit.course.notebook.challenges import find_challenge
+from labkit.course.notebook.rematch import Rematch, RematchGame
+from labkit.course.program.unit_code import finder
+from labkit.course.publish.guarantees import steps_of
+from tests.harness.suites import COURSE
+from tests.harness.units import judge, passes, rematch, solved
+
+UNIT = "remote-calls"
+NO_FIX = "class Careful(Shop): pass"
+HANDLER = """
+class Careful(Shop):
+    last = 0
+
+    @on(Order)
+    async def order(self, msg, sender):
+        {}
+        return super().order(msg, sender)
+"""
+LAST_NUMBER = HANDLER.format("""if msg.number == self.last:
+            return Coffee(number=msg.number)
+        self.last = msg.number""")
+REPAIRS = [
+    (unit.name, check.name) for unit in COURSE.units for check in steps_of(unit) if check.repairs
+]
+
+
+def watch(game: Game) -> Stop:
+    while game.next_stop() is None:
+        game.step(math.inf)
+    stop = game.next_stop()
+    game.arrive()
+    return stop
+
+
+def cafe() -> Game:
+    return Game(find_challenge("pay twice"), finder(COURSE.unit(UNIT), {}))
+
+
+def win() -> None:
+    game = cafe()
+    game.attempt.solve()
+    watch(game)
+
+
+def game_against(code: str) -> RematchGame:
+    match = Rematch(steps.find_step("once"), solved(UNIT, code, step="once"))
+    return RematchGame(match, match.replay_own_attacks())
+
+
+@pytest.mark.parametrize(("unit", "step"), REPAIRS)
+def test_the_solution_breaks_the_faulty_code_but_not_the_model_answer(unit, step):
+    assert rematch(unit, step).kind in ("stopped", "outdated")
+    replacements = steps.find_step(step).repairs.replaces
+    no_fix = "\n".join(f"{fix} = {faulty}" for faulty, fix in replacements.items())
+    assert rematch(unit, step, no_fix).kind == "works"
+
+
+@pytest.mark.parametrize(
+    ("code", "kind", "words"),
+    [
+        ("", "held", "no longer works"),
+        (NO_FIX, "reached", "still works. Ann paid twice"),
+        (HANDLER.format("await self.sleep(0.01)"), "reached", "still works"),
+        (HANDLER.format("return"), "over", "Move 1 (drop) no longer applies: shop sends no Coffee"),
+        (HANDLER.format("self.unknown"), "lost", "shop raised AttributeError"),
+    ],
+)
+def test_the_view_plays_the_stored_attack_to_its_verdict(code, kind, words):
+    win()
+    stop = watch(game_against(code))
+    assert stop.kind == kind
+    assert words in f"{stop.heading}. {stop.text}"
+
+
+def test_a_solution_that_was_only_shown_is_not_replayed():
+    game = cafe()
+    game.show_solution()
+    watch(game)
+    card = judge(UNIT, "once")
+    assert passes(card) and "no attack to replay yet" in card.html
+    assert not game_against("").has_solution
+
+
+def test_a_win_against_the_fix_is_replayed_next_time():
+    win()
+    game = game_against(LAST_NUMBER)
+    assert watch(game).kind == "held"
+    game.start_again()
+    game.attempt.delay(*game.attempt.in_flight(), seconds=0.2)
+    assert watch(game).heading == "You broke your fix"
+    assert judge(UNIT, "once", LAST_NUMBER).text.startswith("Your attack still works")
+    assert len(progress.load_all(progress.ReachedGoal)) == 1
+
+    reset_progress(COURSE.unit(UNIT).number)
+    assert not progress.load_all(progress.BrokenFix)
+
+
+def test_the_learners_code_stays_under_attack_after_the_reference_has_replaced_it():
+    win()
+    notebook = solved(UNIT, HANDLER.format("assert Careful.last == 0"), step="once")
+    for _ in range(2):
+        card = steps.check_step(steps.find_step("once"), notebook)
+        assert "still works" in card.text and "ends in an exception" not in card.html
+    assert not hasattr(notebook["Careful"], "last")
+
+
+def test_a_message_is_found_again_among_others_that_the_fix_sends():
+    attempt = cafe().attempt
+    attempt.next_turn()
+    attempt.solve()  # This drops the second coffee.
+    chatty = HANDLER.format("self.send('shop', Coffee(number=0))")
+    chatty += "    @on(Coffee)\n    def ignore(self, msg, sender): pass"
+    match = Rematch(steps.find_step("once"), solved(UNIT, chatty, step="once"))
+    trace = match.replay(attacks.save(attempt)).attempt.cluster.trace
+    (drop,) = trace.select("drop")
+    assert trace.message(drop).number == 2
