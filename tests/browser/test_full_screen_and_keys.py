@@ -4,6 +4,7 @@ import pytest
 from playwright.sync_api import FrameLocator, Page, expect
 
 from labkit.view import Replay
+from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn
 from tests.view.runs import eventful_run
 
@@ -17,7 +18,7 @@ FORGED_KEY = "{labkit: 'key', keyCode: 13, shiftKey: true, ctrlKey: false, metaK
 
 
 def show_in_cell(page: Page) -> FrameLocator:
-    page.set_content(NOTEBOOK.format(output=Replay(eventful_run(), at=0.5).fragment()))
+    page.set_content(NOTEBOOK.format(output=Replay(eventful_run(), at=0.5, marks=[]).fragment()))
     replay = page.frame_locator("iframe")
     replay.locator(".lk-node").first.wait_for()
     return replay
@@ -39,7 +40,8 @@ def test_a_replay_is_magnified_in_its_theme_and_returns_to_its_size(page: Page):
     expect(root).to_have_css("color-scheme", "dark")
 
 
-def test_a_click_hits_its_message_on_the_full_screen(live_page: Page):
+def test_a_click_hits_its_message_on_the_full_screen(page: Page):
+    live_page = open_widget(page, eventful_run() | {"marks": []}, known=0.85, views=["cluster"])
     live_page.set_viewport_size(PROJECTOR)
     root = live_page.locator(".labkit-view")
     root.press("f")

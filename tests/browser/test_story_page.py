@@ -151,7 +151,9 @@ def test_log_entries_below_a_node_are_dashed_until_committed(raft: Page):
 def test_a_chapter_shows_the_time_of_the_event_that_it_names(raft: Page):
     seek_to(raft, "x = 7 is committed")
     seconds = float(raft.inner_text(".lk-clock").split()[0])
-    expect(raft.locator(".lk-current small")).to_have_text(f"{seconds:.2f} s")
+    expect(raft.locator(".lk-current")).to_have_attribute(
+        "title", f"x = 7 is committed · {seconds:.3f} s"
+    )
 
 
 def test_clicking_a_chapter_seeks_to_it(raft: Page):

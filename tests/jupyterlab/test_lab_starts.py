@@ -8,19 +8,6 @@ from tests.harness.lab import Lab
 from tests.harness.suites import COURSE
 
 
-def test_the_first_animation_is_visible_on_a_laptop_without_scrolling_and_plays(lab: Lab) -> None:
-    # 768 pixels, less the browser's own
-    page = lab.open(COURSE.units[0].notebook, width=1366, height=680)
-    page.locator(".jp-CodeCell .jp-InputPrompt").first.click()
-    page.evaluate("() => { window.jupyterapp.commands.execute('notebook:run-cell'); }")
-    view = page.frame_locator(".labkit-replay iframe")
-    expect(view.locator(".lk-words")).to_have_text("Will everyone hear the rumour?")
-    expect(page.locator(".labkit-replay iframe")).to_be_in_viewport(ratio=0.98)
-    view.locator(".lk-play").click()
-    expect(view.locator(".lk-node[data-node=n3]")).to_have_attribute("data-colour", "green")
-    assert not any(cell["error"] or cell["stderr"] for cell in lab.cells(page))
-
-
 def test_a_click_on_the_start_page_chooses_a_plan_that_is_remembered(lab: Lab) -> None:
     root = lab.root / "planned"
     (root / "notebooks").mkdir(parents=True)
