@@ -85,6 +85,7 @@ export class ChallengePanel {
       "div",
       { class: "lk-commentary", role: "group", "aria-label": "Commentary", tabindex: 0 },
       [this.card, this.notes, captionPanel.element, this.status, this.instructions, this.messages],
+      player.pictureLegend.element,
     );
     frame.sidebar.prepend(words, this.primaryButton);
     setChildren(this.moves.faults, player.controls.faultRow);
