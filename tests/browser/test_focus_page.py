@@ -46,7 +46,7 @@ def test_a_caption_appears_only_once_its_node_has_changed_colour(page: Page, tmp
 @pytest.mark.parametrize("width", [1100, 360])
 def test_the_first_animation_fits_its_frame_and_has_only_a_play_button(page: Page, width):
     page.set_viewport_size({"width": width, "height": 700})
-    page.set_content(rumour(loss=0.6).fragment())
+    page.set_content(rumour(village()).fragment())
     player = page.frame_locator("iframe")
     player.locator(".lk-timeline").press("End")
     expect(player.locator(".lk-words")).to_have_text("n2 never hears the rumour.")

@@ -8,23 +8,6 @@ def first_goal(name: str) -> Attempt:
     return Attempt(find_challenge(name), 0)
 
 
-def test_a_villager_misses_the_rumour_for_good_only_once_the_partition_is_healed():
-    attempt = first_goal("stop the rumour")
-    attempt.partition("n3")
-    attempt.run(10.0)
-    assert attempt.achievement is None
-    attempt.heal()
-    assert "n3" in attempt.achievement
-
-
-def test_a_rumour_that_will_be_repeated_is_not_missed_for_good():
-    attempt = first_goal("stop the rumour")
-    attempt.set("tells", "three times")
-    attempt.goal.solution(attempt)
-    attempt.run(30.0)
-    assert attempt.achievement is None
-
-
 def test_a_deposed_leader_without_a_saved_name_is_not_a_new_leader():
     attempt = first_goal("lose a saved name")
     attempt.partition("n1")

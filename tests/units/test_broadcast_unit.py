@@ -3,11 +3,10 @@
 from itertools import permutations
 
 import pytest
+from tests.harness.plays import play
 
 from labkit import Cluster
-from labkit.authoring import Attempt
-from labkit.course.notebook.challenges import find_challenge
-from tests.harness.units import judge, passes, rejection, solved
+from tests.harness.units import judge, passes, rejection, rematch, solved
 
 RELAY = """
 class Reliable(Reliable):
@@ -96,13 +95,6 @@ def test_relaying_takes_a_message_on_every_link():
     assert "20 messages" in card.text
 
 
-def test_the_crash_of_an_author_does_not_block_the_claims():
-    attempt = Attempt(find_challenge("one ticket, two owners"), find=solved("broadcast").get)
-    attempt.crash("ann")
-    attempt.run(5.0)
-    assert attempt.achievement is None
-
-
 def test_problem_1_fifo_broadcast_allows_three_orders():
     names = solved("broadcast")
     post = names["Post"]
@@ -126,3 +118,30 @@ def test_problem_2_an_acknowledgement_that_overtakes_a_post_breaks_the_order():
     chat.run(2.0)
     assert chat.nodes["ann"].shown == ["A", "B"]
     assert chat.nodes["bob"].shown == ["B", "A"]
+
+
+TICKET = "one ticket, two owners"
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        ("the flat battery", 0, [("crash", "ann")], "No running phone shows"),
+        ("the flat battery", 0, [("crash", "cleo")], "Every running phone shows"),
+        (TICKET, 0, [("crash", "ann")], "heard from both others"),
+        (TICKET, 0, [("crash", "cleo"), ("crash", "bob")], "two phones must keep running"),
+        (TICKET, 1, [("delay", "bob Stamped ann", 4.0)], "got “for Ann” in time"),
+        (TICKET, 1, [("crash", "cleo")], "Ann and Bob got"),
+        (TICKET, 2, [("delay", "ann Stamped bob", 4.0)], "got “for Ann” in time"),
+        (TICKET, 2, [("crash", "cleo")], "They wait"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
+    assert reason in play("broadcast", name, goal, moves).loss.reason
+
+
+@pytest.mark.usefixtures("sweep")
+def test_relaying_by_bob_stops_only_the_replayed_attack():
+    code = RELAY.format(**RIGHT_RELAY | {"sends": "is_new and self.id in (post.origin, 'bob')"})
+    assert rematch("broadcast", "leave nobody out", code).kind == "stopped"
+    assert "never shows" in rejection("broadcast", "leave nobody out", code)

@@ -1,11 +1,12 @@
 """The tasks, guarantees, numbers and problems of the unit on caching."""
 
 import pytest
+from tests.harness.plays import NEXT, play
 
 from labkit import Cluster
 from labkit.catalog import import_file
 from tests.harness.suites import COURSE
-from tests.harness.units import judge, passes, rejection, solved, violations
+from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 
 READ = "cluster.client('Ann').invoke('web1', Read())"
 WRITE = "cluster.client('Dora').invoke('web2', Write(12))"
@@ -136,3 +137,36 @@ def test_problem_2_a_guarded_cache_allows_a_new_old_inversion():
 
     assert anns_read.reply.price == 12
     assert cluster.client("Bob").call("web2", read).price == 10
+
+
+LEASES = "yesterday's price"
+CHANGE = ("press", "Change the price to €12")
+RAISE = ("press", "Dora raises the price")
+FILL_TOKYO = [("press", "Bob reads"), NEXT, NEXT]
+DROP_INVALIDATION = [*FILL_TOKYO, RAISE, NEXT, ("drop", "store Invalidate tokyo")]
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        ("the old price", 0, [CHANGE], "the copy was not old"),
+        ("the old price", 0, [NEXT, NEXT, NEXT, CHANGE], "the deletion came later"),
+        (LEASES, 0, [RAISE], "No cache ever kept"),
+        (LEASES, 0, [*FILL_TOKYO, RAISE], "tokyo, which gave up"),
+        (LEASES, 1, DROP_INVALIDATION, "ran out before"),
+        (LEASES, 1, [RAISE, ("drop", "Dora Raise store")], "no confirmation"),
+        (LEASES, 2, DROP_INVALIDATION, "ran out before"),
+        (LEASES, 2, [*FILL_TOKYO, ("restart", "tokyo"), RAISE], "lost in a crash"),
+        (LEASES, 3, DROP_INVALIDATION, "ran out before"),
+        (LEASES, 3, [*FILL_TOKYO, ("restart", "store"), RAISE], "tokyo, which gave up"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
+    assert reason in play("caching", name, goal, moves).loss.reason
+
+
+@pytest.mark.usefixtures("sweep")
+def test_a_flag_in_the_cache_stops_only_the_replayed_attack():
+    code = GUARDED.format(miss="self.mark = 1", forget="self.mark = 0", accept="self.mark")
+    assert rematch("caching", "guard the cache", code).kind == "stopped"
+    assert "is confirmed, and then" in rejection("caching", "guard the cache", code)

@@ -1,11 +1,12 @@
 """The guarantees, the small Dynamo and the problems of the unit on quorums."""
 
 import pytest
+from tests.harness.plays import NEXT, play
 
 from labkit import Cluster
 from labkit.catalog import import_file
 from tests.harness.suites import COURSE
-from tests.harness.units import judge, passes, rejection, solved, violations
+from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 
 SHORTCUT = """
 class Honest(Sure):
@@ -83,3 +84,46 @@ class Sure(Sure):
         return await asyncio.wait_for(super().newest(), 2.2)
 """
     assert "TimeoutError" in rejection("quorums", "ask enough", code)
+
+
+FORGETS = "a server that forgets"
+TWO_REPLIES = """
+class Sure(Phone):
+    async def newest(self):
+        return max(await self.ask(2, Read()), key=lambda gate: gate.version)
+"""
+
+
+def delays(message, *servers):
+    return [("delay", f"{message} {server}", 8.0) for server in servers]
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        ("the wrong gate", 0, delays("dora Gate", "n5"), "has read from n1, and shows gate 40"),
+        ("the wrong gate", 0, delays("dora Gate", "n1", "n2", "n3"), "got there before"),
+        ("back to gate 12", 0, delays("ann Read", "n5"), "She must see 40 first"),
+        ("back to gate 12", 0, delays("ann Read", "n4", "n5"), "Bob's phone has read from n1"),
+        (FORGETS, 0, [NEXT, ("restart", "n1")], "One reply with the new gate"),
+        (FORGETS, 0, [NEXT, ("restart", "n1"), ("restart", "n2")], "only one server"),
+        (FORGETS, 1, [*delays("dora Gate", "n1", "n2"), NEXT, ("restart", "n3")], "shows gate 40"),
+        (FORGETS, 1, [("crash", "bob")], "no phone"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
+    assert reason in play("quorums", name, goal, moves).loss.reason
+
+
+@pytest.mark.usefixtures("sweep")
+def test_a_second_reply_stops_only_the_replayed_attack():
+    code = TWO_REPLIES
+    assert rematch("quorums", "ask enough", code).kind == "stopped"
+    assert "which is older" in rejection("quorums", "ask enough", code)
+
+
+@pytest.mark.usefixtures("sweep")
+def test_an_occasional_write_back_stops_only_the_replayed_attack():
+    code = SHORTCUT.format(enough=2, write_back=3)
+    assert rematch("quorums", "write back", code).kind == "stopped"
+    assert "which is older" in rejection("quorums", "write back", code)

@@ -3,10 +3,11 @@
 from itertools import product
 
 import pytest
+from tests.harness.plays import NEXT, play
 
 from labkit import Cluster
 from labkit.errors import LabkitError
-from tests.harness.units import judge, passes, rejection, solved, violations
+from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 from notebooks.support.system_models.animations import deciders
 from notebooks.support.system_models.valley import Valley, attackers, messengers
 
@@ -167,3 +168,35 @@ def test_three_rounds_survive_the_two_crashes_but_not_a_delay_between_two_pairs(
         delayed.link(*link, latency=2.0)
     delayed.run(4.0)
     assert deciders(delayed) == {5: ["n1", "n2"], 7: ["n3", "n4"]}
+
+
+WAIT = "how long to wait"
+DELAY_SIX = [NEXT, ("delay", "n2 Known n3", 8.0)]
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        ("attack alone", 0, [], "Both generals attack"),
+        ("attack alone", 0, [("drop", "ann Plan bob")], "no messenger got through"),
+        ("attack alone", 1, [("drop", "ann Plan bob")], "Neither general attacks"),
+        ("attack alone", 1, [NEXT, ("drop", "bob Agreed ann")], "Bob attacks alone"),
+        (WAIT, 0, DELAY_SIX, "n1, n2 and n3 will attack at 5"),
+        (WAIT, 0, [("delay", "n1 Known n3", 1.0)], "in time"),
+        (WAIT, 1, [("delay", "n1 Known n3", 8.0)], "n1, n2 and n3 will attack at 5"),
+        (WAIT, 1, [("crash", "n3")], "No running general has decided"),
+        (WAIT, 2, [("crash", "n1")], "All three proposals have been sent"),
+        (WAIT, 2, DELAY_SIX, "All three proposals have been sent"),
+        (WAIT, 3, DELAY_SIX, "n1, n2 and n3 will attack at 5"),
+        (WAIT, 3, [("delay", "n1 Known n3", 1.0)], "in time"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
+    assert reason in play("system-models", name, goal, moves).loss.reason
+
+
+@pytest.mark.usefixtures("sweep")
+def test_a_second_plan_stops_only_the_replayed_attack():
+    code = COPIES.format(2)
+    assert rematch("system-models", "two generals", code).kind == "stopped"
+    assert "attacks alone" in rejection("system-models", "two generals", code)

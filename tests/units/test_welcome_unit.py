@@ -1,12 +1,14 @@
 """The tasks, guarantees and problems of the unit "Welcome"."""
 
 from itertools import permutations, product
+from math import comb
 from statistics import mean
 
 import pytest
+from tests.harness.plays import NEXT, play
 
 from labkit import Cluster
-from tests.harness.units import rejection, solved, violations
+from tests.harness.units import rejection, rematch, solved, violations
 
 BURST = """
 class Chatterbox(Villager):
@@ -77,3 +79,38 @@ def test_only_chatterboxes_tell_a_restarted_villager_again(name, hears):
     village.restart("n3")
     village.run(1.0)
     assert village.nodes["n3"].heard == hears
+
+
+RUMOUR = "stop the rumour"
+DROP_DIRECT = ("drop", "n1 Rumour n3")
+DROP_ALL = [("drop", f"n1 Rumour {id}") for id in ("n2", "n3", "n4")]
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        (RUMOUR, 0, [DROP_DIRECT], "heard the rumour from n2"),
+        (RUMOUR, 0, DROP_ALL, "n2 and n4 did not hear it either"),
+        (RUMOUR, 1, [("crash", "n3"), ("restart", "n3")], "n3 was back too soon"),
+        (RUMOUR, 1, [("crash", "n1"), NEXT, ("restart", "n1")], "n1 starts it again"),
+        (RUMOUR, 2, [DROP_DIRECT, NEXT, ("drop", "n2 Rumour n3")], "from n4"),
+        (RUMOUR, 2, DROP_ALL, "a third message"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
+    assert reason in play("welcome", name, goal, moves).loss.reason
+
+
+@pytest.mark.usefixtures("sweep")
+def test_a_burst_of_copies_stops_only_the_replayed_attack():
+    code = BURST
+    assert rematch("welcome", "rumour", code).kind == "stopped"
+    assert "never heard" in rejection("welcome", "rumour", code)
+
+
+def test_gilberts_formula_gives_the_stated_shares_of_failures():
+    reach = {}
+    for k in range(1, 11):
+        dying_out = [comb(k - 1, j - 1) * reach[j] * 0.6 ** (j * (k - j)) for j in range(1, k)]
+        reach[k] = 1 - sum(dying_out)
+    assert [round(100 * (1 - reach[size])) for size in (5, 10)] == [51, 10]

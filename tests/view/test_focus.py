@@ -10,7 +10,10 @@ from labkit import Cluster, LabkitError
 from labkit.view import Replay
 from labkit.view.director import CaptionWarning, Focus, say, story
 from labkit.view.live import LiveView
-from notebooks.support.welcome.animations import Villager, rumour
+from tests.harness.units import solved
+from notebooks.support.welcome.animations import rumour
+
+Villager = solved("welcome")["Villager"]
 
 
 class Counting(Villager):
@@ -24,10 +27,10 @@ class Counting(Villager):
         super().tell()
 
 
-def village(program=Villager, seconds=1.0) -> Cluster:
-    """With this seed, every message to n2 is lost."""
+def village(program=Villager, seconds=1.0, loss=0.6) -> Cluster:
+    """With this seed and the default loss, every message to n2 is lost."""
     cluster = Cluster(program, size=5, seed=1)
-    cluster.link(loss=0.6)
+    cluster.link(loss=loss)
     cluster.run(seconds)
     return cluster
 
@@ -111,9 +114,12 @@ def test_an_invalid_focus_option_is_refused(options, error):
 
 
 def test_the_outcome_of_the_first_animation_follows_the_run():
-    assert "n2 never hears the rumour." in rumour(loss=0.6).fragment()
-    assert "Everyone has heard the rumour. Messages lost: 0 of 20." in rumour(loss=0.0).fragment()
-    assert "n2, n3, n4 and n5 do not know the rumour." in rumour(loss=1.0).fragment()
+    assert "n2 never hears the rumour." in rumour(village()).fragment()
+    assert (
+        "Everyone has heard the rumour. Messages lost: 0 of 20."
+        in rumour(village(loss=0.0)).fragment()
+    )
+    assert "n2, n3, n4 and n5 do not know the rumour." in rumour(village(loss=1.0)).fragment()
 
 
 def test_a_live_run_has_an_outcome_only_while_nothing_more_can_happen():

@@ -15,21 +15,20 @@ from labkit.view.director import Element, Item, Label, NarratedStep, Records, Se
 TINTS = {"Come at 7": "tint1", "for Ann": "tint1", "for Bob": "tint2"}
 
 
-def battery(cluster: Cluster) -> Replay:
-    """The author crashes between two sends."""
-    if cluster.nodes["cleo"].shown:
-        outcome = "The post has reached Cleo."
-    else:
-        outcome = "No message was lost, but Cleo never gets the post."
-    return _replay_chat(cluster, "Does the post reach everybody?", outcome)
-
-
 def ticket(cluster: Cluster) -> Replay:
     """Two concurrent posts are delivered in different orders."""
     at_ann = cluster.nodes["ann"].shown[0]
     at_bob = cluster.nodes["bob"].shown[0]
     outcome = f"Ann sees “{at_ann}” first, and Bob sees “{at_bob}” first."
-    return _replay_chat(cluster, "Whose claim comes first?", outcome)
+    return Replay(
+        cluster,
+        title="Whose claim comes first?",
+        watch=no_label,
+        draw=draw_screen,
+        messages=tag_post,
+        says={"shown": caption_first_delivery},
+        outcome=outcome,
+    )
 
 
 def no_label(node: str, state: Mapping[str, Any]) -> Label:
@@ -46,26 +45,14 @@ def caption_first_delivery(step: NarratedStep) -> str | None:
     return f"{step.node.capitalize()}'s phone delivers “{step.changed['shown'][0]}”."
 
 
-def _draw_screen(node: str, state: Mapping[str, Any]) -> list[Element]:
+def draw_screen(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "shown" not in state:
         return []
     return [Records(screen_items(state), title="screen", stacked=True)]
 
 
-def _tag_post(flight: SendRecord) -> Tag | None:
+def tag_post(flight: SendRecord) -> Tag | None:
     if flight.name != "Post":
         return None
     text = flight.message["text"]
     return Tag(text, colour=TINTS.get(text))
-
-
-def _replay_chat(cluster: Cluster, title: str, outcome: str) -> Replay:
-    return Replay(
-        cluster,
-        title=title,
-        watch=no_label,
-        draw=_draw_screen,
-        messages=_tag_post,
-        says={"shown": caption_first_delivery},
-        outcome=outcome,
-    )

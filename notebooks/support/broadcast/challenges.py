@@ -1,4 +1,4 @@
-"""The challenge of the unit "Broadcast": Lamport's total order either blocks or breaks."""
+"""The challenges of the unit "Broadcast". Lamport's total order either blocks or breaks."""
 
 from __future__ import annotations
 
@@ -6,17 +6,26 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
-from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Goal,
+    Loss,
+    Parameter,
+    messages_in_flight,
+)
+from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag, join_names
 
 from .animations import TINTS, caption_first_delivery, screen_items
+from .flat_battery import FLAT_BATTERY
 
 PHONES = ("ann", "bob", "cleo")
 CLAIMS = {"ann": "for Ann", "bob": "for Bob"}
 LATENCY = 1.0
+START = 0.3 * LATENCY  # the claims are well apart, and easy to click
 TIMEOUT = 3.0  # longer than a post and its acknowledgement take
 DELAY = 4.0  # outlasts the timeout
-SPEED = 0.25  # a message is on the screen for four seconds
+SPEED = 0.5  # a message is on the screen for two seconds
 
 NO_TIMEOUT = "none"
 WITH_TIMEOUT = f"{TIMEOUT:g} s"
@@ -45,7 +54,7 @@ def chat(timeout: str, find: Callable[[str], Any]) -> Cluster:
             return stamp <= self._overdue_stamp or super().is_stable(stamp)
 
     cluster = Cluster(nodes=dict.fromkeys(PHONES, Claiming), latency=LATENCY)
-    cluster.run(0.3 * LATENCY)
+    cluster.run(START)
     return cluster
 
 
@@ -54,9 +63,7 @@ def blocked(cluster: Cluster) -> str | None:
     running = [phone for phone in PHONES if cluster.up(phone)]
     if len(running) != 2 or any(cluster.nodes[phone].shown for phone in running):
         return None
-    sent_ids = {event.id for event in cluster.trace.select("send")}
-    finished_ids = {event.id for event in cluster.trace.select("deliver", "drop")}
-    if sent_ids - finished_ids:
+    if messages_in_flight(cluster):
         return None
     return (
         "Both phones have both claims, and will wait forever: for all they know, a post from the "
@@ -74,6 +81,49 @@ def two_owners(cluster: Cluster) -> str | None:
         "One phone gives the ticket to Ann, and another to Bob. A timeout cannot tell a post that "
         "is late from one that does not exist."
     )
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    if cluster.now < LATENCY:
+        return "Both claims are on their way. Make a move, or play on."
+    if cluster.now < 2 * LATENCY and messages_in_flight(cluster):
+        return "A phone acknowledges each claim that it gets. Make a move, or play on."
+    return None
+
+
+def _deliverers(cluster: Cluster) -> list[str]:
+    return [id for id, phone in cluster.nodes.items() if phone.shown]
+
+
+def _cannot_block(cluster: Cluster) -> bool:
+    return len(cluster.nodes) < 2 or bool(_deliverers(cluster))
+
+
+def _why_not_blocked(cluster: Cluster) -> Loss:
+    if not _deliverers(cluster):
+        return Loss("Exactly two phones must keep running.", rewind_to=START)
+    reason = (
+        f"{_deliverers(cluster)[0].title()}'s phone heard from both others, and delivered. A "
+        "message that has been sent arrives, even if its sender crashes."
+    )
+    return Loss(reason, rewind_to=START)
+
+
+def _all_have_delivered(cluster: Cluster) -> bool:
+    return len(cluster.nodes) < 2 or len(_deliverers(cluster)) == len(cluster.nodes)
+
+
+def _why_one_owner(cluster: Cluster) -> Loss:
+    deliverers = _deliverers(cluster)
+    if len(cluster.nodes) < 2:
+        reason = "It takes two running phones to disagree."
+    elif not deliverers:
+        reason = "No running phone has delivered a claim. They wait, but they do not disagree."
+    else:
+        names = join_names([id.title() for id in deliverers])
+        claim = cluster.nodes[deliverers[0]].shown[0]
+        reason = f"{names} got “{claim}” in time, and no running phone put the other claim first."
+    return Loss(reason, rewind_to=START)
 
 
 def _crash_the_bystander(attempt: Attempt) -> None:
@@ -110,6 +160,7 @@ def _tag(flight: SendRecord) -> Tag:
 
 
 CHALLENGES = (
+    FLAT_BATTERY,
     Challenge(
         name="one ticket, two owners",
         cluster=chat,
@@ -120,6 +171,10 @@ CHALLENGES = (
                 hint="Messages in flight still arrive. Which phone has sent nothing yet?",
                 solution=_crash_the_bystander,
                 settings={"timeout": NO_TIMEOUT},
+                forbids=("delay",),
+                turn=_prompt,
+                is_lost=_cannot_block,
+                why_lost=_why_not_blocked,
             ),
             Goal(
                 f"Now a post waits at most {WITH_TIMEOUT}. Make two phones disagree on the owner.",
@@ -127,6 +182,9 @@ CHALLENGES = (
                 hint="Which claim wins the tie? Keep it from one phone until that stops waiting.",
                 solution=_delay_the_winning_claim,
                 settings={"timeout": WITH_TIMEOUT},
+                turn=_prompt,
+                is_lost=_all_have_delivered,
+                why_lost=_why_one_owner,
             ),
             Goal(
                 "Make two phones disagree without the timeout.",
@@ -138,6 +196,9 @@ CHALLENGES = (
                     "Delays and crashes can make it wait, but cannot change the order."
                 ),
                 settings={"timeout": NO_TIMEOUT},
+                turn=_prompt,
+                is_lost=_all_have_delivered,
+                why_lost=_why_one_owner,
             ),
         ),
         controls=("crash", "delay"),

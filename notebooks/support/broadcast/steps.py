@@ -16,6 +16,7 @@ from labkit.authoring import (
     Evidence,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -234,6 +235,7 @@ STEPS = (
         report_copies,
         seeds=range(4),
         shrinking=0,
+        repairs=Repair("the flat battery", replaces={"Phone": "Reliable"}),
     ),
     StepCheck("confuse Cleo", ("confuse",), check_confusion),
     StepCheck(

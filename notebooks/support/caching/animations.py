@@ -117,7 +117,7 @@ def draw_leases(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 def tag(flight: SendRecord) -> Tag:
     """Label a message with the price that it carries, or else with its kind."""
-    if flight.name == "Invalidated":
+    if flight.name == "Invalidated" or (flight.name, flight.sender) == ("Delete", "cache"):
         return Tag("ack")
     if flight.name not in ("Price", "Fetched", "Fill", "Write"):
         return Tag(flight.name.lower())

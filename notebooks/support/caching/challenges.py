@@ -1,16 +1,37 @@
-"""The challenge of the unit "Caching": a stale read from three flawed designs."""
+"""The challenges of the unit "Caching". Three flawed designs of leases each allow a stale read."""
 
 from __future__ import annotations
 
-from labkit import Cluster, Message
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
-from labkit.view.director import Focus
-from notebooks.support.caching import animations
-from notebooks.support.caching.leases import CITIES, LEASE, LeaseCache, LeaseStore, Raise, Read
+from typing import Any
 
-# A message takes a second on screen, and a lease leaves time for several clicks.
+from labkit import Cluster
+from labkit.authoring import (
+    Action,
+    Attempt,
+    Challenge,
+    Goal,
+    Loss,
+    Parameter,
+    Past,
+    messages_in_flight,
+)
+from labkit.view.director import Focus, join_names
+from notebooks.support.caching import animations
+from notebooks.support.caching.leases import (
+    CITIES,
+    FIRST_PRICE,
+    LEASE,
+    LeaseCache,
+    LeaseStore,
+    Raise,
+    Read,
+)
+from notebooks.support.caching.stale_set import STALE_SET
+
+# A message takes a second on screen.
 LATENCY = 0.4
 SPEED = 0.4
+WRITE = "Dora raises the price"
 CALLBACK_TIMEOUT = 2.0
 CLIENT_TIMEOUT = 9.0  # outlasts a lease and two round trips
 
@@ -53,6 +74,7 @@ DESIGNS = {
     "in memory": (ForgetfulStore, LeaseCache),
     "careful": (LeaseStore, LeaseCache),
 }
+STORE_MESSAGES = {"Fetched": "the price", "Invalidate": "an invalidation"}
 LESSONS = {
     "callbacks": "The store gave up on a cache that was still serving its copy.",
     "late start": "The lease ended later at the cache than at the store.",
@@ -70,11 +92,20 @@ def _is_idle(cluster: Cluster, client: str) -> bool:
     return not any(call.client == client and call.outcome == "pending" for call in cluster.history)
 
 
-def _button(label: str, client: str, node: str, request: Message) -> Action:
-    def send(cluster: Cluster) -> None:
-        cluster.client(client).invoke(node, request, timeout=CLIENT_TIMEOUT)
+def _reading(client: str) -> Action:
+    def read(cluster: Cluster) -> None:
+        cluster.client(client).invoke(CITIES[client], Read(), timeout=CLIENT_TIMEOUT)
 
-    return Action(label, send, enabled=lambda cluster: _is_idle(cluster, client))
+    return Action(f"{client} reads", read, enabled=lambda cluster: _is_idle(cluster, client))
+
+
+def _write(cluster: Cluster) -> None:
+    cluster.client("Dora").invoke("store", Raise(), timeout=CLIENT_TIMEOUT)
+
+
+def _writes(cluster: Cluster) -> list[Any]:
+    """Return Dora's operations. She writes at most once in an attempt."""
+    return [call for call in cluster.history if call.client == "Dora"]
 
 
 def stale_read(cluster: Cluster, design: str) -> str | None:
@@ -89,6 +120,66 @@ def stale_read(cluster: Cluster, design: str) -> str | None:
                     f"read €{read.reply.price}. {LESSONS.get(design, '')}"
                 )
     return None
+
+
+def _holders_of_old_price(cluster: Cluster) -> list[str]:
+    caches = filter(cluster.up, CITIES.values())
+    return [cache for cache in caches if cluster.nodes[cache].price == FIRST_PRICE]
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    has_readers = not all(_is_idle(cluster, client) for client in CITIES)
+    if not has_readers and any(write.reply for write in _writes(cluster)):
+        return "Dora's new price is confirmed. Who reads now?"
+    for message in reversed(messages_in_flight(cluster)):
+        if message.name in STORE_MESSAGES:
+            news = f"The store sends {message.receiver} {STORE_MESSAGES[message.name]}."
+            return f"{news} Click the message, or play on."
+    if has_readers or _writes(cluster):
+        return None
+    if holders := _holders_of_old_price(cluster):
+        return f"There is a copy in {join_names(holders)}. Make a move."
+    return "Neither cache has a copy. Let somebody read or write."
+
+
+def _is_hopeless(cluster: Cluster) -> bool:
+    """Return whether Dora's write has failed, or has left no old price that a read could get."""
+    writes = _writes(cluster)
+    if not writes or any(call.outcome == "pending" for call in cluster.history):
+        return False
+    if not writes[0].reply:
+        return True
+    may_be_filled = any(message.name == "Fetched" for message in messages_in_flight(cluster))
+    return not may_be_filled and not _holders_of_old_price(cluster)
+
+
+def _why_fresh(cluster: Cluster) -> Loss:
+    writes = _writes(cluster)
+    if not writes or not writes[0].reply:
+        return Loss("Dora has had no confirmation of a new price.", rewind_to=0.0)
+    return Loss(_fate_of_old_copy(cluster, confirmed_at=writes[0].completed), rewind_to=0.0)
+
+
+def _fate_of_old_copy(cluster: Cluster, confirmed_at: float) -> str:
+    """Say what became of the last copy of the old price."""
+    if holders := _holders_of_old_price(cluster):
+        return f"The old price is still in {join_names(holders)}, but no later read got it."
+    past = Past.of(cluster.trace)
+    steps = [step for step in past.steps() if step.node != "store"]
+    with_copy = [
+        step for step in steps if FIRST_PRICE in (step.before["price"], step.after["price"])
+    ]
+    if not with_copy:
+        return "No cache ever kept the old price. A read must leave a copy before Dora writes."
+
+    last = with_copy[-1]
+    if last.after["price"] == FIRST_PRICE:
+        return f"The copy in {last.node} was lost in a crash."
+    if last.message is not None:
+        return f"The store reached {last.node}, which gave up its old copy."
+    if last.time <= confirmed_at:
+        return f"The lease in {last.node} ran out before Dora's write was confirmed."
+    return f"The copy in {last.node} outlived the write, but expired before a read returned it."
 
 
 def _last_replies(cluster: Cluster) -> str:
@@ -106,38 +197,42 @@ def _let_bob_read(attempt: Attempt) -> None:
     attempt.run(until=lambda cluster: _is_idle(cluster, "Bob"))
 
 
-def _write_and_read(attempt: Attempt) -> None:
-    attempt.press("Dora raises the price")
+def _read_after_the_write(attempt: Attempt) -> None:
     attempt.run(until=lambda cluster: _is_idle(cluster, "Dora"))
     attempt.say("The new price is confirmed. Bob reads again.")
     _let_bob_read(attempt)
 
 
-def _cut_off_tokyo(attempt: Attempt) -> None:
+def _drop_the_invalidation(attempt: Attempt) -> None:
     _let_bob_read(attempt)
-    attempt.say("Tokyo has a copy. Cut it off.")
-    attempt.link("tokyo", "store", cut=True)
-    _write_and_read(attempt)
+    attempt.press(WRITE)
+    attempt.next_turn()
+    attempt.say("Tokyo has a copy. Drop the invalidation.")
+    attempt.drop(*attempt.in_flight())
+    _read_after_the_write(attempt)
 
 
 def _delay_the_lease(attempt: Attempt) -> None:
     attempt.press("Bob reads")
-    attempt.run(2.5 * LATENCY)
+    attempt.next_turn()
     attempt.say("The store is already counting. Delay its reply.")
     (reply,) = attempt.in_flight()
     attempt.delay(reply, LEASE)
     attempt.run(until=lambda cluster: _is_idle(cluster, "Bob"))
-    _write_and_read(attempt)
+    attempt.press(WRITE)
+    _read_after_the_write(attempt)
 
 
 def _restart_the_store(attempt: Attempt) -> None:
     _let_bob_read(attempt)
     attempt.say("Tokyo has a lease. Restart the store.")
     attempt.restart("store")
-    _write_and_read(attempt)
+    attempt.press(WRITE)
+    _read_after_the_write(attempt)
 
 
 CHALLENGES = (
+    STALE_SET,
     Challenge(
         name="yesterday's price",
         cluster=shop,
@@ -146,15 +241,23 @@ CHALLENGES = (
                 "Cause a stale read. The store uses callbacks, and waits for at most 2 s.",
                 reached=stale_read,
                 hint="Let Bob read. Then make sure that the invalidation never reaches Tokyo.",
-                solution=_cut_off_tokyo,
+                solution=_drop_the_invalidation,
                 settings={"design": "callbacks"},
+                forbids=("crash", "restart"),
+                turn=_prompt,
+                is_lost=_is_hopeless,
+                why_lost=_why_fresh,
             ),
             Goal(
                 "Do it with leases, which a cache counts from the moment that they arrive.",
                 reached=stale_read,
-                hint="The store counts from when it sends the lease. Pause, and delay that reply.",
+                hint="The store counts from when it sends the lease. Delay that reply.",
                 solution=_delay_the_lease,
                 settings={"design": "late start"},
+                forbids=("crash", "restart"),
+                turn=_prompt,
+                is_lost=_is_hopeless,
+                why_lost=_why_fresh,
             ),
             Goal(
                 "That is fixed. Do it again: the store trusts a list of holders in its memory.",
@@ -162,6 +265,9 @@ CHALLENGES = (
                 hint="Let Bob read, and restart the store. Whom does it invalidate now?",
                 solution=_restart_the_store,
                 settings={"design": "in memory"},
+                turn=_prompt,
+                is_lost=_is_hopeless,
+                why_lost=_why_fresh,
             ),
             Goal(
                 "Now try it when a restarted store assumes that every cache holds a lease.",
@@ -173,12 +279,15 @@ CHALLENGES = (
                     "waits for that. Only a clock that drifts too far could break this."
                 ),
                 settings={"design": "careful"},
+                turn=_prompt,
+                is_lost=_is_hopeless,
+                why_lost=_why_fresh,
             ),
         ),
-        controls=("crash", "restart", "link", "drop", "delay"),
+        controls=("crash", "restart", "drop", "delay"),
         actions=(
-            *(_button(f"{name} reads", name, city, Read()) for name, city in CITIES.items()),
-            _button("Dora raises the price", "Dora", "store", Raise()),
+            *(_reading(name) for name in CITIES),
+            Action(WRITE, _write, enabled=lambda cluster: not _writes(cluster)),
         ),
         parameters=(Parameter("design", "Design", values=tuple(DESIGNS), default="callbacks"),),
         focus=Focus(

@@ -7,6 +7,7 @@ from contextlib import suppress
 
 from labkit import Message, Node, on
 
+FIRST_PRICE = 10
 LEASE = 6.0  # seconds, by the cache's clock
 DRIFT = 0.01  # the largest error in the rate of a clock
 CITIES = {"Ann": "paris", "Bob": "tokyo"}  # where each customer reads
@@ -51,7 +52,7 @@ class LeaseStore(Node):
     WAIT = LEASE * (1 + DRIFT) / (1 - DRIFT)  # for how long it honours a lease
 
     def start(self) -> None:
-        self.price: int = self.disk.get("price", 10)
+        self.price: int = self.disk.get("price", FIRST_PRICE)
         self.holders: dict[str, float] = {}  # cache -> when its lease is certainly over
         self.waiting_writes = 0
         if "price" in self.disk:

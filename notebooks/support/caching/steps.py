@@ -13,6 +13,7 @@ from labkit.authoring import (
     Call,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     StepCheck,
@@ -22,10 +23,10 @@ from labkit.authoring import (
     describe_step,
     requests_answered,
 )
+from notebooks.support.caching.leases import FIRST_PRICE
 
 WEB_SERVERS = ("web1", "web2", "web3")
 ROLES = dict.fromkeys(WEB_SERVERS, "Invalidating") | {"cache": "Guarded", "store": "Store"}
-FIRST_PRICE = 10
 LATENCY = 0.01
 SETTLE_TIME = 3600.0  # far longer than any delay that the attack needs
 
@@ -182,5 +183,6 @@ STEPS = (
         lambda trace: "No late fill caused a stale read, and an undisturbed miss filled the cache.",
         seeds=range(len(REPLY_DELAYS)),
         shrinking=0,
+        repairs=Repair("the old price", replaces={"Cache": "Guarded"}),
     ),
 )

@@ -26,11 +26,11 @@ def clash(cluster: Cluster) -> Replay:
     return _replay_phones(cluster, "Which of two simultaneous changes wins?", last_edit)
 
 
-def _label_phone(node: str, state: Mapping[str, Any]) -> Label:
+def label_phone(node: str, state: Mapping[str, Any]) -> Label:
     return ("phone", None) if "text" in state else None
 
 
-def _draw_phone(node: str, state: Mapping[str, Any]) -> list[Element]:
+def draw_phone(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "text" not in state:
         return []
     if not state["text"]:
@@ -39,7 +39,7 @@ def _draw_phone(node: str, state: Mapping[str, Any]) -> list[Element]:
     return [Records([text, f"stamp {state['stamp']:.0f}"], title="list")]
 
 
-def _tag_note(flight: SendRecord) -> Tag:
+def tag_note(flight: SendRecord) -> Tag:
     text = flight.message["text"]
     if flight.name == "Typed":
         return Tag(text if flight.sender.istitle() else "ok")  # Ann types at the phone "ann"
@@ -72,9 +72,9 @@ def _replay_phones(cluster: Cluster, title: str, start: float) -> Replay:
     return Replay(
         cluster,
         title=title,
-        watch=_label_phone,
-        draw=_draw_phone,
-        messages=_tag_note,
+        watch=label_phone,
+        draw=draw_phone,
+        messages=tag_note,
         says={"Typed": caption_typing, "Note": caption_note},
         start=start,
         outcome=outcome,

@@ -10,10 +10,21 @@ from typing import Any
 
 from labkit import Cluster, Message, Node, on
 from labkit.view import Replay
-from labkit.view.director import Countdown, Element, Label, NarratedStep, Tag, duration
+from labkit.view.director import Countdown, Element, Label, NarratedStep, SendRecord, Tag, duration
 
 MESSAGE_TEXTS = {"AreYouWell": "are you well?", "AllWell": "all well"}
 PROBE_TEXTS = {"Ping": "ping", "PingFor": "ping n3 for me", "Ack": "n3 is alive"}
+
+
+def label_at_sea(node: str, state: Mapping[str, Any]) -> Label:
+    if node == "boat":
+        return "afloat", None
+    flights = state.get("flights", 0)
+    return f"alarms: {flights}", "red" if flights else None
+
+
+def tag_radio(flight: SendRecord) -> Tag:
+    return Tag(MESSAGE_TEXTS[flight.name])
 
 
 def hour(cluster: Cluster) -> Replay:
@@ -25,12 +36,6 @@ def hour(cluster: Cluster) -> Replay:
     )
     questions = trace.select("send", node="guard")
     question_time = max((event.time for event in questions if event.time < alarm_time), default=0.0)
-
-    def watch(node: str, state: Mapping[str, Any]) -> Label:
-        if node == "boat":
-            return "afloat", None
-        flights = state.get("flights", 0)
-        return f"alarms: {flights}", "red" if flights else None
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         if node == "boat":
@@ -53,9 +58,9 @@ def hour(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Is a silent boat in danger?",
-        watch=watch,
+        watch=label_at_sea,
         draw=draw,
-        messages=lambda flight: Tag(MESSAGE_TEXTS[flight.name]),
+        messages=tag_radio,
         says=says,
         start=question_time,
         end=alarm_time + 9.9,  # just before the guard asks again

@@ -5,7 +5,7 @@ Each is named after the cell that shows it.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
@@ -26,25 +26,25 @@ from notebooks.support.quorums.dynamo import HOMES, STAND_INS
 OWNERS = {"phone1": "Dora", "phone2": "Ann", "phone3": "Bob"}
 SERVERS = ["n1", "n2", "n3", "n4", "n5"]
 OLD_GATE = 12
-
-
-def speaker(cluster: Cluster) -> Replay:
-    """A read from one server misses a write to three."""
-    return _replay_gate(cluster, "Is one reply enough?")
-
-
-def battery(cluster: Cluster) -> Replay:
-    """Two majority reads see an incomplete write in the wrong order."""
-    return _replay_gate(cluster, "Can a later read return an older gate?")
+NEW_GATE = 40
 
 
 def repair(cluster: Cluster) -> Replay:
     """A read overtakes the repair that an earlier read has started."""
-    return _replay_gate(
+    reads = [
+        f"{event.node} sees gate {event.data.number}"
+        for event in cluster.trace.select("ok")
+        if event.node != "Dora"
+    ]
+    return Replay(
         cluster,
-        "Does background repair help?",
-        remark="Ann's repair is still on its way.",
+        title="Does background repair help?",
+        watch=gate_label,
+        draw=draw_quorums,
         messages=_mark_gate,
+        groups={"phones": [id for id in OWNERS if id in cluster.ids], "servers": SERVERS},
+        says={"gate": caption_gate, "link": ""},
+        outcome=(f"{', and then '.join(reads)}.", "Ann's repair is still on its way."),
     )
 
 
@@ -144,35 +144,16 @@ def _mark_gate(flight: SendRecord) -> Tag | None:
 
 def caption_gate(step: NarratedStep) -> str:
     """Say which gate a server now has, or which quorum has told a phone its gate."""
-    gate = step.changed["gate"]
-    if step.node not in OWNERS:
-        return f"{step.node} has gate {gate}."
-    phases = {**step.before, **step.changed}["phases"]
+    if step.node in SERVERS:
+        return f"{step.node} has gate {step.changed['gate']}."
+    return describe_read(step.node, {**step.before, **step.changed})
+
+
+def describe_read(phone: str, state: Mapping[str, Any]) -> str:
+    """Say which gate a phone shows, and which servers it has read from."""
+    owner = OWNERS.get(phone, phone.title())
+    phases = state.get("phases", {})
     if "read" not in phases:  # A learner's phone need not use `ask`.
-        return f"{OWNERS[step.node]}'s phone shows gate {gate}."
+        return f"{owner}'s phone shows gate {state['gate']}."
     servers = join_names(sorted(phases["read"]["heard"]))
-    return f"{OWNERS[step.node]}'s phone has read from {servers}, and shows gate {gate}."
-
-
-def _replay_gate(
-    cluster: Cluster,
-    title: str,
-    *,
-    remark: str = "Dora had changed the gate to 40.",
-    messages: Callable[[SendRecord], Tag | None] = tag_gate,
-) -> Replay:
-    reads = [
-        f"{event.node} sees gate {event.data.number}"
-        for event in cluster.trace.select("ok")
-        if event.node != "Dora"
-    ]
-    return Replay(
-        cluster,
-        title=title,
-        watch=gate_label,
-        draw=draw_quorums,
-        messages=messages,
-        groups={"phones": [id for id in OWNERS if id in cluster.ids], "servers": SERVERS},
-        says={"gate": caption_gate, "link": ""},
-        outcome=(f"{', and then '.join(reads)}.", remark),
-    )
+    return f"{owner}'s phone has read from {servers}, and shows gate {state['gate']}."

@@ -1,169 +1,255 @@
-"""The challenge of the unit "Ask a majority": a read that goes back in time."""
+"""The challenges of the unit "Ask a majority": three ways to send Bob to the old gate."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import Any
+from labkit import Cluster
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Goal,
+    Loss,
+    Parameter,
+    messages_in_flight,
+)
+from labkit.view.director import (
+    Focus,
+    SendRecord,
+    Tag,
+)
+from notebooks.support.quorums import airport, animations
+from notebooks.support.quorums.airport import LATENCY, START, Find
+from notebooks.support.quorums.animations import NEW_GATE, OLD_GATE, SERVERS
 
-from labkit import Cluster, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter, request
-from labkit.view.director import Focus
-from notebooks.support.quorums import animations
-from notebooks.support.quorums.counting import counting
-
-# A message takes a second on screen.
-LATENCY = 0.5
-SPEED = 0.5
-READ_TIMEOUT = 7 * LATENCY  # a read with a write-back takes six messages in a row
-NEW_GATE = 40
-WRITE = "Dora enters gate 40"
-READ = "Ann looks"
-
-MAJORITY = "majority"
-WRITE_BACK = "write-back"
-DISKS = "with disks"
-
-
-def durable(server: Any, gate_message: Any) -> Any:
-    """Return a subclass of the notebook's server that saves the gate before it replies."""
-
-    class Durable(server):
-        def start(self) -> None:
-            self.version, self.gate = self.disk.get("copy", (1, animations.OLD_GATE))
-
-        @on(gate_message)
-        def change(self, msg: Any, sender: str) -> Any:
-            reply = super().change(msg, sender)
-            self.disk["copy"] = (self.version, self.gate)
-            return reply
-
-    return Durable
+SPEED = 0.6  # a message is on the screen for about two seconds
+DELAY = 8 * LATENCY  # outlasts a write or a read, the shout, and Bob's read
+HORIZON = 5 * DELAY  # lets a message that was delayed several times arrive
 
 
-def airport(design: str, find: Callable[[str], Any]) -> Cluster:
-    """Return five servers, and two of the learner's phones."""
+def first_reply(find: Find) -> Cluster:
+    """Return an airport whose phones believe the first reply."""
+    return airport.announcement(find, find("Phone"), find("Server"))
+
+
+def write_back(has_disks: bool, find: Find) -> Cluster:
+    """Return an airport with the learner's honest phones."""
     server = find("Server")
-    if design == DISKS:
-        server = durable(server, find("Gate"))
-    phone = counting(find("Sure" if design == MAJORITY else "Honest"))
-    nodes = dict.fromkeys(animations.SERVERS, server) | {"phone1": phone, "phone2": phone}
-    return Cluster(nodes=nodes, latency=LATENCY)
+    if has_disks:
+        server = airport.durable(server, find("Gate"))
+    return airport.announcement(find, find("Honest"), server)
 
 
-def _write(cluster: Cluster) -> None:
-    gate = request(cluster, "Gate", version=2, number=NEW_GATE)
-    cluster.client("Dora").invoke("phone1", gate, timeout=None)
+def _gate_at(cluster: Cluster, node: str) -> int | None:
+    return getattr(cluster.nodes[node], "gate", None) if cluster.up(node) else None
 
 
-def _can_write(cluster: Cluster) -> bool:
-    return all(call.client != "Dora" for call in cluster.history)
+def _describe_read(cluster: Cluster, phone: str) -> str:
+    if _gate_at(cluster, phone) is None:
+        return f"{phone.title()} is still waiting. A missing answer is not a wrong one."
+    return animations.describe_read(phone, vars(cluster.nodes[phone]))
 
 
-def _read(cluster: Cluster) -> None:
-    cluster.client("Ann").invoke("phone2", request(cluster, "Read"), timeout=READ_TIMEOUT)
+def _bob_has_a_gate(cluster: Cluster) -> bool:
+    return _gate_at(cluster, "bob") is not None
 
 
-def _can_read(cluster: Cluster) -> bool:
-    return not any(call.client == "Ann" and call.outcome == "pending" for call in cluster.history)
+def _prompt(cluster: Cluster) -> str | None:
+    """Describe the latest phase, from its start until the first of its messages arrives."""
+    sends = list(cluster.trace.select("send"))
+    if not sends or sends[-1].node in SERVERS or not messages_in_flight(cluster):
+        return None
+    name = str(sends[-1].node).title()
+    if type(sends[-1].data).__name__ == "Read":
+        return f"{name}'s phone asks all five servers. Click a message to delay it, or play on."
+    if sends[-1].peer in SERVERS:
+        return (
+            f"{name}'s phone writes to all five servers. Click a message to delay it, or play on."
+        )
+    return None
 
 
-def _gates_seen(cluster: Cluster) -> list[int]:
-    return [call.reply.number for call in cluster.history if call.client == "Ann" and call.reply]
+def _delay(attempt: Attempt, phone: str, *servers: str) -> None:
+    for message in attempt.in_flight():
+        if message.sender == phone and message.receiver in servers:
+            attempt.delay(message, DELAY)
 
 
-def _status(cluster: Cluster) -> str:
-    gates = ", ".join(str(gate) for gate in _gates_seen(cluster))
-    return f"Ann has seen: {gates or 'nothing yet'}"
+def _tag(flight: SendRecord) -> Tag:
+    return animations.tag_gate(flight) or Tag("look!" if flight.name == "Shout" else "?")
+
+
+def _focus(title: str, first_phone: str) -> Focus:
+    return Focus(
+        title=title,
+        watch=animations.gate_label,
+        draw=animations.draw_quorums,
+        messages=_tag,
+        groups={"phones": [first_phone, "bob"], "servers": SERVERS},
+        says={"gate": animations.caption_gate, "link": ""},
+    )
+
+
+# --- a read that misses a write
+
+
+def bob_is_misled(cluster: Cluster) -> str | None:
+    if _gate_at(cluster, "bob") != OLD_GATE:
+        return None
+    return f"Dora's write was complete. But {_describe_read(cluster, 'bob')}"
+
+
+def _why_not_misled(cluster: Cluster) -> Loss:
+    reason = _describe_read(cluster, "bob")
+    if _bob_has_a_gate(cluster):
+        reason += " Dora's write got there before his question."
+    return Loss(reason, rewind_to=START)
+
+
+def _watch_the_write(attempt: Attempt) -> None:
+    attempt.next_turn()
+    attempt.run(START)
+
+
+def _keep_the_write_from_n1(attempt: Attempt) -> None:
+    attempt.say("n1 is nearest to Bob, and Dora does not need it. Delay her write to n1.")
+    _delay(attempt, "dora", "n1")
+    attempt.finish()
+
+
+# --- a new-old inversion
 
 
 def went_back(cluster: Cluster) -> str | None:
-    """Describe how Ann has seen the old gate after the new one, if she has."""
-    if _gates_seen(cluster)[-2:] != [NEW_GATE, animations.OLD_GATE]:
+    if (_gate_at(cluster, "ann"), _gate_at(cluster, "bob")) != (NEW_GATE, OLD_GATE):
         return None
-    return "Ann saw gate 40, and then gate 12. No server in her last quorum reported 40."
+    return f"Ann saw gate 40 first. But {_describe_read(cluster, 'bob')}"
 
 
-def went_back_without_crash(cluster: Cluster) -> str | None:
-    """Like `went_back`, provided that no server has lost its memory."""
-    if any(event.node in animations.SERVERS for event in cluster.trace.select("crash")):
-        return None
-    return went_back(cluster)
+def _cannot_go_back(cluster: Cluster) -> bool:
+    return _gate_at(cluster, "ann") == OLD_GATE or _bob_has_a_gate(cluster)
 
 
-def _let_ann_look(attempt: Attempt) -> None:
-    attempt.press(READ)
-    attempt.run(until=_can_read)
+def _why_not_back(cluster: Cluster) -> Loss:
+    if _gate_at(cluster, "ann") != NEW_GATE:
+        return Loss(f"{_describe_read(cluster, 'ann')} She must see 40 first.", rewind_to=START)
+    bobs_sends = (event.time for event in cluster.trace.select("send", node="bob"))
+    return Loss(_describe_read(cluster, "bob"), rewind_to=next(bobs_sends, START))
 
 
-def _leave_the_write_incomplete(attempt: Attempt) -> None:
-    attempt.say("Let Dora's phone reach only n1.")
-    attempt.partition(["phone1", "n1"])
-    attempt.press(WRITE)
-    attempt.run(3.5 * LATENCY)
-    attempt.heal()
-    _let_ann_look(attempt)
-    attempt.say("Keep n1 out of Ann's next quorum.")
-    attempt.link("phone2", "n1", cut=True)
-    _let_ann_look(attempt)
+def _show_n1_only_to_ann(attempt: Attempt) -> None:
+    attempt.say("Delay two of Ann's questions, so that n1 is among the first three to reply.")
+    _delay(attempt, "ann", "n4", "n5")
+    attempt.next_turn()
+    attempt.say("Keep n1 out of Bob's quorum.")
+    _delay(attempt, "bob", "n1")
+    attempt.finish()
+
+
+# --- a server that forgets
+
+
+def _crashed_too_much(cluster: Cluster) -> bool:
+    victims = {event.node for event in cluster.trace.select("crash")}
+    return len(victims) > 1 or not victims <= set(SERVERS)
+
+
+def _is_over(cluster: Cluster) -> bool:
+    return _crashed_too_much(cluster) or _bob_has_a_gate(cluster)
+
+
+def _why_remembered(cluster: Cluster) -> Loss:
+    if _crashed_too_much(cluster):
+        return Loss("You may restart only one server, and no phone.")
+    reason = _describe_read(cluster, "bob")
+    if _bob_has_a_gate(cluster):
+        reason += " One reply with the new gate is enough."
+    return Loss(reason, rewind_to=START)
 
 
 def _restart_the_overlap(attempt: Attempt) -> None:
     attempt.say("Let only three servers get the new gate.")
-    attempt.partition(["n1", "n2"])
-    attempt.press(WRITE)
-    attempt.run(4 * LATENCY)
-    _let_ann_look(attempt)
-    attempt.say("Ann's next quorum shares only n3 with that one. Restart it.")
+    _delay(attempt, "dora", "n1", "n2")
+    attempt.next_turn()
+    attempt.say("Bob's quorum will share only n3 with Dora's. Restart it.")
     attempt.restart("n3")
-    attempt.heal()
-    _let_ann_look(attempt)
+    attempt.finish()
 
 
 CHALLENGES = (
     Challenge(
-        name="back to gate 12",
-        cluster=airport,
+        name="the wrong gate",
+        cluster=first_reply,
         goals=(
             Goal(
-                "Make Ann's Sure phone show gate 40 and then gate 12, without crashing a server.",
-                reached=went_back_without_crash,
-                hint="Let the write reach only n1. Let Ann look with n1, and then without it.",
-                solution=_leave_the_write_incomplete,
-                settings={"design": MAJORITY},
+                "Make Bob's phone show gate 12 after Dora has announced gate 40.",
+                reached=bob_is_misled,
+                hint="Watch which server answers Bob first. Does Dora have to wait for that one?",
+                solution=_keep_the_write_from_n1,
+                turn=_prompt,
+                is_lost=_bob_has_a_gate,
+                why_lost=_why_not_misled,
             ),
+        ),
+        controls=("delay",),
+        focus=_focus("Can you send Bob to the wrong gate?", "dora"),
+        speed=SPEED,
+        horizon=HORIZON,
+        delay=DELAY,
+        preview=_watch_the_write,
+    ),
+    Challenge(
+        name="back to gate 12",
+        cluster=airport.incomplete_write,
+        goals=(
             Goal(
-                "Do it to her Honest phone, by any means.",
+                "Make Ann's phone show gate 40, and then Bob's show gate 12.",
                 reached=went_back,
-                hint="Two quorums share a server. What does it know after a restart?",
+                hint="Get n1 into the first three replies to Ann, and keep it out of Bob's.",
+                solution=_show_n1_only_to_ann,
+                turn=_prompt,
+                is_lost=_cannot_go_back,
+                why_lost=_why_not_back,
+            ),
+        ),
+        controls=("delay",),
+        focus=_focus("Can a later read return an older gate?", "ann"),
+        speed=SPEED,
+        horizon=HORIZON,
+        delay=DELAY,
+    ),
+    Challenge(
+        name="a server that forgets",
+        cluster=write_back,
+        goals=(
+            Goal(
+                "Make Bob's honest phone show gate 12. You may restart one server.",
+                reached=bob_is_misled,
+                hint="Two quorums may share just one server. What does it know after a restart?",
                 solution=_restart_the_overlap,
-                settings={"design": WRITE_BACK},
+                settings={"has_disks": False},
+                turn=_prompt,
+                is_lost=_is_over,
+                why_lost=_why_remembered,
             ),
             Goal(
                 "Now try it when each server saves the gate before it replies.",
-                reached=went_back,
-                hint="Count the servers that have gate 40 when Ann first sees it.",
+                reached=bob_is_misled,
+                hint="Count the disks that have gate 40 when Dora announces it.",
                 solution=_restart_the_overlap,
                 impossible=(
-                    "When Ann sees gate 40, it is on three disks, and every later quorum includes "
-                    "one of them. You can keep her waiting, but you cannot send her back."
+                    "When Dora announces gate 40, it is on three disks, and every later quorum "
+                    "includes one of them. You can keep Bob waiting, but you cannot mislead him."
                 ),
-                settings={"design": DISKS},
+                settings={"has_disks": True},
+                turn=_prompt,
+                is_lost=_is_over,
+                why_lost=_why_remembered,
             ),
         ),
-        controls=("crash", "restart", "partition", "link", "drop"),
-        actions=(Action(WRITE, _write, enabled=_can_write), Action(READ, _read, enabled=_can_read)),
-        parameters=(
-            Parameter("design", "Design", values=(MAJORITY, WRITE_BACK, DISKS), default=MAJORITY),
-        ),
-        focus=Focus(
-            watch=animations.gate_label,
-            draw=animations.draw_quorums,
-            messages=animations.tag_gate,
-            groups={"phones": ["phone1", "phone2"], "servers": animations.SERVERS},
-            says={"gate": animations.caption_gate},
-        ),
-        status=_status,
+        controls=("delay", "crash", "restart"),
+        parameters=(Parameter("has_disks", "Disks", values=(False, True), default=False),),
+        focus=_focus("Is one shared server enough?", "dora"),
         speed=SPEED,
-        horizon=READ_TIMEOUT + LATENCY,
+        horizon=HORIZON,
+        delay=DELAY,
     ),
 )

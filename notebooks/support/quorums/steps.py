@@ -10,6 +10,7 @@ from labkit.authoring import (
     Call,
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     StepCheck,
@@ -224,6 +225,7 @@ STEPS = (
         ),
         report_read_quorum,
         seeds=range(1, 9),
+        repairs=Repair("the wrong gate", replaces={"Phone": "Sure"}),
     ),
     StepCheck(
         "write back",
@@ -238,5 +240,6 @@ STEPS = (
         ),
         report_write_back,
         seeds=range(1, 9),
+        repairs=Repair("back to gate 12", replaces={"Sure": "Honest"}),
     ),
 )

@@ -13,6 +13,7 @@ from labkit.view import Replay
 from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 COINS_PER_BRANCH = 100
+ALL_COINS = 4 * COINS_PER_BRANCH  # in the bank that the auditor visits
 
 
 def audits(cluster: Cluster) -> Replay:
@@ -20,21 +21,12 @@ def audits(cluster: Cluster) -> Replay:
     reported_at = {
         event.node: event.time for event in cluster.trace.select("send") if event.peer == "auditor"
     }
-    all_coins = COINS_PER_BRANCH * len(reported_at)
     cluster.run(0.01)
 
     def is_missed(transfer: SendRecord) -> bool:
         """Return whether a transfer is in neither its sender's report nor its receiver's."""
         sent_before_report = transfer.time < reported_at[transfer.sender]
         return sent_before_report and (transfer.due or 0.0) > reported_at[transfer.receiver]
-
-    def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-        if "reported" in state:
-            return [Records([f"said {state['reported']}"])]
-        if "total" not in state:
-            return []
-        colour = "green" if state["total"] == all_coins else "red"
-        return [Records([Item(f"{state['total']} of {all_coins}", colour=colour)])]
 
     def tag(flight: SendRecord) -> Tag | None:
         if flight.name == "Balance":
@@ -51,12 +43,12 @@ def audits(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Do the balances add up?",
-        watch=_balance_label,
-        draw=draw,
+        watch=balance_label,
+        draw=draw_audit,
         messages=tag,
         says={"Ask": "{node} reports {money} coins.", "Transfer": caption_missed_transfer},
         start=0.1,
-        outcome=f"The auditor counts {cluster.nodes['auditor'].total} coins, not {all_coins}.",
+        outcome=f"The auditor counts {cluster.nodes['auditor'].total} coins, not {ALL_COINS}.",
     )
 
 
@@ -81,7 +73,7 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
     return Replay(
         cluster,
         title=f"Can {len(reports)} branches count their {COINS_PER_BRANCH * len(reports)} coins?",
-        watch=_balance_label,
+        watch=balance_label,
         draw=_draw_snapshot,
         messages=_tag_marker_or_transfer,
         says={"recorded": caption_recording, "channels": caption_channel},
@@ -94,8 +86,18 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
     )
 
 
-def _balance_label(node: str, state: Mapping[str, Any]) -> Label:
+def balance_label(node: str, state: Mapping[str, Any]) -> Label:
     return f"{state['money']} coins" if "money" in state else "", None
+
+
+def draw_audit(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw what a branch has told the auditor, or the auditor's total."""
+    if "reported" in state:
+        return [Records([f"said {state['reported']}"])]
+    if state.get("total") is None:
+        return [Records([])]
+    colour = "green" if state["total"] == ALL_COINS else "red"
+    return [Records([Item(f"{state['total']} of {ALL_COINS}", colour=colour)])]
 
 
 def _draw_snapshot(node: str, state: Mapping[str, Any]) -> list[Element]:

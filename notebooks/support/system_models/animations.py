@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster, Node
@@ -10,6 +11,7 @@ from labkit.view import Replay
 from labkit.view.director import (
     Countdown,
     Element,
+    Focus,
     Label,
     NarratedStep,
     Records,
@@ -33,15 +35,8 @@ def defeat(ann: type[Node], bob: type[Node]) -> Replay:
         detail = "No messenger was captured, so both should."
     elif not arrived_count:
         detail = "No messenger arrived, so neither should."
-    return Replay(
-        night,
-        title="Will they attack together?",
-        watch=_label_intention,
-        draw=lambda node, state: [Countdown("until dawn", 0.0, DAWN)],
-        messages=lambda flight: Tag(flight.name),
-        says={"attacks": _caption_intention, "drop": _caption_capture},
-        outcome=(f"{describe_dawn(night)}.", detail),
-    )
+    focus = replace(VALLEY_FOCUS, outcome=(f"{describe_dawn(night)}.", detail))
+    return Replay(night, **vars(focus))
 
 
 def _label_intention(node: str, state: Mapping[str, Any]) -> Label:
@@ -55,6 +50,15 @@ def _caption_intention(step: NarratedStep) -> str:
 
 def _caption_capture(step: NarratedStep) -> str:
     return f"A messenger from {step.sent[0].sender.title()} is captured."
+
+
+VALLEY_FOCUS = Focus(
+    title="Will they attack together?",
+    watch=_label_intention,
+    draw=lambda node, state: [Countdown("until dawn", 0.0, DAWN)],
+    messages=lambda flight: Tag(flight.name),
+    says={"attacks": _caption_intention, "drop": _caption_capture},
+)
 
 
 def council(cluster: Cluster) -> Replay:

@@ -1,4 +1,4 @@
-"""The challenge of the unit "System models": each rule for how long to wait has its weakness."""
+"""The challenges of the unit "System models". Each rule for how long to wait has its weakness."""
 
 from __future__ import annotations
 
@@ -6,15 +6,30 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Goal,
+    Loss,
+    Parameter,
+)
 from labkit.view.director import Countdown, Element, Focus, join_names
 
-from .animations import deciders, describe_decisions, draw_known_hours, label_decision, tag_hours
+from .ambush import ATTACK_ALONE
+from .animations import (
+    deciders,
+    describe_decisions,
+    draw_known_hours,
+    have_all_decided,
+    label_decision,
+    tag_hours,
+)
 
 PROPOSALS = {"n1": 5, "n2": 6, "n3": 7}
 # The council runs in real time. These leave a person time to click, and keep the messages apart.
 SENDING_TIMES = {"n1": 0.0, "n2": 3.0, "n3": 5.0}
 LATENCY = 6.0
+START = LATENCY / 4
 DEADLINE = 12.0
 DELAY = 8.0  # enough to miss the deadline
 PROPOSALS_NEEDED = {"the deadline": None, "two proposals": 2, "all proposals": 3}
@@ -47,7 +62,7 @@ def council(waits_for: str) -> Cluster:
             self.decision = min(self.known)
 
     cluster = Cluster(General, size=3, seed=1, latency=LATENCY)
-    cluster.run(LATENCY / 4)
+    cluster.run(START)
     return cluster
 
 
@@ -58,7 +73,7 @@ def disagreement(cluster: Cluster) -> str | None:
 
 
 def waits_forever(cluster: Cluster) -> str | None:
-    senders = {event.node for event in cluster.trace.select("send")}
+    senders = _senders(cluster)
     silenced = [id for id in cluster.ids if not cluster.up(id) and id not in senders]
     survivors = cluster.nodes
     # The goal is reached only once the survivors have all the proposals that they will ever get.
@@ -70,6 +85,41 @@ def waits_forever(cluster: Cluster) -> str | None:
         f"Termination is violated: {join_names(list(survivors))} will wait forever for "
         f"{join_names(silenced)}. A message that was never sent looks just like a late one."
     )
+
+
+def _senders(cluster: Cluster) -> list[str]:
+    """Return the generals who have sent their proposals, in that order."""
+    return list(dict.fromkeys(str(event.node) for event in cluster.trace.select("send")))
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    if any(cluster.trace.select("deliver", "drop")):
+        return None
+    latest = _senders(cluster)[-1]
+    return f"{latest} has sent its proposal: {PROPOSALS[latest]} o'clock. Make a move, or play on."
+
+
+def _all_have_sent(cluster: Cluster) -> bool:
+    return len(_senders(cluster)) == len(PROPOSALS)
+
+
+def _why_they_agree(cluster: Cluster) -> Loss:
+    reason = describe_decisions(cluster)
+    if deciders(cluster):
+        reason += " Whoever decided had heard of that hour in time."
+    else:
+        reason += " Without a decision, there is no disagreement."
+    return Loss(reason, rewind_to=START)
+
+
+def _why_nobody_waits(cluster: Cluster) -> Loss:
+    if _all_have_sent(cluster):
+        reason = "All three proposals have been sent, so every running general will get them."
+    elif not cluster.nodes:
+        reason = "No general is running, so none is kept waiting."
+    else:
+        reason = "A delayed proposal is still on its way. Let it arrive, and see who still waits."
+    return Loss(reason, rewind_to=START)
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -93,6 +143,7 @@ def crash_a_silent_general(attempt: Attempt) -> None:
 
 
 CHALLENGES = (
+    ATTACK_ALONE,
     Challenge(
         name="how long to wait",
         cluster=council,
@@ -103,6 +154,10 @@ CHALLENGES = (
                 hint="The earliest hour wins. Click a message that carries it.",
                 solution=delay_the_earliest_hour,
                 settings={"waits_for": "the deadline"},
+                forbids=("crash",),
+                turn=_prompt,
+                is_lost=have_all_decided,
+                why_lost=_why_they_agree,
             ),
             Goal(
                 "Now each waits for all three proposals. Make them choose different hours.",
@@ -114,6 +169,9 @@ CHALLENGES = (
                     "of this protocol does not depend on timing."
                 ),
                 settings={"waits_for": "all proposals"},
+                turn=_prompt,
+                is_lost=have_all_decided,
+                why_lost=_why_they_agree,
             ),
             Goal(
                 "They still wait for all three. Keep a running general from ever deciding.",
@@ -121,6 +179,9 @@ CHALLENGES = (
                 hint="A delayed message arrives in the end. Who has not sent a proposal yet?",
                 solution=crash_a_silent_general,
                 settings={"waits_for": "all proposals"},
+                turn=_prompt,
+                is_lost=_all_have_sent,
+                why_lost=_why_nobody_waits,
             ),
             Goal(
                 "To survive a crash, each decides once it knows two proposals. Split them.",
@@ -128,6 +189,10 @@ CHALLENGES = (
                 hint="Must they all know the same two?",
                 solution=delay_the_earliest_hour,
                 settings={"waits_for": "two proposals"},
+                forbids=("crash",),
+                turn=_prompt,
+                is_lost=have_all_decided,
+                why_lost=_why_they_agree,
             ),
         ),
         controls=("crash", "delay"),

@@ -9,14 +9,13 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, LabkitError, Trace
-from labkit.authoring import Past, StepCheck
+from labkit.authoring import Past, Repair, StepCheck
 from labkit.view.director import join_names
 
 from .animations import HOUR_COLOURS, deciders, describe_decisions, have_all_decided
-from .valley import AMBUSH, Valley, attackers, describe_dawn, messengers
+from .valley import AMBUSH, MAX_CAPTURES, Valley, attackers, describe_dawn, messengers
 
 Find = Callable[[str], Any]
-MAX_CAPTURES = 2
 MAX_MESSENGERS = 30  # so that trying every pair takes less than a second
 MAX_CRASHES = 2
 LATENCY = 0.05
@@ -107,6 +106,11 @@ def _describe_spread(cluster: Cluster) -> str:
 
 
 STEPS = (
-    StepCheck("two generals", ("CleverAnn", "CleverBob"), check_generals),
+    StepCheck(
+        "two generals",
+        ("CleverAnn", "CleverBob"),
+        check_generals,
+        repairs=Repair("attack alone", replaces={"Ann": "CleverAnn", "Bob": "CleverBob"}),
+    ),
     StepCheck("one crash too many", ("sabotage",), check_sabotage),
 )

@@ -15,12 +15,13 @@ DAWN = 10.0  # seconds
 # A crossing takes a random time, so that no two messengers arrive at the same instant.
 CROSSING = (0.8, 1.0)
 AMBUSH = 0.4  # seconds after a messenger has left
+MAX_CAPTURES = 2  # by the enemy that the first task must outwit
 MAX_STEPS = 20_000
 
 
 def attackers(night: Cluster) -> list[str]:
     """Return the generals who attack at the end of a run."""
-    return [id for id in GENERALS if getattr(night.nodes[id], "attacks", False)]
+    return [id for id in GENERALS if night.up(id) and getattr(night.nodes[id], "attacks", False)]
 
 
 def messengers(night: Cluster) -> list[Envelope]:

@@ -1,43 +1,19 @@
-"""The opening animation of the unit "Welcome", and how the unit draws a village."""
+"""The animation of the unit "Welcome", and how the unit draws a village."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
 
-from labkit import Cluster, Message, Node, on
+from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Label, NarratedStep, SendRecord, Tag, join_names
 
-
-class Rumour(Message):
-    text: str
+FIRST_TELLING = 0.1  # when the notebook's n1 starts the rumour
 
 
-class Villager(Node):
-    """The program that the unit presents after its first animation."""
-
-    def start(self) -> None:
-        self.heard = False
-        if self.id == "n1":
-            self.after(0.1, self.tell)
-
-    def tell(self) -> None:
-        self.heard = True
-        self.broadcast(Rumour(text="snow is coming"))
-
-    @on(Rumour)
-    def listen(self, msg: Rumour, sender: str) -> None:
-        if not self.heard:
-            self.tell()
-
-
-def rumour(loss: float, seed: int = 1) -> Replay:
-    """Five villagers spread a rumour. Each message is lost with probability `loss`."""
-    village = Cluster(Villager, size=5, seed=seed)
-    village.link(loss=loss)
-    village.run(until=lambda village: not village.loop.heap and village.started, limit=1.0)
-    village.run(0.02)
+def rumour(village: Cluster) -> Replay:
+    """Villagers spread a rumour over a network that loses messages."""
 
     def caption_loss(step: NarratedStep) -> str | None:
         state = village.trace.at(step.time).state
@@ -56,7 +32,7 @@ def rumour(loss: float, seed: int = 1) -> Replay:
         watch=label_villager,
         messages=tag_rumour,
         says={"heard": caption_hearing, "drop": caption_loss},
-        start=0.095,
+        start=0.95 * FIRST_TELLING,
         outcome=_outcome,
         layout="minimal",
     )
@@ -67,7 +43,7 @@ def label_villager(node: str, state: Mapping[str, Any]) -> Label:
 
 
 def tag_rumour(flight: SendRecord) -> Tag:
-    return Tag("snow!")
+    return Tag("snow!", colour="green") if flight.name == "Rumour" else Tag(flight.name)
 
 
 def caption_hearing(step: NarratedStep) -> str:

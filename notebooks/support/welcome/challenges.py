@@ -1,77 +1,169 @@
-"""The challenge of the unit "Welcome": a failure that outlasts its fault."""
+"""The challenge of the unit "Welcome": a village fails, although every villager is correct."""
 
 from __future__ import annotations
 
-import math
+from collections.abc import Callable
+from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
 from labkit.view.director import Focus, join_names
 
-from .animations import Villager, caption_hearing, label_villager, tag_rumour
+from .animations import FIRST_TELLING, caption_hearing, label_villager, tag_rumour
 
-TELLINGS = {"once": 1, "three times": 3, "forever": math.inf}
-# The village runs in real time, so these leave a person time to watch and to click.
-LATENCY = (1.0, 2.0)
-FIRST_TELLING = 2.0
-REPEAT_INTERVAL = 4.0
+TARGET = "n3"
+TOLERATED_DROPS = 2  # one less than the routes from n1 to the target
+LATENCY = 0.04  # the rumour makes two hops before a chatterbox repeats it
+SPEED = LATENCY / 2  # a message is on the screen for two seconds
+START = FIRST_TELLING + 0.4 * LATENCY  # the first messages are well apart, and easy to click
+HORIZON = 1.0  # gives a learner's repair time to repeat the rumour
 
 
-def village(tells: str) -> Cluster:
-    """Five villagers on a network that loses nothing, shortly before the rumour starts."""
-
-    class Repeater(Villager):
-        def start(self) -> None:
-            self.heard = False
-            self.told = 0
-            if self.id == "n1":
-                self.after(FIRST_TELLING, self.begin)
-
-        def begin(self) -> None:
-            if not self.heard:  # After a restart, n1 may hear it from the others first.
-                self.tell()
-
-        def tell(self) -> None:
-            super().tell()
-            self.told += 1
-            if self.told < TELLINGS[tells]:
-                self.after(REPEAT_INTERVAL, self.tell)
-
-    cluster = Cluster(Repeater, size=5, seed=2, latency=LATENCY)
-    cluster.start()
+def village(find: Callable[[str], Any]) -> Cluster:
+    """Return four of the notebook's villagers, with n1's messages in flight."""
+    cluster = Cluster(find("Villager"), size=4, latency=LATENCY)
+    cluster.run(START)
     return cluster
 
 
-def missed_for_good(cluster: Cluster, tells: str) -> str | None:
-    villagers = cluster.nodes
-    uninformed = [id for id, villager in villagers.items() if not villager.heard]
-    will_tell = "n1" in uninformed or any(
-        villager.heard and villager.told < TELLINGS[tells] for villager in villagers.values()
-    )
-    if not uninformed or will_tell or not _is_repaired_and_quiet(cluster):
+def _uninformed(cluster: Cluster) -> list[str]:
+    return [id for id, villager in cluster.nodes.items() if not villager.heard]
+
+
+def _crashed(cluster: Cluster) -> list[str]:
+    return [id for id in cluster.ids if not cluster.up(id)]
+
+
+def _drop_count(cluster: Cluster) -> int:
+    return len(list(cluster.trace.select("drop")))
+
+
+def _status(cluster: Cluster) -> str:
+    return f"Messages lost: {_drop_count(cluster)}"
+
+
+# --- dropping messages
+
+
+def target_is_left_out(cluster: Cluster) -> str | None:
+    if _uninformed(cluster) != [TARGET] or not cluster.is_idle:
         return None
     return (
-        f"Everything works again, but nobody is going to tell {join_names(uninformed)} the "
-        "rumour. The fault is over, and the failure remains."
+        f"{TARGET} will never hear of the snow, and nobody knows that. Every villager followed the "
+        "rule, and the village has failed."
     )
 
 
-def _is_repaired_and_quiet(cluster: Cluster) -> bool:
-    """Return whether all nodes run, the network is whole, and no message is in flight."""
-    trace = cluster.trace
-    sent_count = len(list(trace.select("send")))
-    finished_count = len(list(trace.select("deliver", "drop")))
-    is_whole = not trace.at(cluster.now).sides
-    return all(map(cluster.up, cluster.ids)) and is_whole and sent_count == finished_count
+def _target_has_heard(cluster: Cluster) -> bool:
+    return TARGET not in _uninformed(cluster)
 
 
-def crash_and_restart(attempt: Attempt) -> None:
-    attempt.say("Crash n3, so that it misses the rumour.")
-    attempt.crash("n3")
-    attempt.run(FIRST_TELLING + REPEAT_INTERVAL)
+def _prompt_to_drop(cluster: Cluster) -> str | None:
+    tellers = {sent.sender for sent in messages_in_flight(cluster) if sent.receiver == TARGET}
+    if not tellers:
+        return None
+    verb = "is" if len(tellers) == 1 else "are"
+    return f"{join_names(sorted(tellers))} {verb} telling the others. Click a message to drop it."
+
+
+def _why_not_left_out(cluster: Cluster) -> Loss:
+    arrival = next(cluster.trace.select("deliver", node=TARGET), None)
+    if arrival is not None:
+        reason = f"{TARGET} heard the rumour from {arrival.peer}. One message is enough."
+        return Loss(reason, rewind_to=max(START, arrival.time - LATENCY / 2))
+    others = [id for id in _uninformed(cluster) if id != TARGET]
+    if others:
+        reason = f"{join_names(others)} did not hear it either. Leave out only {TARGET}."
+        return Loss(reason, rewind_to=START)
+    return Loss(f"The village is not done yet, so {TARGET} may still be told.", rewind_to=START)
+
+
+def _drop_one_to_target(attempt: Attempt) -> None:
+    attempt.drop(next(sent for sent in attempt.in_flight() if sent.receiver == TARGET))
+
+
+def _drop_the_direct_message(attempt: Attempt) -> None:
+    attempt.run(LATENCY / 4)
+    _drop_one_to_target(attempt)
+    attempt.run(3 * LATENCY)
+
+
+def _block_two_routes(attempt: Attempt) -> None:
+    attempt.say(f"Drop n1's message to {TARGET}.")
+    _drop_one_to_target(attempt)
+    attempt.next_turn()
+    attempt.say(f"Now n2 and n4 tell {TARGET} too.")
+    _drop_one_to_target(attempt)
+
+
+def _block_every_route(attempt: Attempt) -> None:
+    _block_two_routes(attempt)
+    _drop_one_to_target(attempt)
+    attempt.finish()
+
+
+# --- dropping only two
+
+
+def left_out_cheaply(cluster: Cluster) -> str | None:
+    return target_is_left_out(cluster) if _drop_count(cluster) <= TOLERATED_DROPS else None
+
+
+def _has_heard_or_costs_too_much(cluster: Cluster) -> bool:
+    return _target_has_heard(cluster) or _drop_count(cluster) > TOLERATED_DROPS
+
+
+def _why_not_cheaply(cluster: Cluster) -> Loss:
+    if _drop_count(cluster) > TOLERATED_DROPS:
+        return Loss("That was a third message, and you may drop only two.", rewind_to=START)
+    return _why_not_left_out(cluster)
+
+
+def _leave_one_route(attempt: Attempt) -> None:
+    _block_two_routes(attempt)
+    attempt.finish()
+
+
+# --- crashing villagers
+
+
+def missed_for_good(cluster: Cluster) -> str | None:
+    if not _uninformed(cluster) or _crashed(cluster) or not cluster.is_idle:
+        return None
+    return (
+        f"Everything works again, but nobody is going to tell {join_names(_uninformed(cluster))} "
+        "the rumour. The fault is over, and the failure remains."
+    )
+
+
+def _prompt_to_crash(cluster: Cluster) -> str | None:
+    if not any(cluster.trace.select("crash", "deliver")):
+        return "Click a villager to crash it. When you restart it, its memory is empty."
+    if _crashed(cluster) and not messages_in_flight(cluster):
+        return f"Nobody is talking. Click {join_names(_crashed(cluster))}, and choose Restart."
+    return None
+
+
+def _why_all_know(cluster: Cluster) -> Loss:
+    restarts = [boot for boot in cluster.trace.select("start") if boot.id != 1]
+    if _crashed(cluster):
+        reason = f"You did not restart {join_names(_crashed(cluster))}."
+    elif not restarts:
+        reason = "Nobody crashed, so everyone heard the rumour."
+    elif restarts[-1].node == "n1":
+        reason = "Everyone knows the rumour. n1 starts it again whenever it restarts."
+    else:
+        reason = f"{restarts[-1].node} was back too soon: the others were still talking."
+    return Loss(reason, rewind_to=START)
+
+
+def _crash_and_restart(attempt: Attempt) -> None:
+    attempt.say(f"Crash {TARGET}, so that it misses the rumour.")
+    attempt.crash(TARGET)
+    attempt.next_turn()
     attempt.say("Now restart it. Will anyone tell it?")
-    attempt.restart("n3")
-    attempt.run(REPEAT_INTERVAL + max(LATENCY))
+    attempt.restart(TARGET)
+    attempt.finish()
 
 
 CHALLENGES = (
@@ -80,31 +172,50 @@ CHALLENGES = (
         cluster=village,
         goals=(
             Goal(
-                "Break something and repair it, so that a villager is left without the rumour.",
-                reached=missed_for_good,
-                hint=(
-                    "Click n3 and choose Crash. Press ▶, and wait until the others have stopped "
-                    "talking. Then click n3 and choose Restart."
-                ),
-                solution=crash_and_restart,
+                f"Let everyone hear the rumour, except {TARGET}.",
+                reached=target_is_left_out,
+                hint=f"Drop n1's message to {TARGET}, and play on. Who else tells {TARGET}?",
+                solution=_block_every_route,
+                forbids=("crash", "restart"),
+                turn=_prompt_to_drop,
+                is_lost=_target_has_heard,
+                why_lost=_why_not_left_out,
             ),
             Goal(
-                "Do it again, in a village that repeats the rumour forever.",
+                "Crash a villager and restart it, so that it is left without the rumour.",
                 reached=missed_for_good,
-                hint="Try a longer crash, or a partition. What happens once you repair it?",
-                solution=crash_and_restart,
+                hint="Everyone tells the rumour only once. When is it safe to restart?",
+                solution=_crash_and_restart,
+                forbids=("drop",),
+                turn=_prompt_to_crash,
+                why_lost=_why_all_know,
+            ),
+            Goal(
+                f"Leave out {TARGET} again, but drop only two messages.",
+                reached=left_out_cheaply,
+                hint=f"Count the routes from n1 to {TARGET}. Not every goal can be reached.",
+                solution=_leave_one_route,
                 impossible=(
-                    "However long the fault lasts, the rumour is repeated after it has ended, and "
-                    "then it arrives. This village tolerates every fault that is repaired."
+                    f"The rumour has three routes to {TARGET}: directly, through n2, and through "
+                    "n4. They share no message, so the village tolerates any two losses."
                 ),
-                settings={"tells": "forever"},
+                forbids=("crash", "restart"),
+                turn=_prompt_to_drop,
+                is_lost=_has_heard_or_costs_too_much,
+                why_lost=_why_not_cheaply,
             ),
         ),
-        controls=("crash", "restart", "partition"),
-        parameters=(
-            Parameter("tells", "Each villager tells it", values=tuple(TELLINGS), default="once"),
+        controls=("drop", "crash", "restart"),
+        focus=Focus(
+            title=f"Can you keep the rumour from {TARGET}?",
+            watch=label_villager,
+            messages=tag_rumour,
+            says={"heard": caption_hearing},
+            start=FIRST_TELLING,
         ),
-        focus=Focus(watch=label_villager, messages=tag_rumour, says={"heard": caption_hearing}),
-        speed=1.0,
+        status=_status,
+        speed=SPEED,
+        horizon=HORIZON,
+        preview=_drop_the_direct_message,
     ),
 )

@@ -12,6 +12,7 @@ from labkit import Cluster, Trace
 from labkit.authoring import (
     Part,
     Past,
+    Repair,
     Rule,
     Scenario,
     Step,
@@ -194,6 +195,7 @@ STEPS = (
         ),
         report_spread,
         seeds=range(1, 13),
+        repairs=Repair("stop the rumour", replaces={"Villager": "Chatterbox"}),
     ),
     StepCheck("patience", ("Ada",), check_timeout),
     StepCheck(

@@ -1,0 +1,84 @@
+"""The opening of the unit "Is anybody there?": a slow boat sounds like a sunken one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from labkit import Cluster, Message
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Parameter,
+)
+from labkit.view.director import (
+    Countdown,
+    Element,
+    Focus,
+    NarratedStep,
+)
+
+from .animations import label_at_sea, tag_radio
+
+# Two round trips are within the guard's timeout, and one is not.
+RADIO_DELAYS = (1, 2, 3)
+SPEED = 1.5  # shortens the ten seconds between two questions
+
+
+def at_sea(delay: int, find: Callable[[str], Any]) -> Cluster:
+    """Return the notebook's boat and coast guard, with the first question in flight."""
+
+    class Watched(find("Guard")):  # type: ignore[misc]
+        """Shows for how long it will wait."""
+
+        async def call(self, to: str, msg: Message, *, timeout: float) -> Any:
+            self.waiting: tuple[float, float] | None = (self.now, self.now + timeout)
+            try:
+                return await super().call(to, msg, timeout=timeout)
+            finally:
+                self.waiting = None
+
+    cluster = Cluster(nodes={"boat": find("Boat"), "guard": Watched}, latency=delay)
+    cluster.run(delay / 3)
+    return cluster
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    return [Countdown("time to reply", *state["waiting"])] if state.get("waiting") else []
+
+
+def _caption_reply(step: NarratedStep) -> str:
+    return f"The reply arrives {'in time' if 'waiting' in step.changed else 'too late'}."
+
+
+def _sink_the_boat(attempt: Attempt) -> None:
+    guard = attempt.cluster.nodes["guard"]
+    attempt.run(guard.TIMEOUT)
+    attempt.crash("boat")
+    attempt.run(until=lambda cluster: guard.flights)
+
+
+CHALLENGES = (
+    Challenge(
+        name="false alarm",
+        cluster=at_sea,
+        controls=("crash", "restart", "delay"),
+        parameters=(
+            Parameter("delay", "A message takes", values=RADIO_DELAYS, default=2, unit="s"),
+        ),
+        focus=Focus(
+            title="Can you make the helicopter take off for nothing?",
+            watch=label_at_sea,
+            draw=_draw,
+            messages=tag_radio,
+            says={
+                "AreYouWell": "The boat replies that all is well.",
+                "AllWell": _caption_reply,
+                "flights": "Alarm {flights}: the helicopter takes off.",
+            },
+        ),
+        speed=SPEED,
+        delay=4.0,  # makes even the fastest reply late
+        preview=_sink_the_boat,
+    ),
+)

@@ -1,0 +1,108 @@
+"""The opening of the unit "Gossip and CRDTs": three doors that count visitors on their own."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from labkit import Cluster
+from labkit.authoring import (
+    Action,
+    Attempt,
+    Challenge,
+)
+from labkit.view.director import (
+    Element,
+    Focus,
+    Label,
+    Records,
+    SendRecord,
+    Tag,
+)
+
+from .animations import VISITORS
+
+LATENCY = (0.6, 0.9)  # most of a round, so that there is nearly always a message to watch
+SPEED = 0.4  # a round leaves time to press two buttons
+
+
+def museum(find: Callable[[str], Any]) -> Cluster:
+    """Return three of the notebook's doors, before the first visitor."""
+    visitor = find("Visitor")()
+
+    class Watched(find("Door")):  # type: ignore[misc]
+        """Also shows how many visitors have really entered here."""
+
+        def start(self) -> None:
+            super().start()
+            self.entered = 0
+
+        def admit(self) -> None:
+            self.entered += 1
+            self.enter(visitor, self.id)
+
+    cluster = Cluster(nodes=dict.fromkeys(VISITORS, Watched), seed=3, latency=LATENCY)
+    cluster.run(0.5)  # A visitor at time 0 would tie with the initial state.
+    return cluster
+
+
+def _entering(name: str) -> Action:
+    def admit(cluster: Cluster) -> None:
+        door = cluster.nodes[name]
+        door.after(0, door.admit)
+
+    return Action(f"Enter by the {name} door", admit)
+
+
+def _status(cluster: Cluster) -> str:
+    return f"Visitors inside: {sum(door.entered for door in cluster.nodes.values())}"
+
+
+def _tint(count: int) -> str | None:
+    return f"tint{count % 4 + 1}" if count else None
+
+
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    return f"total: {state['visitors']}", _tint(state["visitors"])
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    return [Records([f"{state['entered']} entered here"])]
+
+
+def _tag(flight: SendRecord) -> Tag:
+    count = flight.message["state"]["count"]
+    return Tag(str(count), colour=_tint(count))
+
+
+def _admit_two_far_apart(attempt: Attempt) -> None:
+    def doors_agree(cluster: Cluster) -> bool:
+        return len({door.visitors for door in cluster.nodes.values()}) == 1
+
+    for name in ("north", "east"):
+        attempt.press(f"Enter by the {name} door")
+        attempt.run(until=doors_agree)
+
+
+CHALLENGES = (
+    Challenge(
+        name="three doors",
+        cluster=museum,
+        controls=("partition",),
+        actions=tuple(map(_entering, VISITORS)),
+        focus=Focus(
+            title="Can you get a visitor in who is missing from the total?",
+            watch=_watch,
+            draw=_draw,
+            messages=_tag,
+            says={
+                "entered": "A visitor enters by the {node} door, which now counts {visitors}.",
+                "visitors": "The {node} door hears from {sender}, and now counts {visitors}.",
+            },
+        ),
+        status=_status,
+        speed=SPEED,
+        horizon=10.0,  # rounds enough for three doors to agree
+        preview=_admit_two_far_apart,
+    ),
+)
