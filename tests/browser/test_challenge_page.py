@@ -36,7 +36,7 @@ def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
     view = show_without_jupyter(page, game)
     view.press("Show me")
     page.wait_for_function(
-        """root => root.querySelector(".lk-card-text").textContent === "One ping is enough."
+        """root => root.querySelector(".lk-situation-text").textContent === "One ping is enough."
           && root.querySelector(".lk-clock").textContent === "1.100 s"
           && root.querySelector(".lk-flights").spots.length === 2""",
         arg=view.box.locator(".lk-challenge").element_handle(),

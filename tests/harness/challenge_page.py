@@ -74,7 +74,7 @@ class ChallengePage:
     def __init__(self, page: Page, position: int = 0):
         self.page = page
         self.box = page.locator(".labkit-widget:has(.lk-challenge)").nth(position)
-        self.card = self.box.locator(".lk-card")
+        self.card = self.box.locator(".lk-situation")
         expect(self.button("Start again")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
         self.box.evaluate("box => box.scrollIntoView()")  # A view off the screen does not play.
 

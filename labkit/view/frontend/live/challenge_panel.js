@@ -20,10 +20,10 @@ const MESSAGE_RADIUS = 14;
 export class ChallengePanel {
   goal = html("p", { class: "lk-goal" });
   goalButtons = html("div", { class: "lk-goals", role: "group", "aria-label": "Goals" });
-  heading = html("b", { class: "lk-card-heading" });
-  text = html("p", { class: "lk-card-text" });
+  heading = html("b", { class: "lk-situation-heading" });
+  text = html("p", { class: "lk-situation-text" });
   /** Holds the verdict, the prompt, or a remark of "Show me". */
-  card = html("div", { class: "lk-card", role: "status" }, this.heading, this.text);
+  card = html("div", { class: "lk-situation", role: "status" }, this.heading, this.text);
   status = html("p", { class: "lk-status" });
   instructions = html("p", { class: "lk-instructions" });
   messages = html("div", { class: "lk-flying", role: "group", "aria-label": "Messages in flight" });
