@@ -24,3 +24,8 @@ def play(unit: str, name: str, goal: int, moves=(), **values) -> Attempt:
         getattr(attempt, method)(*(messages.get(argument, argument) for argument in arguments))
     attempt.finish()
     return attempt
+
+
+def presses(*labels: str) -> list[tuple[str, ...]]:
+    """Return the moves that press these buttons, one at each pause."""
+    return [move for label in labels for move in (("press", label), NEXT)]

@@ -78,7 +78,7 @@ SIGN_AGAIN = "self.send(self.other, self.sign(msg))"
 def test_an_answer_gets_the_expected_feedback(step, code, expected):
     names = {"__name__": "__main__", "_ih": [code]}
     for cell in nbformat.read(SOLUTIONS / "byzantine-faults.ipynb", as_version=4).cells:
-        if cell.id in ("liar", "generals", "signed"):
+        if cell.id in ("imports", "generals", "obedient", "cautious", "signed"):
             exec(cell.source, names)
     exec(code, names)
     assert expected in check_step(find_step(step), names).text

@@ -9,7 +9,6 @@ from labkit import Cluster
 from labkit.authoring import Attempt
 from labkit.course.notebook.steps import find_step
 from notebooks.support.load_balancing import challenges as shop
-from notebooks.support.retry_storms import challenges as storm
 from notebooks.support.retry_storms.service import Customers, Pause, TicketServer
 
 
@@ -119,30 +118,13 @@ def test_the_reported_goodput_does_not_exceed_the_capacity():
     ],
 )
 def test_the_uneven_shop_turns_orders_away_at_every_load_above_the_limit(policy, limit):
-    (challenge,) = shop.CHALLENGES
+    _, challenge = shop.CHALLENGES
     for load in challenge.parameter("load").values:
         if load > limit:
             attempt = Attempt(challenge, 1, values={"load": load, "policy": policy})
             assert attempt.run(
                 until=lambda cluster: cluster.nodes["crowd"].refused, limit=shop.TRIAL_SECONDS
             )
-
-
-def test_the_storm_does_not_end_at_the_next_load_above_the_goal():
-    attempt = Attempt(*storm.CHALLENGES, values={"load": storm.HIGHEST_SAFE_LOAD + 10})
-    attempt.press(storm.PAUSE_BUTTON)
-    assert not attempt.run(until=storm.has_recovered)
-
-
-def test_a_recovery_at_a_low_load_does_not_count_for_a_higher_one():
-    attempt = Attempt(*storm.CHALLENGES, values={"load": 10})
-    attempt.press(storm.PAUSE_BUTTON)
-    assert attempt.run(until=storm.has_recovered)
-    assert "Try a higher one" in attempt.status
-
-    attempt.set("load", storm.NORMAL_LOAD)
-    attempt.run(5.0)
-    assert attempt.achievement is None
 
 
 def test_a_reply_to_an_attempt_that_has_timed_out_serves_nobody():

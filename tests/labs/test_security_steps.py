@@ -63,8 +63,18 @@ def fresh(
 def test_an_answer_gets_the_expected_feedback(answer: tuple[str, str], expected: str) -> None:
     step, code = answer
     names = {"__name__": "__main__", "_ih": [code]}
+    given_cells = (
+        "imports",
+        "packet",
+        "sending",
+        "bank",
+        "hmac",
+        "authenticating",
+        "mac",
+        "repeater",
+    )
     for cell in nbformat.read(SOLUTIONS / "security.ipynb", as_version=4).cells:
-        if cell.id in ("bank", "hmac", "mac", "authenticating"):
+        if cell.id in given_cells:
             exec(cell.source, names)
     exec(code, names)
     assert expected in check_step(find_step(step), names).html

@@ -43,8 +43,8 @@ class Closing(Closing):
             if {}:
                 return await self.sleep({})
 """),
-    "worst luck": ("shared-memory", ("till",), "def worst_luck(): return {}"),
-    "after you": ("shared-memory", ("till", "polite"), """
+    "worst luck": ("shared-memory", ("imports", "till"), "def worst_luck(): return {}"),
+    "after you": ("shared-memory", ("imports", "polite"), """
 class Yielding(Polite):
     async def acquire(self):
         mine, other = self.flag[self.me], self.flag[1 - self.me]
@@ -56,13 +56,13 @@ class Yielding(Polite):
                     pass
                 {}
 """),
-    "who was first": ("consensus-numbers", ("locked", "adding"), """
+    "who was first": ("consensus-numbers", ("imports", "adding"), """
 class Adding(Adding):
     async def propose(self, value):
         old = await self.counter.fetch_and_add({})
         return {}
 """),
-    "a log without locks": ("consensus-numbers", ("locked", "slots"), """
+    "a log without locks": ("consensus-numbers", ("imports", "slots"), """
 class Log(Slots):
     async def append(self, train):
         log = [await self.agree(index, train) for index in {}]

@@ -4,7 +4,6 @@ import pytest
 
 from labkit.authoring import Attempt
 from notebooks.support.atomic_commit.challenges import CHALLENGES as COMMIT
-from notebooks.support.byzantine_faults.challenges import CHALLENGES as BALLOT
 from notebooks.support.elections_and_leases.challenges import CHALLENGES as LEASE
 from notebooks.support.files.challenges import CHALLENGES as FILES
 
@@ -60,13 +59,4 @@ def test_a_clock_check_defeats_the_pause_that_beats_a_plain_lease():
     attempt = Attempt(LEASE[0], goal_index=1)
     LEASE[0].goals[0].solution(attempt)
     attempt.run(1.0)
-    assert attempt.achievement is None
-
-
-def test_a_traitor_that_sends_everyone_both_votes_splits_nobody():
-    attempt = Attempt(BALLOT[0])
-    for action in BALLOT[0].actions:
-        attempt.press(action.label)
-        attempt.run(0.1)
-    attempt.run(3.0)
     assert attempt.achievement is None

@@ -3,7 +3,8 @@
 import pytest
 
 from labkit import Cluster
-from tests.harness.units import solved, violations
+from tests.harness.plays import play, presses
+from tests.harness.units import rejection, rematch, solved, violations
 
 NO_DEADLINE = """
 class Careful(Careful):
@@ -43,3 +44,41 @@ def test_problem_2_a_late_order_splits_lieutenants_without_a_deadline(code, anns
 )
 def test_the_search_defeats_a_careless_lieutenant(code, expected):
     assert expected in violations("byzantine-faults", code)
+
+
+BOTH_VOTES = [f"n{number}: {order}" for number in range(1, 5) for order in ("attack", "retreat")]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, presses("n1: attack", "n2: attack", "n3: attack"), "only 2 of the 3"),
+        (0, [("press", label) for label in BOTH_VOTES], "only 1 of the 3"),
+        (
+            0,
+            [
+                ("press", label)
+                for label in (
+                    "n1: attack",
+                    "n2: attack",
+                    "n3: retreat",
+                    "n4: retreat",
+                    "n3: attack",
+                    "n4: attack",
+                )
+            ],
+            "“attack” first",
+        ),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("byzantine-faults", "split the vote", goal, moves).loss.reason
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    code = """
+def quorum(n, f):
+    return n
+"""
+    assert not rematch("byzantine-faults", "size a quorum", code).still_works
+    assert "only 3 can vote" in rejection("byzantine-faults", "size a quorum", code)

@@ -1,7 +1,11 @@
 """The unit on consensus numbers: its worked answers are right, and its tasks forbid waiting."""
 
+import pytest
+
 from labkit.shared_memory import FetchAndAdd, Process, play
-from tests.harness.units import rejection, violations
+from tests.harness.plays import play as play_challenge
+from tests.harness.plays import presses
+from tests.harness.units import rejection, rematch, violations
 
 WAITS_FOR_ITS_TURN = """
 class Log(Slots):
@@ -33,3 +37,21 @@ def test_a_log_in_which_processes_wait_is_rejected():
 
 def test_the_search_catches_consensus_from_registers():
     assert "disagree" in violations("consensus-numbers", "Adding = Smallest")
+
+
+@pytest.mark.parametrize("schedule", ["0101", "0011", "1010"])
+def test_a_wrong_schedule_is_told_what_p1_saw(schedule):
+    moves = presses(*(f"Step p{number}" for number in schedule))
+    attempt = play_challenge("consensus-numbers", "two tracks", 0, moves)
+    assert "p1 gave up its own proposal when proposed[0].read() returned 0" in attempt.loss.reason
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    code = """
+class Adding(Adding):
+    async def propose(self, value):
+        await self.counter.fetch_and_add(value)
+        return min(1, await self.counter.fetch_and_add(0))
+"""
+    assert not rematch("consensus-numbers", "who was first", code).still_works
+    assert "disagree" in rejection("consensus-numbers", "who was first", code)

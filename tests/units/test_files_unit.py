@@ -5,6 +5,7 @@ from statistics import mean
 
 import pytest
 
+from tests.harness.plays import play
 from tests.harness.units import rejection
 
 ROWS = [(0, 1, 2), (3, 4, 5), (6, 7, 8)]
@@ -33,3 +34,20 @@ def test_problem_1_placement_changes_the_risk_but_not_the_expected_loss(copysets
     losses = [pages.count(failed_disks) for failed_disks in TRIOS]
     assert round(100 * mean(loss > 0 for loss in losses), 1) == percent
     assert mean(losses) == 100
+
+
+def crashes(*ids):
+    return [("crash", id) for id in ids]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, crashes("n1", "n2", "n3"), "n3 had the last copy of chunk 1"),
+        (0, crashes("master"), "nobody orders new copies"),
+        (1, crashes("n1", "n2"), "still on n3."),
+        (1, crashes("master", "n2", "n3"), "still on n1."),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("files", "last server standing", goal, moves).loss.reason

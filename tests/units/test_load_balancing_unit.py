@@ -5,6 +5,7 @@ from statistics import fmean
 import pytest
 
 from labkit.catalog import import_file
+from tests.harness.plays import play
 from tests.harness.suites import COURSE
 
 
@@ -14,3 +15,25 @@ def test_problem_1_one_fast_server_halves_the_response_time(servers, work, expec
     monkeypatch.setattr(queueing, "WORK", work)
     day = queueing.simulate(queueing.at_random, servers, load=3 * work / servers, orders=40_000)
     assert fmean(day.times) == pytest.approx(expected, rel=0.1)
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, [("set", "load", 6)], "1.5 a second, and can do 0.67"),
+        (0, [("set", "load", 1)], "can carry more"),
+        (1, [("set", "policy", "random")], "s4 gets a quarter"),
+        (1, [("set", "policy", "least connections"), ("set", "load", 8)], "together cannot do 8"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("load-balancing", "one slow server", goal, moves).loss.reason
+
+
+def test_orders_wait_behind_a_huge_one_while_a_server_is_idle():
+    trace = play(
+        "load-balancing", "equal turns", 0, [("press", "Place a huge order")]
+    ).cluster.trace
+    servers = [state for state in trace.at(15.0).state.values() if "queue" in state]
+    assert max(server["queue"] for server in servers) >= 4
+    assert not all(server["active"] for server in servers)

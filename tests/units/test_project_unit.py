@@ -4,8 +4,9 @@ import nbformat
 import pytest
 
 from labkit import Cluster
+from tests.harness.plays import play
 from tests.harness.suites import COURSE
-from tests.harness.units import judge, passes, rejection, solved
+from tests.harness.units import judge, passes, rejection, rematch, solved
 
 CELLS = {cell.id: cell.source for cell in nbformat.read(COURSE.unit("project").solved, 4).cells}
 STEP_OF_CELL = {
@@ -13,7 +14,6 @@ STEP_OF_CELL = {
     "workload": "the workload",
     "rule": "the rule",
     "model": "the system model",
-    "debug": "lose the figs",
     "fix": "the fix",
 }
 TRUNCATION = "self.log[:shared]"
@@ -43,9 +43,6 @@ def edited(cell, old, new):
         ("model", "of=BROKERS", "", "lets the controller crash"),
         ("model", "Partitions(), ", "", "be partitioned"),
         ("model", "of=BROKERS", "of=BROKERS, spacing=5", "may follow a restart at once"),
-        ("debug", "cluster.restart", "cluster.crash", "Both brokers are down"),
-        ("debug", 'cluster.restart("b2")', "", "Every leader had"),
-        ("debug", '"b2"', '"b2", wipe=True', "no disk is ever lost"),
         ("fix", TRUNCATION, "self.log", "has committed"),
         ("fix", TRUNCATION, "self.log[: self.watermark]", "leads without"),
         ("fix", TRUNCATION, KIP_101, "has committed"),
@@ -80,3 +77,26 @@ def test_kafkas_first_fix_commits_different_records_after_three_failovers():
     brokers = [cluster.nodes["b1"], cluster.nodes["b2"]]
     assert [broker.watermark for broker in brokers] == [1, 1]
     assert [broker.log[0].value for broker in brokers] == ["tea", "jam"]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, [("crash", "b1")], "high watermark now covers them"),
+        (0, [("restart", "b2")], "b1 was there to send them again"),
+        (0, [("crash", "b1"), ("crash", "b2")], "b1 is down. b2 is down."),
+        (0, [("crash", "controller")], "the system model rules out"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("project", "lose the figs", goal, moves).loss.reason
+
+
+def test_never_truncating_stops_the_recorded_attack():
+    """The search rejects it all the same: see the table of wrong answers."""
+    assert not rematch("project", "the fix", edited("fix", TRUNCATION, "self.log")).still_works
+
+
+def test_without_replication_a_failover_loses_an_order():
+    attempt = play("project", "two brokers", 0, [("run", 0.1), ("crash", "b1")])
+    assert "b2 leads without the tea" in attempt.status

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.harness.units import solved
+from tests.harness.plays import NEXT, play, presses
+from tests.harness.units import rejection, rematch, solved
 
 
 @pytest.mark.usefixtures("sweep")
@@ -21,3 +22,45 @@ def test_problem_1_the_service_recovers_if_the_attempts_fit_its_capacity(setting
     apps = type("Apps", (names["Apps"],), settings)
     _, _, successes = names["outage"](apps, seconds=150, pause=8)
     assert (successes[-1] > successes[-30]) == recovers
+
+
+def admit(customers):
+    return ("set", "admitted", customers)
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        ("start a storm", 0, [], "never paused"),
+        ("start a storm", 0, presses("Pause for 0.5 s"), "in time again"),
+        ("start a storm", 0, presses("Pause for 1 s"), "in time again"),
+        ("end the storm", 0, [admit(3)], "3 × 4 = 12"),
+        ("end the storm", 0, [admit(0)], "you admit 0 of 6"),
+        ("end the storm", 0, [admit(0), NEXT, admit(6)], "6 × 4 = 24"),
+        ("end the storm", 0, presses("Empty the queue (once)"), "6 × 4 = 24"),
+        ("end the storm", 1, [("set", "retries", 1)], "6 × 2 = 12"),
+        ("end the storm", 1, [("set", "retries", 2)], "6 × 3 = 18"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(name, goal, moves, reason):
+    assert reason in play("retry-storms", name, goal, moves).loss.reason
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    code = """
+def next_request(waiting, now):
+    if len(waiting) < 40:
+        waiting[:] = [request for request in waiting if now + request.work <= request.deadline]
+    return waiting.pop(0) if waiting else None
+"""
+    assert not rematch("retry-storms", "shed load", code).still_works
+    assert "after a pause of 4 s" in rejection("retry-storms", "shed load", code)
+
+
+def test_dropping_only_expired_requests_does_not_end_the_storm():
+    code = """
+def next_request(waiting, now):
+    waiting[:] = [request for request in waiting if request.deadline > now]
+    return waiting.pop(0) if waiting else None
+"""
+    assert rematch("retry-storms", "shed load", code).still_works

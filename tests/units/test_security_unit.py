@@ -3,7 +3,8 @@
 import pytest
 
 from labkit import Cluster
-from tests.harness.units import solved, violations
+from tests.harness.plays import NEXT, play, presses
+from tests.harness.units import rejection, rematch, solved, violations
 
 
 def ledgers(delay, payloads):
@@ -38,3 +39,51 @@ def test_problem_1_reordering_alone_makes_the_ledgers_differ():
 )
 def test_the_search_defeats_a_server_that_lacks_a_defence(code, expected):
     assert expected in violations("security", code)
+
+
+@pytest.mark.parametrize(
+    ("name", "buttons", "reason"),
+    [
+        (
+            "rob the bank",
+            ["As mallory: leader mallory", "As n1: 9000 to Mallory"],
+            "its leader was n1",
+        ),
+        (
+            "rob the bank",
+            ["As n1: leader mallory", "As n1: 9000 to Mallory"],
+            "its leader was mallory",
+        ),
+        ("rob the bank", ["As n1: 9000 to Mallory"] * 2, "still obeys n1"),
+        ("overpay Bob", ["Send it with 950", "Send it as number 2"], "the tag did not fit"),
+        (
+            "overpay Bob",
+            ["Send it with 950", "Restart n2", "Send it with 950"],
+            "the tag did not fit",
+        ),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(name, buttons, reason):
+    assert reason in play("security", name, 0, [NEXT, *presses(*buttons)]).loss.reason
+
+
+def test_a_filter_for_mallorys_name_is_rejected():
+    code = """
+def is_authentic(key, me, packet):
+    return "mallory" not in packet.payload.lower()
+"""
+    assert not rematch("security", "authenticate", code).still_works
+    assert "removes the tag" in rejection("security", "authenticate", code)
+
+
+def test_replay_protection_in_memory_is_rejected():
+    code = """
+class Guarded(Authenticating):
+    seen = ()
+
+    def is_new(self, packet):
+        self.seen += (packet.tag,)
+        return self.seen.count(packet.tag) == 1
+"""
+    assert not rematch("security", "reject replays", code).still_works
+    assert "after a restart" in rejection("security", "reject replays", code)

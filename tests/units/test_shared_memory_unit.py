@@ -3,7 +3,8 @@
 import pytest
 
 from labkit.shared_memory import Array, Lock, Process, Register, search
-from tests.harness.units import violations
+from tests.harness.plays import play, presses
+from tests.harness.units import rejection, rematch, violations
 
 
 class Alternating(Lock):
@@ -51,3 +52,31 @@ def test_store_buffers_need_a_fence_in_both_processes(buffered, fences, further_
 
 def test_the_search_catches_a_lock_in_which_nobody_yields():
     assert "must give way" in violations("shared-memory", "Yielding = Polite")
+
+
+def steps(schedule):
+    return presses(*(f"Step p{number}" for number in schedule))
+
+
+@pytest.mark.parametrize(
+    ("name", "goal", "moves", "reason"),
+    [
+        ("lose a coin", 0, steps("00"), "p0 wrote 1 before"),
+        ("lose a coin", 0, steps("11"), "p1 wrote 1 before"),
+        ("lose a coin", 1, steps("01010101"), "x went 0 → 1 → 2,"),
+        ("lose a coin", 1, steps("001100"), "x went 0 → 1 → 2 → 3,"),
+        ("past the sign", 0, steps("001"), "p1 waits: its busy.read() returned True"),
+        ("past the sign", 0, steps("0111"), "p1 has left"),
+    ],
+)
+def test_a_wrong_attempt_is_told_why_it_failed(name, goal, moves, reason):
+    assert reason in play("shared-memory", name, goal, moves).loss.reason
+
+
+def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
+    code = """
+class Yielding(Polite):
+    pass
+"""
+    assert not rematch("shared-memory", "after you", code).still_works
+    assert "must give way" in rejection("shared-memory", "after you", code)

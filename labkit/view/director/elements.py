@@ -164,7 +164,7 @@ class Chart:
     """Bars over time, with a key that states the latest values.
 
     Attributes:
-        series: The quantities. Each has narrower bars than the one before, and stands in front.
+        series: The quantities. Each is drawn in front of the one before, so put a total first.
         maximum: The value at the top.
         capacity: How many periods fit. Earlier ones are left out.
         title: What it shows.

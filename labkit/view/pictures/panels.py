@@ -28,7 +28,7 @@ QUEUE_COLUMNS = 15
 MAX_QUEUE_ROWS = 6
 MARK_PITCH = 10
 CHART_HEIGHT = 90
-BAR_SHARE = 0.8  # a chart's bar takes this share of its period, or of the bar behind it
+BAR_SHARE = 0.8  # a chart's bar takes this share of its period
 
 Chip = dict[str, Any]  # an item of records, as JSON data
 
@@ -258,11 +258,10 @@ def _chart_shapes(chart: ElementData, room: Box) -> list[str]:
         return plot.bottom - CHART_HEIGHT * min(1, max(0, value / chart["maximum"]))
 
     shapes = [svg.rectangle(plot, rx=2, fill="pale line")]
-    bar_width = pitch
+    bar_width = BAR_SHARE * pitch
     key_left = room.left
     for series in chart["series"]:
         colour = series["colour"] or "muted"
-        bar_width *= BAR_SHARE
         bars = []
         for period, value in enumerate(series["values"]):
             x = plot.left + (period + 0.5) * pitch

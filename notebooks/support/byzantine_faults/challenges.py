@@ -69,7 +69,7 @@ def ballot(find: Callable[[str], Any]) -> Cluster:
 
 
 def _button_label(node: str, order: str) -> str:
-    return f"Tell {node}: {order}"
+    return f"{node}: {order}"
 
 
 def _vote_button(node: str, order: str) -> Action:
@@ -137,12 +137,12 @@ def _explain_unity(cluster: Cluster, moves: Sequence[Move]) -> Loss:
 
 def _tell_each_half_its_own_order(attempt: Attempt) -> None:
     attempt.say("Tell two nodes to attack.")
-    attempt.press("Tell n1: attack")
-    attempt.press("Tell n2: attack")
+    attempt.press("n1: attack")
+    attempt.press("n2: attack")
     attempt.next_turn()
     attempt.say("Tell the other two to retreat.")
-    attempt.press("Tell n3: retreat")
-    attempt.press("Tell n4: retreat")
+    attempt.press("n3: retreat")
+    attempt.press("n4: retreat")
     attempt.finish()
 
 
@@ -193,6 +193,7 @@ CHALLENGES = (
         ),
         actions=tuple(_vote_button(node, order) for node in LOYAL for order in ORDERS),
         focus=Focus(
+            title="Can one traitor split four loyal officers?",
             watch=_watch,
             draw=_draw,
             messages=_tag,

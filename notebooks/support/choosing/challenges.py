@@ -80,14 +80,19 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
     return f"{state['milliseconds']} ms" if state["confirmed"] else "customer", None
 
 
+def _orders_in_raft(state: Mapping[str, Any]) -> set[tuple[str, str]]:
+    """Return the orders that a Raft server has applied, or so far only logged."""
+    commands = [entry["command"] for entry in state["log"] if entry["command"]]
+    logged = {(command["key"], command["value"]) for command in commands}
+    applied = {(key, order) for key, orders in state["store"].items() for order in orders}
+    return logged | applied
+
+
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node in CUSTOMERS:
         count = state["confirmed"]
         return [Records([Item(f"{count} confirmed", "green" if count else None)], capacity=1)]
-    if "writes" in state:
-        count = state["writes"]
-    else:
-        count = sum(len(orders) for orders in state["store"].values())
+    count = state["writes"] if "writes" in state else len(_orders_in_raft(state))
     return [Records([f"{count} stored"], capacity=1, durable=True)]
 
 

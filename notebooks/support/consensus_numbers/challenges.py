@@ -11,6 +11,7 @@ from labkit.authoring.attempt import Move
 from labkit.shared_memory.picture import tag_access
 from labkit.view.director import Focus, Label
 from notebooks.support.shared_memory.stepping import (
+    GROUPS,
     PROCESSES,
     STEP_ACTIONS,
     ask_for_step,
@@ -86,7 +87,12 @@ CHALLENGES = (
         ),
         actions=STEP_ACTIONS,
         focus=Focus(
-            watch=_label, draw=draw_steps, messages=tag_access, says={"taken_steps": caption_step}
+            title="Do they always decide on the same track?",
+            groups=GROUPS,
+            watch=_label,
+            draw=draw_steps,
+            messages=tag_access,
+            says={"taken_steps": caption_step},
         ),
         speed=1.0,
         preview=lambda attempt: follow(attempt, [0, 1, 0, 1]),

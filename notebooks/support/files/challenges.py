@@ -73,7 +73,7 @@ def one_server_has_everything(cluster: Cluster) -> str | None:
         return None
     return (
         f"{survivors[0]} alone has every chunk. Three copies have survived four crashes, "
-        "because the master had new copies made in between."
+        "because new copies were made in between."
     )
 
 
@@ -222,6 +222,7 @@ CHALLENGES = (
         ),
         controls=("crash",),
         focus=Focus(
+            title="How many crashes can this file survive?",
             watch=_watch,
             draw=_draw,
             messages=_tag,

@@ -23,7 +23,7 @@ from labkit.protocols.load_balancing import (
     by,
     shop,
 )
-from labkit.view.director import Focus, Label
+from labkit.view.director import Element, Focus, Label, SendRecord, Tag
 
 from . import animations
 
@@ -92,7 +92,7 @@ def status(cluster: Cluster) -> str:
 def _ask_for_settings(cluster: Cluster) -> str | None:
     if cluster.now > WARM_UP:
         return None
-    return "On average, s4 needs 1.5 s for an order, and the others 0.5 s. Choose, and then play."
+    return "On average, s4 needs 1.5 s for an order, and the others 0.5 s. Choose, and continue."
 
 
 def _is_trial_over(cluster: Cluster) -> bool:
@@ -178,11 +178,27 @@ def _place_huge_order(cluster: Cluster) -> None:
     cluster.nodes["crowd"].next_work = HUGE_WORK
 
 
+def _send_huge_order_on_its_way(attempt: Attempt) -> None:
+    attempt.run(1.0)
+    attempt.press(HUGE_ORDER)
+    attempt.run(1.1)  # it is then halfway from the balancer to its server
+
+
+def _draw_queue(node: str, state: Mapping[str, Any]) -> list[Element]:
+    return animations.draw(node, state, capacity=ROOM) if "queue" in state else []
+
+
+def _tag_huge_order(flight: SendRecord) -> Tag | None:
+    if flight.message.get("work") == HUGE_WORK:
+        return Tag("huge order", colour="amber")
+    return animations.tag(flight)
+
+
 def _count_waiting(cluster: Cluster) -> str:
     servers = [cluster.nodes[id] for id in cluster.nodes["balancer"].servers]
     waiting = sum(server.queue for server in servers)
     idle = sum(not server.active for server in servers)
-    return f"Waiting orders: {waiting}. Idle servers: {idle}."
+    return f"{waiting} waiting, {idle} of 4 servers idle"
 
 
 CHALLENGES = (
@@ -193,13 +209,13 @@ CHALLENGES = (
         focus=Focus(
             title="Can an order be stuck in a queue while other servers are idle?",
             watch=animations.label,
-            draw=partial(animations.draw, capacity=ROOM),
-            messages=animations.tag,
+            draw=_draw_queue,
+            messages=_tag_huge_order,
             says={"queue": animations.caption_queue},
         ),
         speed=1.5,
         status=_count_waiting,
-        preview=lambda attempt: attempt.run(2.0),  # one turn for each server
+        preview=_send_huge_order_on_its_way,
     ),
     Challenge(
         name="one slow server",
@@ -227,7 +243,7 @@ CHALLENGES = (
             ),
         ),
         parameters=(
-            Parameter("load", "Load", values=range(1, 9), default=5, unit="orders a second"),
+            Parameter("load", "Orders a second", values=range(1, 9), default=5),
             Parameter("policy", "Policy", values=tuple(POLICIES), default="round robin"),
         ),
         focus=Focus(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -24,13 +25,13 @@ SPEED = 2.0
 
 
 class SteadyCustomers(Customers):
-    """Customers with equal requests at an even pace, so that no storm starts or ends by luck."""
+    """Customers with equal requests at an almost even pace, so that no storm ends by luck."""
 
     RATE = NORMAL_RATE
     admitted = NORMAL_RATE  # how many of each second's customers may send their request
 
     def between(self):
-        return 1 / self.RATE
+        return self.random.uniform(0.75, 1.25) / self.RATE
 
     def work(self):
         return 1 / CAPACITY
@@ -129,8 +130,9 @@ def _pause_for_two_timeouts(attempt: Attempt) -> None:
 
 
 def _pause_briefly(attempt: Attempt) -> None:
-    attempt.press("Pause for 0.5 s")
-    attempt.run(1.5)
+    attempt.run(0.5)
+    attempt.press("Pause for 1 s")
+    attempt.run(0.9)
 
 
 START_A_STORM = Challenge(
@@ -148,7 +150,7 @@ START_A_STORM = Challenge(
         ),
     ),
     actions=tuple(_pause_button(label) for label in PAUSES),
-    focus=FOCUS,
+    focus=replace(FOCUS, title="Can a short pause take a service down for good?"),
     speed=SPEED,
     horizon=max(PAUSES.values()) + AFTERMATH_SECONDS + 1,
     preview=_pause_briefly,
@@ -190,12 +192,12 @@ def is_back_to_normal(cluster: Cluster, admitted: int) -> str | None:
         return None
     if round(goodput(cluster)) < NORMAL_RATE:
         return None
-    return "Everybody is served in time again, by the same server and at the same load as before."
+    return "Everybody is served in time again, at the very load that kept the storm going."
 
 
 def _ask_each_round(cluster: Cluster) -> str:
     rounds = int((cluster.now - ALARM_TIME) // ROUND_SECONDS)
-    return f"Round {rounds + 1} of {SHIFT_SECONDS // ROUND_SECONDS}. Change something, or play on."
+    return f"Round {rounds + 1} of {SHIFT_SECONDS // ROUND_SECONDS}. Change something, or continue."
 
 
 def _is_shift_over(cluster: Cluster) -> bool:

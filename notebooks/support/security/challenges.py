@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
@@ -143,7 +144,7 @@ ROB_THE_BANK = Challenge(
         for sender in ("mallory", "n1")
         for payload in (COUP, THEFT)
     ),
-    focus=FOCUS,
+    focus=dataclasses.replace(FOCUS, title="What can you do with a router, and no password?"),
     speed=1.0,
     preview=Attempt.next_turn,
 )

@@ -12,10 +12,11 @@ from labkit.authoring.attempt import Move
 from labkit.shared_memory import CRITICAL
 from labkit.shared_memory.picture import tag_access
 from labkit.shared_memory.process import MEMORY, TRYING
-from labkit.view.director import Focus, Label
+from labkit.view.director import Element, Focus, Label
 
 from .animations import phase_label
 from .stepping import (
+    GROUPS,
     STEP_ACTIONS,
     ask_for_step,
     button_of,
@@ -84,8 +85,12 @@ def _let_one_till_wait(attempt: Attempt) -> None:
 
 def _till_label(node: str, state: Mapping[str, Any]) -> Label:
     if node == MEMORY:
-        return "account", None
+        return f"x = {state['x']}", "tint1"
     return "till" if state["next"] else "done", None
+
+
+def _draw_till(node: str, state: Mapping[str, Any]) -> list[Element]:
+    return [] if node == MEMORY else draw_steps(node, state)
 
 
 LOSE_A_COIN = Challenge(
@@ -116,7 +121,12 @@ LOSE_A_COIN = Challenge(
     actions=STEP_ACTIONS,
     parameters=(Parameter("coins", "Coins for each till", values=(1, 2), default=1),),
     focus=Focus(
-        watch=_till_label, draw=draw_steps, messages=tag_access, says={"taken_steps": caption_step}
+        title="Do two coins always add up to two?",
+        groups=GROUPS,
+        watch=_till_label,
+        draw=_draw_till,
+        messages=tag_access,
+        says={"taken_steps": caption_step},
     ),
     speed=1.0,
     preview=lambda attempt: follow(attempt, [0, 0, 1, 1]),
@@ -186,7 +196,11 @@ PAST_THE_SIGN = Challenge(
     ),
     actions=STEP_ACTIONS,
     focus=Focus(
-        watch=phase_label, draw=draw_steps, messages=tag_access, says={"taken_steps": caption_step}
+        groups=GROUPS,
+        watch=phase_label,
+        draw=draw_steps,
+        messages=tag_access,
+        says={"taken_steps": caption_step},
     ),
     speed=1.0,
 )

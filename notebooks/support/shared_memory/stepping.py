@@ -9,10 +9,11 @@ from labkit import Cluster, on
 from labkit.authoring import Action, Attempt
 from labkit.shared_memory import CRITICAL, REMAINDER, run_together
 from labkit.shared_memory.picture import draw_memory
-from labkit.shared_memory.process import MEMORY, Access, Response
+from labkit.shared_memory.process import MEMORY, Access, Read, Response
 from labkit.view.director import Element, Item, NarratedStep, Records
 
 PROCESSES = ("p0", "p1")
+GROUPS = {"processes": PROCESSES}
 LATENCY = 0.4  # on screen, a step then takes less than a second
 SHOWN_STEPS = 4  # of each process: as many as a till takes for two coins
 
@@ -22,16 +23,20 @@ def stepped(program: Any, rounds: int = 1) -> Cluster:
 
     class Stepped(program):
         def start(self) -> None:
-            self.taken_steps: list[tuple[str, Any]] = []  # each with its result
+            self.taken_steps: list[tuple[str, str]] = []  # each with its result, if it has one
             self._held_request: Access | None = None
             super().start()
 
         def _labkit_request(self, request: Access) -> None:
+            self._is_reading = isinstance(request, Read)
             # Leaving the remainder section touches no register, so it is not worth a click.
             if request.op == REMAINDER:
                 super()._labkit_request(request)
             else:
                 self._held_request = request
+
+        def note(self, text: str) -> None:
+            """Say nothing, since the label already shows that the process has finished."""
 
         def can_step(self) -> bool:
             return self._held_request is not None
@@ -43,7 +48,8 @@ def stepped(program: Any, rounds: int = 1) -> Cluster:
         @on(Response)
         def _on_response(self, msg: Response, sender: str) -> None:
             if self.next not in (REMAINDER, CRITICAL):
-                self.taken_steps.append((self.next, msg.value))
+                has_result = self._is_reading or msg.value is not None
+                self.taken_steps.append((self.next, repr(msg.value) if has_result else ""))
             super()._on_response(msg, sender)
 
     cluster = run_together(Stepped, len(PROCESSES), rounds=rounds, latency=LATENCY)
@@ -95,8 +101,8 @@ def follow(attempt: Attempt, schedule: list[int]) -> None:
         attempt.run(until=is_between_steps)
 
 
-def _describe_step(step: str, result: Any) -> str:
-    return step if result is None else f"{step} → {result}"
+def _describe_step(step: str, result: str) -> str:
+    return f"{step} → {result}" if result else step
 
 
 def draw_steps(node: str, state: Mapping[str, Any]) -> list[Element]:

@@ -32,7 +32,7 @@ const COUNTDOWN_RESOLUTION = 1 / 150;
 const MARK_RADIUS = 0.36;
 const KEY_MARK_RADIUS = 5;
 const KEY_GAP = 12;
-/** A chart's bar takes this share of its period, or of the bar behind it. */
+/** A chart's bar takes this share of its period. */
 const BAR_SHARE = 0.8;
 
 /**
@@ -444,9 +444,8 @@ function drawPlot({ series, maximum, slots, threshold }, width, height) {
 
   /** @type {SVGElement[]} */
   const shapes = [svg("rect", { class: "lk-trough", width, height, rx: 4 })];
-  let barWidth = pitch;
+  const barWidth = BAR_SHARE * pitch;
   for (const { values, colour } of series) {
-    barWidth *= BAR_SHARE;
     const bars = values.map((value, period) => {
       const left = period * pitch + (pitch - barWidth) / 2;
       return `M${formatPoint(left, height)}V${yOf(value)}h${barWidth.toFixed(1)}V${height}z`;
