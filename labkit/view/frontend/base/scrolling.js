@@ -47,6 +47,7 @@ export async function bringIntoView(output) {
 
   globalThis.dispatchEvent(new Event(NEWER_OUTPUT));
   globalThis.addEventListener(NEWER_OUTPUT, release, { signal });
+  output.toggleAttribute("data-awaited", true);
   let height = 0;
   while (!signal.aborted) {
     if (output.offsetHeight !== height) {
@@ -84,7 +85,8 @@ function isEditingElsewhere(cell) {
 }
 
 /**
- * Scroll as little as is needed to show a whole output. If it is too high, show its top.
+ * Scroll as little as is needed to show an output, and the others that its cell has brought into
+ * view, such as the verdict above it. If they are too high, show their top.
  * @param {HTMLElement} output
  * @param {Element} scroller
  */
@@ -92,13 +94,14 @@ function reveal(output, scroller) {
   const view = scroller.getBoundingClientRect();
   // What the cell has printed belongs to it, if there is room.
   const area = output.closest(".jp-OutputArea");
-  const allOutputs = area.getBoundingClientRect();
-  const fitsAll = allOutputs.height + MARGIN <= view.height;
-  // A rematch must not push the verdict above it off the screen.
-  const box = fitsAll || area.querySelector(".lk-rematch") ? allOutputs : output.getBoundingClientRect();
+  const fitsAll = area.clientHeight + 2 * MARGIN <= view.height;
+  const parts = fitsAll ? [area] : [...area.querySelectorAll("[data-awaited]")];
+  // A hidden part has no rectangle.
+  const boxes = parts.flatMap((part) => [...part.getClientRects()]);
+  const bottom = Math.max(...boxes.map((box) => box.bottom));
 
-  const roomAbove = box.top - view.top - MARGIN;
-  const hiddenBelow = Math.max(0, box.bottom + MARGIN - view.bottom);
+  const roomAbove = boxes[0].top - view.top - MARGIN;
+  const hiddenBelow = Math.max(0, bottom + MARGIN - view.bottom);
   const distance = Math.min(roomAbove, hiddenBelow);
   if (Math.abs(distance) >= 1) scroller.scrollTop += distance;
 }
