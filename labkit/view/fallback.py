@@ -17,14 +17,16 @@ NOTICE = (
     "This is a saved copy. Run the cell to bring it to life.</p>"
 )
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
-_ERROR = ".jupyter-widgets-error-widget"
+# A player is also of no use once its kernel has been restarted.
+_ERROR = ":is(.jupyter-widgets-error-widget,.jupyter-widgets-disconnected .labkit-host)"
 _OUTPUT = ".jp-OutputArea-child"
-# After a restart of the kernel, a widget stays on the page, dead, with the icon of a broken link.
-_DISCONNECTED = ".jupyter-widgets-disconnected"
-_HAS_WIDGET = f":has(.labkit-widget:not({_DISCONNECTED}) > *):not(:has({_ERROR}))"
+_HAS_WIDGET = f":has(.labkit-widget > *):not(:has({_ERROR}))"
+_BROKEN_LINK_ICON = ".labkit-widget.jupyter-widgets-disconnected::before"
 _FAILED_WIDGET_OUTPUT = f"{_OUTPUT}:not({_HAS_WIDGET}):has(+ {_OUTPUT} .labkit-fallback)"
 _UNNEEDED_FALLBACK_OUTPUT = f"{_OUTPUT}{_HAS_WIDGET} + {_OUTPUT}:has(.labkit-fallback)"
-_JUPYTERLAB_STYLE = f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT}{{display:none}}"
+_JUPYTERLAB_STYLE = (
+    f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT},{_BROKEN_LINK_ICON}{{display:none}}"
+)
 # VS Code puts every widget on white, even in a dark theme, where our text is light.
 _VS_CODE_STYLE = (
     ".cell-output-ipywidget-background:has(.labkit-widget){background:transparent!important}"
@@ -62,9 +64,9 @@ class Fallback:
         # Other hosts lay out their outputs differently, so there the widget is found by its name.
         widget = f".{self._css_class}"
         other_hosts_style = (
-            f"body:has({widget}:not({_DISCONNECTED}) > *):not(:has({widget} {_ERROR})) "
+            f"body:has({widget} > *):not(:has({widget} {_ERROR})) "
             f'[data-widget="{self._css_class}"]{{display:none}}'
-            f"{widget}:is({_DISCONNECTED},:has({_ERROR})){{display:none}}"
+            f"{widget}:has({_ERROR}){{display:none}}"
         )
         html = (
             f'<div class="labkit-fallback" data-widget="{self._css_class}">'

@@ -12,9 +12,9 @@ MAX_SAVED_BYTES = 40_000
 MAX_TABS = 40
 
 
-def open_challenge(lab, name: str, host: str = "lab") -> Page:
+def open_challenge(lab, name: str) -> Page:
     cell = f"from labkit.course import challenge\nchallenge({name!r})"
-    page = lab.open(lab.write("challenge.ipynb", cell), host=host, width=1366, height=768)
+    page = lab.open(lab.write("challenge.ipynb", cell), width=1366, height=650)
     lab.run_all(page)
     lab.wait_idle(page)
     return page
@@ -37,21 +37,17 @@ def leader(view: ChallengePage) -> str:
     return view.box.locator(".lk-leader").get_attribute("data-node")
 
 
-def test_three_challenges_are_met_with_the_mouse_and_counted_on_the_start_page(lab):
-    page = open_challenge(lab, "stop the rumour")
-    rumour = ChallengePage(page)
-    rumour.on_node("n3", "Crash")
-    rumour.play(speed=10)
-    rumour.expect_stop("Your move")
-    rumour.on_node("n3", "Restart")
-    rumour.expect_stop("Goal reached")
-
-    run_instead(page, "challenge('pay twice')")
+def test_two_challenges_are_won_with_the_mouse_and_counted_on_the_start_page(lab):
+    page = open_challenge(lab, "pay twice")
     cafe = ChallengePage(page)
+    cafe.hurry()
+    cafe.play_to_verdict()
+    cafe.expect_stop("Goal missed")
     cafe.button("Hint").click()
     expect(cafe.box).to_be_in_viewport(ratio=1)
-    cafe.on_first_message("Delay by")
-    cafe.play(speed=10)
+    cafe.press("Rewind")
+    cafe.on_first_message("Drop")
+    cafe.play_to_verdict()
     cafe.expect_stop("Goal reached")
 
     run_instead(page, "challenge('two leaders')")
@@ -60,7 +56,8 @@ def test_three_challenges_are_met_with_the_mouse_and_counted_on_the_start_page(l
     menu = election.box.locator(".lk-inspector :is(.lk-row button, summary)")
     expect(menu).to_have_text(["Crash", "Restart", "Cut off"])
     election.press("Cut off")
-    election.play(speed=0.5)
+    election.hurry()
+    election.play()
     election.expect_stop("Goal reached")
     expect(election.box.locator(".lk-leader")).to_have_count(2)
 
@@ -70,7 +67,7 @@ def test_three_challenges_are_met_with_the_mouse_and_counted_on_the_start_page(l
     assert "believe that they lead" in json.dumps(json.loads(saved)["cells"][0]["outputs"][-1])
 
     run_instead(page, "from labkit.course import overview\noverview()")
-    expect(page.locator(".labkit-questions").get_by_text("1 of 1 challenges")).to_have_count(3)
+    expect(page.locator(".labkit-overview")).to_contain_text("★ 2 goals won")
 
 
 def tab_to(page: Page, target: Locator, *, backwards: bool = False) -> Locator:
@@ -84,22 +81,25 @@ def tab_to(page: Page, target: Locator, *, backwards: bool = False) -> Locator:
 def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab):
     page = open_challenge(lab, "two leaders")
     view = ChallengePage(page)
-    view.slide("Votes needed", -1)
+    view.move(view.button("Goal 3"), "Enter")
+    view.move(tab_to(page, view.button("2")), "Enter")
     expect(view.box.get_by_text("Votes needed is now 2: the cluster starts again.")).to_be_visible()
+    view.move(tab_to(page, view.button("Goal 1"), backwards=True), "Enter")
 
     tab_to(page, view.button("Partition")).press("Enter")
-    tab_to(page, view.node(leader(view))).press("Enter")
-    view.move(tab_to(page, view.button("Split"), backwards=True), "Enter")
-    expect(view.box.locator(".lk-play")).to_be_focused()
+    tab_to(page, view.node(leader(view)), backwards=True).press("Enter")
+    view.move(tab_to(page, view.button("Split")), "Enter")
+    expect(view.button("Continue")).to_be_focused()
     for key in ("+", "+", "Enter"):
         page.keyboard.press(key)
     view.expect_stop("Goal reached")
     assert not violations(page, of=".labkit-host")
-    view.move(tab_to(page, view.button("Heal"), backwards=True), "Enter")
-    expect(view.button("Heal")).to_have_count(0)
+    expect(view.button("Next goal")).to_be_focused()
+    view.move(tab_to(page, view.button("Heal")), "Enter")
+    expect(view.button("Heal")).to_be_disabled()
 
-    view.move(tab_to(page, view.button("Next goal")), "Enter")
-    expect(view.slider("Votes needed")).to_contain_text("3")
+    view.move(view.button("Next goal"), "Enter")
+    expect(view.box.get_by_role("group", name="Votes needed")).to_have_count(0)
     explanation = view.box.locator(".lk-note-impossible")
     for _ in range(3):
         view.on_node(leader(view), "Cut off")
@@ -112,18 +112,16 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     view.button("Hint").press("Enter")
     expect(explanation).to_be_visible()
 
-
-def test_the_arrow_keys_move_a_slider_in_notebook_7(lab):
-    view = ChallengePage(open_challenge(lab, "two leaders", host="notebooks"))
-    view.slide("Votes needed", -1)
-    expect(view.slider("Votes needed")).to_contain_text("2")
+    page.evaluate("() => jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
+    expect(page.get_by_text("This is a saved copy.")).to_be_visible()
+    expect(view.box).to_be_hidden()
 
 
 def test_a_challenge_whose_player_cannot_load_shows_its_static_version(lab):
     lab.server.disable_extensions(["anywidget"])
     lab.guard.allow("anywidget")
     page = open_challenge(lab, "two leaders")
-    error = page.locator(".labkit-widget .jupyter-widgets-error-widget")
+    error = page.locator(".jupyter-widgets-error-widget")
     expect(error).to_be_attached()
     expect(error).to_be_hidden()
-    expect(page.get_by_text("Static version.")).to_be_visible()
+    expect(page.get_by_text("This is a saved copy.")).to_be_visible()

@@ -23,7 +23,7 @@ def visible(page: Page, text: str) -> Locator:
 
 
 def expect_working_static_versions(page: Page) -> None:
-    expect(visible(page, "Static version.")).to_have_count(4)
+    expect(visible(page, "This is a saved copy.")).to_have_count(4)
     expect(
         page.get_by_text(re.compile("model not found|Error displaying|Loading widget")).filter(
             visible=True
@@ -56,7 +56,7 @@ def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_witho
     page.get_by_label("Your prediction").fill("3")
     page.keyboard.press("Enter")
     expect(visible(page, "Correct: 3.")).to_have_count(1)
-    expect(visible(page, "Static version.")).to_have_count(0)
+    expect(visible(page, "This is a saved copy.")).to_have_count(0)
     lab.save(page)
     assert "Correct: 3." in (lab.root / path).read_text()
 

@@ -914,7 +914,7 @@ export interface ChallengeParameter {
   restarts: boolean;
 }
 
-/** The texts below a challenge's timeline. Each may be empty. */
+/** What a challenge's view says, wherever the cursor is. Each text may be empty. */
 export interface ChallengeNotes {
   /** Whether there is a solution to show, or in a rematch an attack to replay. */
   has_solution: boolean;
@@ -951,7 +951,7 @@ export interface Rehearsal extends Pick<Story, "drawings" | "watched"> {
   clients: string[];
 }
 
-/** The other messages of a challenge: a slider was moved, the notes changed, or a request failed. */
+/** The other messages of a challenge: a goal begins, the notes changed, or a request failed. */
 export type ChallengeMessage =
   & { run?: undefined }
   & (

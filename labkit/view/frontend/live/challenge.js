@@ -173,10 +173,11 @@ export class ChallengePlayer extends Player {
    * @param {number} elapsedSeconds
    */
   _advanceToPause(elapsedSeconds) {
-    const previousTime = this.time;
+    const { time: previousTime, furthestTime } = this;
     super.advanceCursor(elapsedSeconds);
     const turn = this.challenge.turnTimes.find((time) => time > previousTime + TIME_EPSILON);
     if (turn !== undefined && turn <= this.time + TIME_EPSILON) {
+      this.furthestTime = furthestTime; // The timeline must not tell what follows the turn.
       this.seek(turn);
       this.pause();
     } else if (this.stop?.kind === "reached" && this.time > previousTime) {

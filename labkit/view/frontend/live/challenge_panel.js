@@ -81,13 +81,13 @@ export class ChallengePanel {
     this.messages.replaceChildren();
 
     header.element.prepend(this.goalButtons, this.goal);
-    const words = html(
+    const commentary = html(
       "div",
       { class: "lk-commentary", role: "group", "aria-label": "Commentary", tabindex: 0 },
       [this.card, this.notes, captionPanel.element, this.status, this.instructions, this.messages],
       player.pictureLegend.element,
     );
-    frame.sidebar.prepend(words, this.primaryButton);
+    frame.sidebar.prepend(commentary, this.primaryButton);
     setChildren(this.moves.faults, player.controls.faultRow);
     frame.stage.after(this.moves.element);
     player.timeline.element.after(this.toolbar);
@@ -165,6 +165,8 @@ export class ChallengePanel {
   draw(reading) {
     const { player } = this;
     const { kind, heading = "", text = "" } = this._situation(reading);
+    const isNewWin = kind === "reached" && player.root.dataset.situation !== kind;
+    if (isNewWin) this._showHint(false);
     setAttribute(player.root, "data-situation", kind);
     this.card.hidden = !heading;
     setText(this.heading, heading);

@@ -31,6 +31,7 @@ export function findMarked(trace, scene) {
  */
 function nodesInOutcome(trace, time) {
   const outcome = trace.film.outcomeAt(time);
+  if (outcome?.kind) return []; // A challenge's prompt or verdict names nodes without blaming them.
   const [template, headline] = outcome?.phrases[0] ?? [];
   // A headline that the animation's author wrote arrives as the only value of the template "{}".
   return template === "{}" ? idsMentionedIn(trace, headline) : [];
