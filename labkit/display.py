@@ -33,10 +33,7 @@ SVG_STYLE = (
 
 # Selectors that several rules share. `[class][class]` matches the same elements, but raises the
 # specificity above that of the notebook's own rules for tables.
-_TABLE_OWNER_SELECTOR = (
-    ":is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report)[class][class]"
-)
-_PICTURE_SELECTOR = ":is(.labkit-poster,.labkit-still)"
+_TABLE_OWNER_SELECTOR = ":is(.labkit-still,.labkit-verdict,.labkit-report)[class][class]"
 _JUDGEMENT_SELECTOR = ":is(.labkit-verdict,.labkit-report,.labkit-result)"
 _REPORT_OR_STILL_SELECTOR = ":is(.labkit-report,.labkit-still)"
 
@@ -44,15 +41,14 @@ _REPORT_OR_STILL_SELECTOR = ":is(.labkit-report,.labkit-still)"
 # untrusted notebook shows those. The SVG inside follows the `color-scheme` of its <img>.
 _RULES = [
     (
-        ":is(.labkit-poster,.labkit-still,.labkit-verdict,.labkit-report,.labkit-result)",
+        ":is(.labkit-still,.labkit-verdict,.labkit-report,.labkit-result)",
         "font:14px/1.5 system-ui,sans-serif; max-width:60rem",
     ),
-    (_PICTURE_SELECTOR, "font-size:13px;line-height:1.4"),
+    (".labkit-still", "font-size:13px;line-height:1.4"),
     (
-        ":is(.labkit-poster,.labkit-still,.labkit-verdict) img",
+        ":is(.labkit-still,.labkit-verdict) img",
         "display:block;max-width:100%;height:auto;border-radius:8px",
     ),
-    (".labkit-poster img", "width:100%;max-width:620px"),
     (
         'body:is([data-jp-theme-light="true"],.vscode-light) [class^="labkit-"] img',
         "color-scheme:light",
@@ -73,16 +69,12 @@ _RULES = [
             "font-weight:400;vertical-align:top;background:none"
         ),
     ),
-    (f"{_PICTURE_SELECTOR}[class][class] tbody th", "font-weight:650"),
+    (".labkit-still[class][class] tbody th", "font-weight:650"),
     (
-        f"{_PICTURE_SELECTOR}[class][class] td.changed",
+        ".labkit-still[class][class] td.changed",
         "background:#e6ac0044;border-bottom:2px solid #b87a00",
     ),
-    (f"{_PICTURE_SELECTOR} p", "margin:.3em 0"),
-    (
-        ".labkit-poster .alarm",
-        "border:1px solid #b84300;border-radius:6px;padding:4px 10px;margin:4px 0",
-    ),
+    (".labkit-still p", "margin:.3em 0"),
     (
         f"{_JUDGEMENT_SELECTOR} .said",
         "border-left:4px solid #767676;padding:.15em .8em; margin:.3em 0",
@@ -142,7 +134,7 @@ _RULES = [
         ),
     ),
     (
-        ":is(.labkit-report,.labkit-still,.labkit-poster,.labkit-result) summary",
+        ":is(.labkit-report,.labkit-still,.labkit-result) summary",
         "cursor:pointer;padding:.1em 0",
     ),
 ]

@@ -32,6 +32,8 @@ DrawnValues = dict[str, list[tuple[int, list[str]]]]
 class _Fact(msgspec.Struct):
     attribute: str | None = None
     key: Any = None
+    text: str = ""
+    step: int | None = None
 
 
 class _Change(msgspec.Struct):
@@ -41,6 +43,8 @@ class _Change(msgspec.Struct):
 class _Step(msgspec.Struct):
     number: int
     kind: str = ""
+    node: str | None = None
+    count: int = 0
     changes: list[_Change] = []
 
 
@@ -79,10 +83,18 @@ def drawn_values(document: dict[str, Any]) -> DrawnValues:
     return {node: changes[-MAX_CHANGES:] for node, changes in values.items()}
 
 
-def lines_at(values: DrawnValues, node: str, count: int) -> list[str]:
-    """Return the lines below a node after `count` events."""
-    earlier_lines = [lines for since, lines in values.get(node, []) if since <= count]
-    return earlier_lines[-1] if earlier_lines else []
+def cited_steps(document: dict[str, Any]) -> list[tuple[int, str, str]]:
+    """Return the event count, the node and a sentence for each step of the evidence."""
+    try:
+        debugger = msgspec.convert(document.get("debugger"), _Debugger)
+    except msgspec.ValidationError:
+        return []
+    facts = {fact.step: fact.text for fact in reversed(debugger.evidence)}
+    return [
+        (step.count, step.node or "", f"{facts[step.number]}.")
+        for step in debugger.steps
+        if step.number in facts
+    ]
 
 
 def _drawable(names: list[str], state: dict[str, Any], drawn: dict[str, str]) -> list[str]:

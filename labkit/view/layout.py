@@ -223,7 +223,7 @@ def _place_in_columns(
         column_count = math.ceil(len(members) / MAX_COLUMN_SIZE)
         for column_index in range(column_count):
             column = members[column_index::column_count]
-            for node, y in zip(column, _column_heights(len(column)), strict=True):
+            for node, y in zip(column, column_heights(len(column)), strict=True):
                 places[node] = (left, y)
             left += 1
 
@@ -231,7 +231,8 @@ def _place_in_columns(
     return [_rounded_place(2 * places[node][0] / width - 1, places[node][1]) for node in nodes]
 
 
-def _column_heights(count: int) -> list[float]:
+def column_heights(count: int) -> list[float]:
+    """Return the y coordinates of the nodes in a column."""
     if count == 1:
         return [0.0]
     if count == 2:

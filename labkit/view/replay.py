@@ -13,25 +13,23 @@ from labkit.display import STYLE, markup
 from labkit.engine.trace.trace import Trace
 from labkit.view import assets, pictures, shared_player, take_over
 from labkit.view.cited import drawn_values
-from labkit.view.director import Focus, say, story
-from labkit.view.director.drawing_rows import describe_nodes
+from labkit.view.director import Focus, story
 from labkit.view.fallback import NOTICE
 from labkit.view.layout import positions
 from labkit.view.pictures import Picture
-from labkit.view.poster import poster, poster_svg
 from labkit.view.scene import Scene, moment
 from labkit.view.verdicts import verdict_document, violation
 from labkit.view.views import CHARTS, COMPACT, DEBUGGER_HEIGHT, chosen, chosen_layout, height
 
 # Apart from the player, a failure may add 86 kB to a saved notebook, of which its texts and style
-# sheets take half. If its run and its poster need more bytes than this, the poster has no image.
+# sheets take half. If its run and its still need more bytes than this, the still has no image.
 MAX_REPORT_BYTES = 42_000
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
 # The script host.js sets the `--measured` height. Until then, and where the host runs no scripts,
 # the estimate `--high` applies, plus `--more` in a narrow container, where the controls wrap.
-# Without that script a shared player never arrives, so the poster beneath it must scroll.
+# Without that script a shared player never arrives, so the still beneath it must scroll.
 _FRAME_STYLE = """
 .labkit-replay{position:relative;container-type:inline-size;min-height:120px}
 .labkit-replay[hidden]{display:none}
@@ -63,27 +61,21 @@ _FRAGMENT = """
   {{ script|safe }}
   {% if live %}{{ notice|safe }}{% endif %}
   <div class="labkit-hold{% if small %} labkit-small{% endif %}" style="--high:{{ height }}px">
-    {{ poster|safe }}
+    {{ still|safe }}
     <iframe sandbox="allow-scripts" allowfullscreen loading="lazy" \
 title="{{ title }}: a recording of the run" \
 {% if shared_player %}data-player="{{ shared_player }}" {% endif %}srcdoc="{{ page }}"></iframe>
   </div>
 </div>
 """
-_DRAWN_NOTE = """
-{% if drawn %}
-  <ul>{% for node, text in drawn.items() %}<li><b>{{ node }}</b> {{ text }}</li>{% endfor %}</ul>
-{% endif %}
-"""
-_POSTER_NOTE = (
-    _DRAWN_NOTE
-    + """
-{% if outcome %}<p><b>Outcome:</b> {{ outcome }}</p>{% endif %}
-<p>This is a still image of a recording. It plays here if scripts are allowed\
+_STILL = """
+<div class="labkit-still">
+  {% if has_image %}{{ picture.html() }}{% else %}<div>{{ picture.alt }}</div>{% endif %}
+  <p>This is a still image of a recording. It plays here if scripts are allowed\
 {% if is_shared %} and the notebook's player is there, which running its cells restores\
 {% endif %}.</p>
+</div>
 """
-)
 _PAGE = """
 <!DOCTYPE html>
 <html lang="en">
@@ -91,13 +83,13 @@ _PAGE = """
     <meta charset="utf-8">
     <meta name="viewport" content="width=device-width">
     <title>{{ title }}</title>
-    <style>{% if poster %}:root{color-scheme:light dark}{{ style|safe }}{% endif %}</style>
+    <style>{% if still %}:root{color-scheme:light dark}{{ style|safe }}{% endif %}</style>
   </head>
   <body>
-    {% if poster %}
+    {% if still %}
       <main>
         <h1 class="lk-heading">{{ title }}</h1>
-        <div id="labkit-poster">{{ poster|safe }}</div>
+        <div id="labkit-still" class="labkit-still">{{ still|safe }}</div>
       </main>
     {% endif %}
     <script type="text/plain" id="labkit-run">{{ packed_run|safe }}</script>
@@ -198,13 +190,9 @@ class Replay:
             return moment(self.document, seq=self.at)
         return moment(self.document, time=self.at)
 
-    def poster(self) -> str:
-        """Return the opening moment as an SVG picture with a text alternative."""
-        return poster_svg(self.document, self.moment)
-
     def still(self) -> Picture:
-        """Return a figure of the run."""
-        return Picture(self.poster(), self.moment.sentence())
+        """Return a figure of the events that matter, with the outcome."""
+        return pictures.still(self._footage())
 
     def opening(self) -> Picture:
         """Return a picture that plays the run in about ten seconds, and rests on its last frame."""
@@ -216,7 +204,7 @@ class Replay:
 
     def first_frame(self) -> Picture:
         """Return the moment at which the replay opens, which gives nothing away."""
-        return pictures.frame(self._footage(), self.moment)
+        return pictures.frame(self._directed_document(), self.moment)
 
     def _footage(self) -> pictures.Footage:
         return pictures.Footage(self._directed_document())
@@ -226,23 +214,14 @@ class Replay:
 
         The player is in an iframe, which covers a still picture for pages without scripts.
         """
-        outcome_phrases = self._focus.outcome_of(None) or []
-        scene = self.moment
-        if self.layout == "compact":
-            scene = replace(scene, mark=None)  # a report has the verdict above the replay
         data = self.player_data()
         is_shared = shared_player.promise()
         player = "" if is_shared else assets.packed_player()
         page = self._page(data, player, still=None)
-        note = markup(
-            _POSTER_NOTE,
-            outcome=" ".join(say(phrase) for phrase in outcome_phrases),
-            drawn=self._drawn_in_words(data),
-            is_shared=is_shared,
-        )
-        still = poster(self.document, scene, note)
-        if self._is_report() and len(f"{page}{still}".encode()) - len(player) > MAX_REPORT_BYTES:
-            still = poster(self.document, scene, note, with_image=False)
+        picture = pictures.still(pictures.Footage(data))
+        size = len(f"{page}{picture.html()}".encode()) - len(player)
+        has_image = not self._is_report() or size <= MAX_REPORT_BYTES
+        still = markup(_STILL, picture=picture, has_image=has_image, is_shared=is_shared)
         offer = take_over.Offer(self.subject, self.views, self.layout, self._focus, self.speed)
         html = markup(
             _FRAGMENT,
@@ -253,7 +232,7 @@ class Replay:
             notice=NOTICE,
             small=self.layout != "full",
             height=self._height(),
-            poster=still,
+            still=still,
             title=self._title(),
             shared_player=assets.player_version() if is_shared else "",
             page=page,
@@ -269,24 +248,15 @@ class Replay:
         data = self.player_data()
         if not still:
             return self._page(data, assets.packed_player(), still=None)
-        note = markup(_DRAWN_NOTE, drawn=self._drawn_in_words(data))
-        return self._page(
-            data, assets.packed_player(), still=poster(self.document, self.moment, note)
-        )
-
-    def _drawn_in_words(self, data: dict[str, Any]) -> dict[str, str]:
-        """Describe each node's elements at the opening moment. A report has no room for that."""
-        if self._is_report():
-            return {}
-        scene = self.moment
-        return describe_nodes(data["story"].get("drawings", []), scene.count, scene.time)
+        picture = pictures.still(pictures.Footage(data))
+        return self._page(data, assets.packed_player(), still=picture.html())
 
     def _page(self, data: dict[str, Any], packed_player: str, still: str | None) -> str:
         page = markup(
             _PAGE,
             title=self._title(),
             style=STYLE,
-            poster=still,
+            still=still,
             packed_run=assets.pack(json.dumps(data, separators=(",", ":"))),
             packed_player=packed_player,
             loader=assets.script("loader.js"),

@@ -14,11 +14,11 @@ from labkit.display import STYLE, markup
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.data.values import plain
 from labkit.engine.faults.faults import Fault, Faults
-from labkit.engine.trace.descriptions import describe, id_list, partition_text, sides
+from labkit.engine.trace.descriptions import brief, describe, id_list, partition_text, sides
 from labkit.engine.trace.state import ClusterState, Event
 from labkit.engine.trace.trace import Trace
 from labkit.node import Node
-from labkit.view.poster import attribute_columns, cell_text, poster, state_table
+from labkit.view.replay import Replay
 from labkit.view.scene import Scene, SceneNode, moment
 from labkit.view.strips import strips, tally
 
@@ -29,6 +29,11 @@ MAX_ROWS = 40
 MAX_TEXT_COLUMNS = 8
 MAX_LISTED_PEERS = 8
 MAX_VALUE_LENGTH = 90  # of a value that has a row to itself
+MAX_TABLE_COLUMNS = 10
+MAX_TABLE_ROWS = 60
+# A long table shows its first rows and folds the others away, unless they are only a few.
+UNFOLDED_ROWS = 10
+MIN_FOLDED_ROWS = 5
 
 _CARD = """
 <div class="labkit-still">
@@ -56,6 +61,38 @@ _TABLE = """
     {% endif %}
   </tbody>
 </table>
+"""
+_STATE_TABLE = """
+{% macro table(nodes, omitted) %}
+  <table>
+    <thead>
+      <tr>{% for name in ["node", "role"] + names %}<th scope="col">{{ name }}</th>{% endfor %}</tr>
+    </thead>
+    <tbody>
+      {% for node in nodes %}
+        <tr>
+          <th scope="row">{{ node.id }}</th>
+          <td>{{ node.status }}</td>
+          {% for name in names %}
+            <td{% if name in node.changed %} class="changed"{% endif %}>
+              {{ cell_text(node.attributes.get(name)) }}
+            </td>
+          {% endfor %}
+        </tr>
+      {% endfor %}
+      {% if omitted %}
+        <tr><td colspan="{{ 2 + names|length }}">and {{ omitted }} more nodes</td></tr>
+      {% endif %}
+    </tbody>
+  </table>
+{% endmacro %}
+{{ table(unfolded, 0) }}
+{% if folded %}
+  <details>
+    <summary>and {{ folded|length + omitted }} more nodes</summary>
+    {{ table(folded, omitted) }}
+  </details>
+{% endif %}
 """
 _NOTE = '<div class="more">{{ text }}</div>'
 _DETAILS = "<details><summary>{{ summary }}</summary>{{ content }}</details>"
@@ -183,7 +220,7 @@ def _nodes_text(nodes: Nodes) -> str:
 def _node_text(node: Node) -> str:
     lines = [f"{type(node).__name__} {node.id}"]
     for name, value in _public_attributes(node).items():
-        lines.append(f"  {name} = {cell_text(value, MAX_VALUE_LENGTH)}")
+        lines.append(f"  {name} = {_cell_text(value, MAX_VALUE_LENGTH)}")
     return "\n".join(lines)
 
 
@@ -211,10 +248,10 @@ def _state_text(state: ClusterState) -> str:
 def _text_table(scene: Scene) -> str:
     """Return every node's public state in aligned columns."""
     nodes = scene.nodes[:MAX_ROWS]
-    names = attribute_columns(nodes)[:MAX_TEXT_COLUMNS]
+    names = _attribute_columns(nodes)[:MAX_TEXT_COLUMNS]
     rows = [["node", "role", *names]]
     for node in nodes:
-        values = [cell_text(node.attributes.get(name)) for name in names]
+        values = [_cell_text(node.attributes.get(name)) for name in names]
         rows.append([node.id, node.status, *values])
 
     widths = [max(len(cell) for cell in column) for column in zip(*rows, strict=True)]
@@ -236,13 +273,15 @@ def html(value: Any) -> str:
 @html.register
 def _cluster_html(cluster: Cluster) -> str:
     document = _current_document(cluster)
-    return f"<style>{STYLE}</style>{poster(document, moment(document))}"
+    replay = Replay(document, at=float(document["now"]))
+    picture = replay.first_frame()
+    return _card(picture.alt, picture.html(), _state_table(replay.moment))
 
 
 @html.register
 def _nodes_html(nodes: Nodes) -> str:
     scene = _scene_of_nodes(nodes)
-    return _card(f"{len(scene.nodes)} nodes are running", state_table(scene))
+    return _card(f"{len(scene.nodes)} nodes are running", _state_table(scene))
 
 
 @html.register
@@ -252,14 +291,14 @@ def _node_html(node: Node) -> str:
     else:
         peers = f"peers {', '.join(node.peers)}"
     attributes = [
-        (name, cell_text(value, MAX_VALUE_LENGTH))
+        (name, _cell_text(value, MAX_VALUE_LENGTH))
         for name, value in _public_attributes(node).items()
     ]
     parts = [_note(peers), _table(["attribute", "value"], attributes)]
 
     try:
         disk_rows = [
-            (str(key), cell_text(value, MAX_VALUE_LENGTH)) for key, value in node.disk.items()
+            (str(key), _cell_text(value, MAX_VALUE_LENGTH)) for key, value in node.disk.items()
         ]
     except Exception:  # the disk is broken, or the node is no longer running
         disk_rows = []
@@ -278,14 +317,14 @@ def _trace_html(trace: Trace) -> str:
         _note(tally(trace)),
         strips(trace),
         _table(["marked", ""], marks),
-        markup(_DETAILS, summary=f"At the end: {scene.sentence()}", content=state_table(scene)),
+        markup(_DETAILS, summary=f"At the end: {scene.sentence()}", content=_state_table(scene)),
     )
 
 
 @html.register
 def _event_html(event: Event) -> str:
     fields = [
-        (name, cell_text(value, 120))
+        (name, _cell_text(value, 120))
         for name, value in event._asdict().items()
         if value is not None
     ]
@@ -299,7 +338,7 @@ def _state_html(state: ClusterState) -> str:
     else:
         title = f"After event {state.event.seq}: {describe(state.event)}"
     notes = [_note(line) for line in _active_faults(state)]
-    return _card(title, *notes, state_table(_scene_of_states(state.state, state.paused)))
+    return _card(title, *notes, _state_table(_scene_of_states(state.state, state.paused)))
 
 
 @html.register
@@ -345,6 +384,31 @@ def _describe_target(fault: Fault) -> str:
     if all(isinstance(arg, list | tuple) for arg in fault.args):
         return sides(fault.args)
     return " – ".join(str(arg or "any") for arg in fault.args)
+
+
+def _state_table(scene: Scene) -> Markup:
+    """Return every node's public state as an HTML table, and mark what changed in this step."""
+    nodes = scene.nodes[:MAX_TABLE_ROWS]
+    fold_at = UNFOLDED_ROWS if len(nodes) >= UNFOLDED_ROWS + MIN_FOLDED_ROWS else len(nodes)
+    return markup(
+        _STATE_TABLE,
+        names=_attribute_columns(nodes)[:MAX_TABLE_COLUMNS],
+        unfolded=nodes[:fold_at],
+        folded=nodes[fold_at:],
+        omitted=len(scene.nodes) - len(nodes),
+        cell_text=_cell_text,
+    )
+
+
+def _attribute_columns(nodes: Sequence[SceneNode]) -> list[str]:
+    """Return the attributes for a table: "term" first, and without "role", which has a column."""
+    names = dict.fromkeys(name for node in nodes for name in node.attributes if name != "role")
+    return sorted(names, key=lambda name: name != "term")
+
+
+def _cell_text(value: Any, length: int = 24) -> str:
+    """Format a value for a table, shortened to about `length` characters."""
+    return "—" if value is None else brief(value, length)
 
 
 def _table(headings: list[str], rows: Sequence[Sequence[str]]) -> Markup:

@@ -12,15 +12,13 @@ from typing import Any
 
 from labkit.engine.data.kinds import PAUSED_AFTER, STEP_BEGINNING_KINDS, EventKind
 from labkit.engine.trace.descriptions import count_of, id_list, partition_text
-from labkit.view.parts import inner, inner_state
+from labkit.view.parts import inner_state
 
 # The roles that are drawn as a leader or as a candidate.
 LEADER_ROLES = frozenset({"leader", "primary", "coordinator", "master"})
 CANDIDATE_ROLES = frozenset(
     {"candidate", "precandidate", "pre-candidate", "proposer", "campaigning"}
 )
-# A flight ends when the message is delivered, is dropped, or begins to wait at its receiver.
-FLIGHT_ENDING_KINDS = frozenset[EventKind]({"deliver", "drop", "wait"})
 
 Columns = dict[str, list[Any]]
 
@@ -78,21 +76,11 @@ class SceneNode:
 
 
 @dataclass
-class DrawnFlight:
-    """A message in flight. Its `progress` goes from 0 at the sender to 1 at the receiver."""
-
-    seq: int
-    name: str
-    source: str
-    target: str
-    progress: float
-
-
-@dataclass
 class Scene:
     """The visible state after the first `count` events of a run, at the virtual time `time`.
 
     Attributes:
+        flights: The ids of the messages in flight.
         groups: The sides of the partition, if there is one.
         mark: The violation or other mark in the current step, if there is one.
         is_one_way: Whether the partition blocks only one direction.
@@ -101,7 +89,7 @@ class Scene:
     time: float
     count: int
     nodes: list[SceneNode]
-    flights: list[DrawnFlight]
+    flights: list[int]
     groups: list[list[str]] | None
     mark: dict[str, Any] | None
     is_one_way: bool = False
@@ -156,7 +144,7 @@ def moment(document: dict[str, Any], *, seq: int | None = None, time: float | No
         time=time,
         count=count,
         nodes=list(nodes.values()),
-        flights=_flights_after(document, count, time),
+        flights=_flights_after(events, count),
         groups=groups,
         is_one_way=is_one_way,
         mark=marks[0] if marks else None,
@@ -272,44 +260,13 @@ def _partition_after(events: Columns, count: int) -> tuple[list[list[str]] | Non
     return None, False
 
 
-def _flights_after(document: dict[str, Any], count: int, time: float) -> list[DrawnFlight]:
-    """Return the messages in flight after `count` events, at their positions at a virtual time."""
-    events = document["events"]
-    # By message id, the seq of its send and the time at which its flight ends.
-    in_flight: dict[Any, int] = {}
-    end_times: dict[Any, float] = {}
+def _flights_after(events: Columns, count: int) -> list[int]:
+    """Return the ids of the messages in flight after `count` events."""
+    in_flight = set()
     kind: EventKind
-    for seq, (kind, id) in enumerate(zip(events["kind"], events["id"], strict=True)):
-        if kind in FLIGHT_ENDING_KINDS:
-            end_times.setdefault(id, events["time"][seq])
-            if kind != "wait" and seq < count:
-                in_flight.pop(id, None)
-        elif kind in ("send", "duplicate") and seq < count:
-            in_flight[id] = seq
-
-    flights = []
-    for id, seq in in_flight.items():
-        sender = events["node"][seq]
-        part = document.get("drawn", {}).get(sender, {}).get("part")
-        end = end_times.get(id, events["due"][seq])
-        flight = DrawnFlight(
-            seq=seq,
-            name=inner(_message_name(events["data"][seq]), part),
-            source=sender,
-            target=events["peer"][seq],
-            progress=_progress(events["time"][seq], end, time),
-        )
-        flights.append(flight)
-    return flights
-
-
-def _message_name(message: Any) -> str:
-    if not isinstance(message, dict):
-        return "message"
-    return str(message.get("$") or message.get("type") or "message")
-
-
-def _progress(start: float, end: float | None, time: float) -> float:
-    if not end or end <= start:
-        return 1.0
-    return min(1.0, max(0.0, (time - start) / (end - start)))
+    for kind, id in zip(events["kind"][:count], events["id"], strict=False):
+        if kind in ("send", "duplicate"):
+            in_flight.add(id)
+        elif kind in ("deliver", "drop"):
+            in_flight.discard(id)
+    return sorted(in_flight)

@@ -6,7 +6,6 @@ above the strips. The number of shapes does not grow with the number of messages
 
 from __future__ import annotations
 
-import base64
 import math
 from collections import Counter
 from typing import Any, NamedTuple
@@ -18,6 +17,7 @@ from labkit.engine.data.kinds import SIGNS, EventKind
 from labkit.engine.trace.descriptions import brief
 from labkit.engine.trace.trace import WIDTH as VALUES_PER_EVENT
 from labkit.engine.trace.trace import Trace
+from labkit.view.pictures import Picture
 
 # Sizes in pixels.
 WIDTH = 620
@@ -75,7 +75,6 @@ _SVG = """
   </text>
 </svg>
 """
-_IMAGE = '<img alt="{{ alt }}" width="{{ width }}" src="data:image/svg+xml;base64,{{ data }}">'
 
 
 class _Change(NamedTuple):
@@ -143,8 +142,7 @@ def strips(trace: Trace) -> Markup:
     )
     if len(trace.nodes) > MAX_ROWS:
         description += f" ({MAX_ROWS} of {len(trace.nodes)} nodes)"
-    data = base64.b64encode(svg.encode()).decode()
-    return markup(_IMAGE, alt=description, width=WIDTH, data=data)
+    return Picture(svg, description).html()
 
 
 def _row_top(row: int) -> int:

@@ -36,10 +36,10 @@ QUOTED_ATTRIBUTES = r"""(?:[^>"']|"[^"]*"|'[^']*')*"""
 PLAYER = re.compile(
     rf"<(iframe|script)\b{QUOTED_ATTRIBUTES}>.*?</\1\s*>", re.DOTALL | re.IGNORECASE
 )
-# A replay consists of a style sheet, a poster and a player. The group captures the only part that
-# is kept: the poster, without its last paragraph, which is about the player.
+# A replay consists of a style sheet, a still and a player. The group captures the only part that
+# is kept: the still, without its last paragraph, which is about the player.
 REPLAY = re.compile(
-    r'<div class="labkit-replay".*?(<div class="labkit-poster">.*?)'
+    r'<div class="labkit-replay".*?(<div class="labkit-still">.*?)'
     r"<p>[^<]*</p></div></div></div>",
     re.DOTALL,
 )

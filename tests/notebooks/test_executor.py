@@ -12,7 +12,7 @@ from labkit.view import Replay
 from labkit.view.director import Records
 from tests.notebooks.executor import complaints, differences, execute, main, tidy
 
-POSTER = "<div><svg><title>five nodes</title></svg>{player}</div>"
+STILL = "<div><svg><title>five nodes</title></svg>{player}</div>"
 PLAYER = """<iframe sandbox="allow-scripts" srcdoc="<p title='>'>x</p>"></iframe>"""
 
 
@@ -36,14 +36,14 @@ def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Pa
     path = write_notebook(
         tmp_path,
         "print('hello')",
-        f"from IPython.display import HTML; HTML({POSTER.format(player=PLAYER + PLAYER)!r})",
+        f"from IPython.display import HTML; HTML({STILL.format(player=PLAYER + PLAYER)!r})",
         "import ipywidgets; ipywidgets.IntSlider()",
     )
     assert main([str(path)]) == 0
     executed = nbformat.read(path, as_version=4)
     assert [cell.id for cell in executed.cells] == ["cell-0", "cell-1", "cell-2"]
     assert executed.cells[0].outputs[0].text == "hello\n"
-    assert executed.cells[1].outputs[0].data["text/html"] == POSTER.format(player="")
+    assert executed.cells[1].outputs[0].data["text/html"] == STILL.format(player="")
     assert executed.cells[2].outputs == []
     assert "widgets" not in executed.metadata
     assert not any("execution" in cell.metadata for cell in executed.cells)
@@ -58,7 +58,7 @@ def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Pa
         ({"outcome": "All is well."}, "All is well.</p></div>"),
     ],
 )
-def test_only_the_poster_of_a_replay_is_kept(options, ending: str) -> None:
+def test_only_the_still_of_a_replay_is_kept(options, ending: str) -> None:
     class Idle(Node):
         def start(self) -> None:
             self.x = 1
@@ -70,7 +70,7 @@ def test_only_the_poster_of_a_replay_is_kept(options, ending: str) -> None:
     sample.cells[0].outputs = [nbformat.v4.new_output("display_data", data=bundle)]
     (output,) = tidy(sample).cells[0].outputs
     html = output.data["text/html"]
-    assert html.startswith('<div class="labkit-poster">') and html.endswith(ending)
+    assert html.startswith('<div class="labkit-still">') and html.endswith(ending)
     assert "<img" in html and "3 nodes" in html
     assert not re.search("iframe|script|style>|data-live", html)
 

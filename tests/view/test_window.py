@@ -48,7 +48,7 @@ def test_a_shortened_run_has_the_same_scenes_as_the_whole_run(run: Cluster, even
             for n in was.nodes
         ]
         assert (here.groups, here.time) == (was.groups, was.time)
-        assert [f.progress for f in here.flights] == [f.progress for f in was.flights]
+        assert here.flights == was.flights
     assert [mark["label"] for mark in part["marks"]] == (["late"] if events >= 5 else [])
     for mark in part["marks"]:
         assert times[mark["seq"]] == mark["time"]

@@ -110,7 +110,7 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
     picture = ""
     if len(options) == 1 and isinstance(options[0], Cluster):
         cluster = options[0]
-        picture = Replay(cluster, at=float(cluster.now)).poster()
+        picture = Replay(cluster, at=float(cluster.now)).first_frame().svg
         options = tuple(cluster.ids)
     # A unit asks before its first task, so `step` will know when each cell of the answer ran.
     caller = sys._getframe(1)

@@ -283,10 +283,10 @@ def without_first_events(rows: list[Row], count: int) -> list[Row]:
     return opening_rows + later_rows
 
 
-def describe_nodes(rows: Iterable[Row], count: int, time: float) -> dict[str, str]:
-    """Put each node's elements into words, after `count` events and at a virtual time."""
+def describe_nodes(by_node: dict[str, list[ElementData]], time: float) -> dict[str, str]:
+    """Put each node's elements into words, at a virtual time."""
     descriptions = {}
-    for node, elements in elements_after(rows, count).items():
+    for node, elements in by_node.items():
         texts = [_describe(element, time) for element in elements]
         if any(texts):
             descriptions[node] = "; ".join(text for text in texts if text)

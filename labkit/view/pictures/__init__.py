@@ -6,6 +6,7 @@ All are drawn from a `Footage`, which reads the same data as the player.
 from labkit.view.pictures.footage import Footage
 from labkit.view.pictures.frames import frame, opening
 from labkit.view.pictures.picture import Picture
+from labkit.view.pictures.stills import still
 from labkit.view.pictures.thumbnails import thumbnail
 
-__all__ = ["Footage", "Picture", "frame", "opening", "thumbnail"]
+__all__ = ["Footage", "Picture", "frame", "opening", "still", "thumbnail"]

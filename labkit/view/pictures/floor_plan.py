@@ -6,7 +6,7 @@ import math
 from dataclasses import dataclass
 from itertools import combinations, product
 
-from labkit.view.layout import Place
+from labkit.view.layout import Place, column_heights
 from labkit.view.pictures.footage import Footage
 from labkit.view.pictures.svg import Box, between, text_width
 
@@ -15,17 +15,17 @@ Size = tuple[float, float]
 # The distances between the outermost nodes that are tried, as shares of the room.
 WIDTH_SHARES = (0.3, 0.4, 0.5, 0.6, 0.72, 0.85, 1.05)
 HEIGHT_SHARES = (0.45, 0.58, 0.7, 0.85, 1.05, 1.4, 1.9)
-MAX_ZOOM = 1.3  # of a small cluster; beyond this its names would outweigh the title
+MAX_ZOOM = 1.2  # of a small cluster; beyond this its names would outweigh the title
 LONG_LINK = 330  # a message has all the room that it needs on such a link
 STEM_LENGTH = 10  # between a node and its panel
 CLEARANCE = 4
 FRAME_MARGIN = 12
-# The clients stand in columns of this size, this far to the left of nodes that span 2 units.
+# The clients stand in columns of this size, this far beside nodes that span 2 units.
 CLIENTS_IN_COLUMN = 6
-CLIENT_DISTANCE = 1.1
+CLIENT_DISTANCE = 1.3
 # A plan is judged by its zoom. These say how much zoom its other qualities are worth.
 OVERLAP_COST = 1.0
-COVERED_LINK_COST = 0.05
+COVERED_LINK_COST = 0.1
 LONG_LINK_VALUE = 0.6
 HEIGHT_VALUE = 0.1
 LINK_SAMPLES = (0.2, 0.35, 0.5, 0.65, 0.8)  # where a link is tested for a panel that covers it
@@ -54,19 +54,29 @@ def zoom_to_fit(bounds: Box, room: Size) -> float:
 def unit_places(footage: Footage) -> dict[str, Place]:
     """Return the places of the nodes and clients, with coordinates from 0 to 1."""
     places = dict(zip(footage.nodes, footage.data["positions"], strict=False))
-    is_row = len({y for _, y in places.values()}) == 1 < len(places)
-    if is_row and footage.clients and len(places) == 2:
-        # In a row, the first node would stand between the clients and the second.
-        places = {node: (y, x) for node, (x, y) in places.items()}
-    column_count = math.ceil(len(footage.clients) / CLIENTS_IN_COLUMN)
-    for column in range(column_count):
-        clients = footage.clients[column::column_count]
-        for row, client in enumerate(clients):
-            y = 2 * row / (len(clients) - 1) - 1 if len(clients) > 1 else 0
-            places[client] = (-1 - CLIENT_DISTANCE * (1 + column / column_count), y)
+    partners: dict[str, list[Place]] = {client: [] for client in footage.clients}
+    for journey in footage.journeys:
+        if journey.source in partners and journey.target in places:
+            partners[journey.source].append(places[journey.target])
+    # A client stands on the side of the nodes that it calls, and in their order.
+    clients = sorted(partners, key=lambda client: [y for _, y in partners[client][:1]])
+    on_right = [id for id in clients if min((x for x, _ in partners[id]), default=0) > 0]
+    places |= _client_places(on_right, side=1)
+    places |= _client_places([id for id in clients if id not in on_right], side=-1)
     xs = _normalized([x for x, _ in places.values()])
     ys = _normalized([y for _, y in places.values()])
     return dict(zip(places, zip(xs, ys, strict=True), strict=True))
+
+
+def _client_places(clients: list[str], side: int) -> dict[str, Place]:
+    places = {}
+    column_count = math.ceil(len(clients) / CLIENTS_IN_COLUMN)
+    for column in range(column_count):
+        members = clients[column::column_count]
+        x = side * (1 + CLIENT_DISTANCE * (1 + column / column_count))
+        for client, y in zip(members, column_heights(len(members)), strict=True):
+            places[client] = (x, y)
+    return places
 
 
 def _normalized(values: list[float]) -> list[float]:
@@ -117,9 +127,10 @@ class Planner:
     def _add_panel(self, plan: FloorPlan, node: str, link_points: list[Place]) -> None:
         obstacles = [*plan.nodes.values(), *plan.panels.values()]
         bounds = plan.bounds
+        middle = Box.around(plan.nodes.values()).centre
         costs = {}
         merits = {}
-        for box in _places_beside(plan.nodes[node], self.panel_sizes[node]):
+        for box in _places_beside(plan.nodes[node], self.panel_sizes[node], middle):
             left, top, right, bottom = box.grown(STEM_LENGTH)
             covered = sum(left < x < right and top < y < bottom for x, y in link_points)
             overlaps = sum(map(box.grown(CLEARANCE).overlaps, obstacles))
@@ -146,13 +157,17 @@ class Planner:
         return zoom * (1 + spaciousness) - plan.cost - OVERLAP_COST * overlaps
 
 
-def _places_beside(node: Box, size: Size) -> list[Box]:
-    """Return where a panel can stand, the best place first."""
+def _places_beside(node: Box, size: Size, middle: Place) -> list[Box]:
+    """Return where a panel can stand, first the places away from the cluster's middle."""
     width, height = size
     x, y = node.centre
     across = (node.width + width) / 2 + STEM_LENGTH
     down = (node.height + height) / 2 + STEM_LENGTH
     flush = (height - node.height) / 2  # this aligns their tops or bottoms
     centres = [(x, y + down), (x, y - down)]
-    centres += [(x + dx, y + dy) for dy in (0, flush, -flush) for dx in (across, -across)]
+    outwards = math.copysign(across, x - middle[0])
+    sides = [(x + dx, y + dy) for dx in (outwards, -outwards) for dy in (0, flush, -flush)]
+    if y < middle[1]:
+        centres.reverse()
+    centres[1:1] = sides
     return [Box.at(centre, width, height) for centre in centres]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Generic, NamedTuple, TypeVar
@@ -64,6 +64,10 @@ class Appearance(NamedTuple):
     colour: str | None = None
 
     @property
+    def is_running(self) -> bool:
+        return self.look in ("member", "candidate", "leader")
+
+    @property
     def details(self) -> list[str]:
         return [detail for detail in (self.status, self.term) if detail]
 
@@ -95,10 +99,32 @@ class Beat(NamedTuple):
 
     instant: Instant
     sentence: str
-    kind: str
     weight: int
     nodes: list[str]
-    messages: list[int]
+    kind: str = "step"
+    messages: Sequence[int] = ()
+
+    @property
+    def colour(self) -> str:
+        return "text" if self.kind == "step" else "red"
+
+
+class Connectivity(NamedTuple):
+    """The sides of the partition, and the ends of the links that are cut. None is any node."""
+
+    sides: list[list[str]]
+    cuts: frozenset[tuple[str | None, str | None]] = frozenset()
+
+    def separates(self, first: str, second: str) -> bool:
+        """Return whether the partition lies between two nodes. A node on no side reaches all."""
+        of_first = {index for index, side in enumerate(self.sides) if first in side}
+        of_second = {index for index, side in enumerate(self.sides) if second in side}
+        return bool(of_first and of_second) and of_first.isdisjoint(of_second)
+
+    def blocks(self, first: str, second: str) -> bool:
+        """Return whether messages between two nodes are lost, in at least one direction."""
+        is_cut = any({first, second, None}.issuperset(ends) for ends in self.cuts)
+        return is_cut or self.separates(first, second)
 
 
 class Footage:
@@ -106,14 +132,14 @@ class Footage:
 
     Args:
         data: The result of `Replay.player_data`.
+        end: Where the story ends. The default is the first violation, or else the end of the run.
 
     Attributes:
         violation: The mark of the first violation, if there is one.
         start: Where the story begins.
-        end: Where it ends: at the violation, or else with the run.
     """
 
-    def __init__(self, data: dict[str, Any]):
+    def __init__(self, data: dict[str, Any], end: Instant | None = None):
         self.data = data
         self.story: dict[str, Any] = data["story"]
         self.title = str(data.get("title") or "Cluster")
@@ -121,7 +147,9 @@ class Footage:
         violations = (mark for mark in data.get("marks") or [] if mark["kind"] == "violation")
         self.violation = next(violations, None)
         self.end = Instant(max([data["now"], *data["events"]["time"][-1:]]))
-        if self.violation:
+        if end is not None:
+            self.end = end
+        elif self.violation:
             self.end = Instant(self.violation["time"])
         captions = self.story["captions"]
         self.start = min(Instant(captions[0]["from"]), self.end) if captions else self.end
@@ -132,8 +160,12 @@ class Footage:
             if kind in kinds:
                 yield Event(seq, *[column[seq] for column in columns])
 
+    def node_of(self, seq: int) -> str:
+        """Return the node at which an event happens, or "" if there is none."""
+        return next(iter(self.data["events"]["node"][seq : seq + 1]), None) or ""
+
     def after(self, seq: int) -> Instant:
-        times = self.data["events"]["time"]
+        times = self.data["events"]["time"] or [0.0]
         return Instant(times[max(0, min(seq, len(times) - 1))], seq)
 
     @cached_property
@@ -189,8 +221,12 @@ class Footage:
             for id, label in caption.get("messages", [])
             if label
         }
+        return labels | self.authors_tags
+
+    @cached_property
+    def authors_tags(self) -> dict[Any, dict[str, Any]]:
         rows = self.story.get("drawings", [])
-        return labels | {id: tag for _, id, tag in rows if not isinstance(id, str)}
+        return {id: tag for _, id, tag in rows if not isinstance(id, str)}
 
     def label(self, journey: Journey) -> tuple[str, str | None]:
         """Return the text and the colour of a message."""
@@ -232,7 +268,7 @@ class Footage:
         for instant in sorted(usual.instants + labels.instants):
             appearance = usual.at(instant)
             status, colour = labels.at(instant)
-            if status is not None and appearance.look in ("member", *COLOUR_BY_LOOK):
+            if status is not None and appearance.is_running:
                 appearance = appearance._replace(status=status, colour=colour or appearance.colour)
             track.set(instant, appearance)
         return track
@@ -267,11 +303,22 @@ class Footage:
         return track
 
     @cached_property
-    def partitions(self) -> Track[list[list[str]]]:
-        """The sides of the partition."""
-        track = Track[list[list[str]]]([])
-        for event in self.events("partition", "heal"):
-            track.set(self.after(event.seq), event.data if event.kind == "partition" else [])
+    def network(self) -> Track[Connectivity]:
+        """Who can reach whom."""
+        state = Connectivity([])
+        track = Track(state)
+        for event in self.events("partition", "heal", "link"):
+            if event.kind == "heal":
+                state = Connectivity([])
+            elif event.kind == "partition":
+                state = state._replace(sides=event.data)
+            elif "cut" in event.data:
+                ends = {(event.node, event.peer)}
+                cuts = state.cuts | ends if event.data["cut"] else state.cuts - ends
+                if not (event.node or event.peer or event.data["cut"]):
+                    cuts = frozenset()  # a setting for all links overrides those for single ones
+                state = state._replace(cuts=cuts)
+            track.set(self.after(event.seq), state)
         return track
 
 
@@ -308,13 +355,6 @@ def _carried(node: SceneNode, carry: dict[str, Any]) -> tuple[str, str | None]:
     if value == initial_value:
         return status, None
     return status, TINTS[later_values.index(value) if value in later_values else 0]
-
-
-def are_separated(sides: list[list[str]], first: str, second: str) -> bool:
-    """Return whether a partition lies between two nodes. A node on no side reaches all."""
-    sides_of_first = {index for index, side in enumerate(sides) if first in side}
-    sides_of_second = {index for index, side in enumerate(sides) if second in side}
-    return bool(sides_of_first and sides_of_second) and sides_of_first.isdisjoint(sides_of_second)
 
 
 def evenly(values: list[Value], limit: int) -> list[Value]:

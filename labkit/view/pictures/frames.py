@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from typing import Any
 
 from labkit.view.director.pacing import MIN_HOLD_SECONDS
 from labkit.view.pictures import svg
@@ -20,7 +21,7 @@ FRAME_WIDTH = 640
 FRAME_HEIGHT = 250
 # With its title and caption, an opening fits below a unit's introduction on a laptop's screen.
 OPENING_WIDTH = 900
-OPENING_STAGE_HEIGHT = 230
+OPENING_STAGE_HEIGHT = 244
 TITLE_SIZE = 20
 CAPTION_SIZE = 15
 # An opening is stored in its notebook. These levels of `Shot.detail` are tried until it fits.
@@ -37,14 +38,15 @@ def subject(footage: Footage, shot: Shot, size: Size) -> Drawing:
         drawing = ring.draw(shot, room, before=ring.track.at(footage.start))
     else:
         drawing = Stage(footage, shot, room).draw()
-    return Drawing(svg.moved(drawing.shapes, (MARGIN, 0)), drawing.height)
+    return drawing.indented(MARGIN)
 
 
-def frame(footage: Footage, scene: Scene) -> Picture:
+def frame(data: dict[str, Any], scene: Scene) -> Picture:
     """Draw one moment, and nothing of what follows it."""
     # The player's times are rounded, so that of the scene's last event may be a little later.
-    event_times = footage.data["events"]["time"][: scene.count]
+    event_times = data["events"]["time"][: scene.count]
     instant = Instant(max([scene.time, *event_times[-1:]]), scene.count - 1)
+    footage = Footage(data, end=instant)
     drawing = subject(footage, Shot(instant, instant), (FRAME_WIDTH, FRAME_HEIGHT))
     return svg.card(drawing, FRAME_WIDTH, f"{footage.title}: {scene.sentence()}")
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
+from functools import partial
 from itertools import groupby, zip_longest
 from typing import Any
 
 from labkit.view.director.drawing_rows import ElementData
+from labkit.view.layout import Place
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Footage, Track, evenly
 from labkit.view.pictures.shot import Shot, arriving, visible
@@ -21,7 +23,7 @@ HEADING_HEIGHT = 16
 HEADING_SIZE = 11
 BAR_HEIGHT = 8
 # Records beyond these numbers of rows are only counted.
-MAX_STACKED_ROWS = 5
+MAX_STACKED_ROWS = 6
 MAX_WRAPPED_ROWS = 2
 # A queue is a grid of marks. In a longer one than this, a mark stands for several items.
 QUEUE_COLUMNS = 15
@@ -57,10 +59,20 @@ class Panel:
                 self.height = top + max(map(self._content_height, versions)) + 2 * PADDING
                 self._cards[position] = Box(0, top, self.width, self.height)
 
-    def draw(self) -> str:
-        """Return the shapes, with the origin at the upper left."""
+    def draw(self, owner: Place | None = None) -> str:
+        """Return the shapes, with the origin at the upper left, and a stem to the `owner`."""
+        stem = self._shot.show(self._track, partial(self._stem, owner)) if owner else ""
         countdowns = "".join(self._countdown(position) for position in self._cards)
-        return self._shot.show(self._track, self._shapes) + countdowns
+        return stem + self._shot.show(self._track, self._shapes) + countdowns
+
+    def _stem(self, owner: Place, elements: list[ElementData]) -> list[str]:
+        positions = [index for index, element in enumerate(elements) if self._is_drawn(element)]
+        if not positions:
+            return []
+        box = Box.around(self._cards[position] for position in positions).grown(-PADDING)
+        x = min(max(owner[0], box.left), box.right)
+        y = min(max(owner[1], box.top), box.bottom)
+        return [svg.lines([(owner, (x, y))], stroke="line", stroke_width=2.5)]
 
     def _is_drawn(self, element: ElementData) -> bool:
         if element["kind"] == "countdown":

@@ -10,7 +10,7 @@ from labkit.view.director import short
 from labkit.view.layout import Place
 from labkit.view.pictures import svg
 from labkit.view.pictures.floor_plan import FloorPlan, Planner, Size, unit_places, zoom_to_fit
-from labkit.view.pictures.footage import Appearance, Footage, Journey, are_separated, evenly
+from labkit.view.pictures.footage import Appearance, Connectivity, Footage, Journey, evenly
 from labkit.view.pictures.panels import Panel
 from labkit.view.pictures.partitions import partition_shapes
 from labkit.view.pictures.shot import Shot, arriving, visible
@@ -31,7 +31,6 @@ LINE_HEIGHT = 13
 MAX_DETAIL_WIDTH = 84  # a longer status has several lines
 MESSAGE_HEIGHT = 20
 DOT_RADIUS = 5
-LANE_OFFSET = 9  # messages in opposite directions pass each other
 MIN_ZOOM = 0.88  # the picture grows in height rather than make its text smaller than this
 LOSS_SECONDS = 1.2  # for which a lost message stays
 RESTING_SHARES = (
@@ -48,8 +47,10 @@ def links_of(footage: Footage) -> list[tuple[str, str]]:
     """Return the links of the topology, and those that messages use."""
     pairs = [(journey.source, journey.target) for journey in footage.journeys]
     pairs += footage.data.get("edges") or []
-    if not pairs and len(footage.nodes) <= MAX_DETAILED_NODES:
-        pairs = list(combinations(footage.nodes, 2))
+    silent_nodes = set(footage.nodes).difference(*pairs)
+    has_structure = footage.data.get("edges") or footage.story.get("groups")
+    if silent_nodes and not has_structure and len(footage.nodes) <= MAX_DETAILED_NODES:
+        pairs += combinations(footage.nodes, 2)  # or they would seem to be cut off
     links = sorted({(min(pair), max(pair)) for pair in pairs if pair[0] != pair[1]})
     return links if len(links) <= MAX_LINKS else []
 
@@ -71,7 +72,7 @@ class Stage:
 
     def draw(self) -> Drawing:
         plan = self._plan
-        shapes = self._shot.show(self._footage.partitions, self._network)
+        shapes = self._shot.show(self._footage.network, self._network)
         shapes += "".join(_frame(title, box) for title, box in plan.frames.items())
         shapes += "".join(self._panel(id) for id in plan.panels)
         for id, box in plan.nodes.items():
@@ -128,7 +129,7 @@ class Stage:
         size = self._plan.nodes[id]
         box = Box.at((0, 0), size.width, size.height)
         rounding = 10 if id in self._footage.clients else box.height / 2
-        shape = svg.rectangle(box, rx=rounding, **node_style(appearance))
+        shape = svg.rectangle(box, rx=rounding, **_node_style(appearance))
         if appearance.look == "leader":
             shape += svg.tag("path", d=f"M{svg.point((0, box.top - 1))}{CROWN}", fill="blue")
         elif appearance.look == "down":
@@ -146,22 +147,20 @@ class Stage:
 
     def _panel(self, id: str) -> str:
         box = self._plan.panels[id]
-        return svg.moved(self._panels[id].draw(), (box.left, box.top))
+        x, y = self._plan.nodes[id].centre
+        shapes = self._panels[id].draw(owner=(x - box.left, y - box.top))
+        return svg.moved(shapes, (box.left, box.top))
 
-    def _network(self, sides: list[list[str]]) -> list[str]:
-        """Draw the partition, the links, and the stems of the panels."""
+    def _network(self, network: Connectivity) -> list[str]:
+        """Draw the partition and the links."""
         nodes = self._plan.nodes
         whole: list[tuple[Place, Place]] = []
         severed: list[tuple[Place, Place]] = []
         for source, target in self._links:
-            links = severed if are_separated(sides, source, target) else whole
+            links = severed if network.blocks(source, target) else whole
             links.append((nodes[source].centre, nodes[target].centre))
-        for id, panel in self._plan.panels.items():
-            x, y = nodes[id].centre
-            nearest_x = min(max(x, panel.left), panel.right)
-            nearest_y = min(max(y, panel.top), panel.bottom)
-            whole.append(((x, y), (nearest_x, nearest_y)))
-        shapes = partition_shapes(sides, nodes, has_letters=len(nodes) <= MAX_DETAILED_NODES)
+        has_letters = len(nodes) <= MAX_DETAILED_NODES
+        shapes = partition_shapes(network.sides, nodes, has_letters=has_letters)
         shapes += svg.lines(whole, stroke="edge", stroke_width=2.5)
         return [shapes + svg.lines(severed, stroke="red", stroke_dasharray="2 6")]
 
@@ -204,6 +203,7 @@ class Stage:
                 shape = visible(shape, 0, arrival) + visible(dot, arrival)
         elif journey.is_lost:
             wreck = svg.chip(words, box, "red", rx=10, stroke_dasharray="3 2") if words else ""
+            shape = visible(shape, 0, arrival)
             shape += visible(wreck + svg.cross((box.right, box.top) if words else (0, 0)), arrival)
 
         dx = round(first_place[0] - last_place[0])
@@ -218,6 +218,8 @@ class Stage:
         length = math.dist(source.centre, target.centre) or 1
         dx = (target.centre[0] - source.centre[0]) / length
         dy = (target.centre[1] - source.centre[1]) / length
+        # Messages in opposite directions pass each other.
+        offset = (dx**2 * message.height + dy**2 * message.width) / 2
 
         def beside(node: Box, direction: int) -> Place:
             across = dx / (node.width + message.width)
@@ -226,14 +228,14 @@ class Stage:
             # A fifth of even the shortest link is left for the motion.
             distance = direction * min(touching_distance, 0.4 * length)
             x, y = node.centre
-            return x + dx * distance - dy * LANE_OFFSET, y + dy * distance + dx * LANE_OFFSET
+            return x + dx * distance - dy * offset, y + dy * distance + dx * offset
 
         return beside(source, 1), beside(target, -1)
 
 
-def node_style(appearance: Appearance) -> dict[str, object]:
+def _node_style(appearance: Appearance) -> dict[str, object]:
     """Return the SVG attributes of a node's outline."""
-    if appearance.look in ("down", "new", "paused"):
+    if not appearance.is_running:
         return {"fill": "edge", "stroke": "muted", "stroke_dasharray": "3 3"}
     if appearance.colour is None:
         return {"fill": "raised", "stroke": "muted", "stroke_width": 1.5}

@@ -32,6 +32,7 @@ _LETTERS_BY_WIDTH = {  # in hundredths of the font size
 _WIDTHS = {letter: width for width, letters in _LETTERS_BY_WIDTH.items() for letter in letters}
 BOLD_WIDTH_RATIO = 1.09
 BASELINE_RATIO = 0.35  # from the middle of a line down to its baseline, relative to the font size
+BADGE_SIZE = 18
 CHIP_HEIGHT = 18
 CHIP_PADDING = 5
 _FORBIDDEN_IN_XML = re.compile("[\x00-\x1f\ud800-\udfff\ufffe\uffff]")
@@ -113,6 +114,9 @@ class Drawing(NamedTuple):
 
     shapes: str
     height: float
+
+    def indented(self, margin: float) -> Drawing:
+        return Drawing(moved(self.shapes, (margin, 0)), self.height)
 
 
 def between(start: Place, end: Place, share: float) -> Place:
@@ -256,6 +260,17 @@ def chip(words: str, box: Box, colour: str | None, **style: object) -> str:
     """Draw a text in a coloured box."""
     paint = {"rx": 4, "fill": f"pale {colour or 'line'}", "stroke": colour or "muted"}
     return rectangle(box, **(paint | style)) + text(words, box.centre)
+
+
+def badge(number: int, centre: Place, colour: str) -> str:
+    """Draw the number of an event."""
+    digits = text(str(number), centre, bold=True, colour="raised")
+    return dots([centre], BADGE_SIZE, colour) + digits
+
+
+def note(words: str, place: Place, *, anchor: str) -> str:
+    """Write a small remark, such as the label of an axis."""
+    return text(words, place, size=FONT_SIZE - 1, colour="muted", anchor=anchor)
 
 
 def root(shapes: str, width: int, height: int, **attributes: object) -> str:

@@ -1,7 +1,7 @@
 /*
  * Runs in the page that embeds a replay. It gives the replay's iframe the height of its content,
  * and the player that a notebook's replays share. Its Python sides are labkit/view/replay.py and
- * shared_player.py. Where the page runs no scripts, an estimated height and the poster remain.
+ * shared_player.py. Where the page runs no scripts, an estimated height and the still remain.
  * It also keeps the reader's preference for the iframes, which may not store anything, and passes
  * their Shift+Enter and Ctrl+S on to the notebook.
  */
@@ -29,7 +29,7 @@ function fitFrame({ data, source }) {
     /** @type {HTMLElement | null} */
     const holder = iframe.closest(".labkit-hold");
     holder?.style.setProperty("--measured", `${pixels}px`);
-    holder?.scrollTo(0, 0); // The reader may have scrolled the poster before the player arrived.
+    holder?.scrollTo(0, 0); // The reader may have scrolled the still before the player arrived.
   }
 }
 

@@ -168,7 +168,7 @@ async function main() {
 
   const root = html("div", { class: "labkit-view" });
   document.body.classList.add("labkit-page");
-  document.getElementById("labkit-poster")?.remove();
+  document.getElementById("labkit-still")?.remove();
   (document.querySelector("main") ?? document.body).append(root);
   if (isInIframe) {
     followHostTheme(root);

@@ -1,0 +1,119 @@
+"""Chooses the few events, messages and nodes of a run that a still shows."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from itertools import chain
+
+from labkit.view.cited import cited_steps
+from labkit.view.director import HEADLINE
+from labkit.view.pictures.footage import Beat, Footage, Journey
+
+# A reader follows this many numbered events and arrows in one figure.
+MAX_BEATS = 8
+MAX_ARROWS = 24
+# A message is shown with the one that caused it, such as a reply with its request, and so on.
+CAUSAL_DEPTH = 2
+
+
+def key_beats(footage: Footage) -> list[Beat]:
+    """Return the events that matter most, in order: what is cited or marked, and then captions."""
+    cited = [
+        Beat(footage.after(count - 1), sentence, weight=HEADLINE, nodes=[node])
+        for count, node, sentence in cited_steps(footage.data)
+    ]
+    cited += [
+        Beat(
+            footage.after(mark["seq"]),
+            mark["label"],
+            weight=HEADLINE,
+            nodes=[footage.node_of(mark["seq"])],
+        )
+        for mark in footage.data.get("marks") or []
+        if mark["kind"] != "violation"
+    ]
+    cited = [beat for beat in cited if footage.start.time <= beat.instant.time <= footage.end.time]
+    cited_sentences = {beat.sentence for beat in cited}
+    captions = [beat for beat in footage.beats if beat.sentence not in cited_sentences]
+
+    # Among equally important events, those that lead up to the subject of the story come first.
+    subject_time = max((beat.instant.time for beat in cited), default=footage.end.time)
+    captions.sort(key=lambda beat: abs(beat.instant.time - subject_time))
+    repetitions: Counter[str] = Counter()
+    ranks = []
+    for index, beat in enumerate(captions):
+        ranks.append((repetitions[beat.sentence], -beat.weight, index))
+        repetitions[beat.sentence] += 1
+    ranked_beats = cited + [captions[index] for *_, index in sorted(ranks)]
+    return sorted(ranked_beats[:MAX_BEATS], key=lambda beat: beat.instant)
+
+
+def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
+    """Return as many classes of messages as fit, the most telling class first."""
+    journeys = {
+        journey.send.id: journey for journey in footage.journeys if journey.source != journey.target
+    }
+    if len(journeys) > MAX_ARROWS and footage.authors_tags:
+        # An author who tags messages has chosen which of them matter.
+        journeys = {id: journey for id, journey in journeys.items() if id in footage.tags}
+    steps = {(node, beat.instant.time) for beat in beats for node in beat.nodes[:1]}
+    labelled = {id for beat in beats for id in beat.messages}
+    # By the node and the time of a step, the message that it receives.
+    arrivals = {(journey.target, journey.end.time): id for id, journey in journeys.items()}
+    received = [id for step, id in arrivals.items() if step in steps]
+    sent = [id for id, journey in journeys.items() if (journey.source, journey.start.time) in steps]
+    lost = [id for id, journey in journeys.items() if journey.is_lost and id in labelled]
+    classes = [received, lost, sent]
+    effects = received + lost
+    for _ in range(CAUSAL_DEPTH):
+        senders = [(journeys[id].source, journeys[id].start.time) for id in effects]
+        effects = [arrivals[step] for step in senders if step in arrivals]
+        classes.append(effects)
+
+    last_time = beats[-1].instant.time if beats else math.inf
+    earlier = [id for id, journey in journeys.items() if journey.start.time <= last_time]
+    classes += [[id for id in earlier if id in footage.tags], earlier, list(journeys)]
+    chosen: set[object] = set()
+    for ids in classes:
+        if len(chosen.union(ids)) <= MAX_ARROWS:
+            chosen.update(ids)
+    if not chosen:
+        chosen.update(list(journeys)[:MAX_ARROWS])
+    return [journey for id, journey in journeys.items() if id in chosen]
+
+
+def key_lanes(
+    footage: Footage, beats: list[Beat], journeys: list[Journey], limit: int
+) -> list[str]:
+    """Return the nodes and clients from top to bottom. Bystanders are included up to a limit."""
+    involved = {node for beat in beats for node in beat.nodes[:1]}
+    involved |= {node for journey in journeys for node in (journey.source, journey.target)}
+    if len(involved.union(footage.nodes)) <= limit:
+        involved.update(footage.nodes)
+    lanes = [id for id in footage.clients + footage.nodes if id in involved]
+    return lanes if len(lanes) > limit else _untangled(footage, lanes, journeys)
+
+
+def _untangled(footage: Footage, lanes: list[str], journeys: list[Journey]) -> list[str]:
+    """Move each lane to where its arrows cross the fewest others. A family moves as one."""
+    families = {id: id.rstrip("0123456789'") for id in footage.nodes}
+    for title, members in footage.story.get("groups", {}).items():
+        families |= dict.fromkeys(members, title)
+    lanes_by_family: dict[str, list[str]] = defaultdict(list)
+    for id in lanes:
+        lanes_by_family[families.get(id, id)].append(id)
+    blocks = []
+    for members in lanes_by_family.values():
+        # A pair reads best with whatever both talk to between them.
+        blocks += [members] if len(members) > 2 else [[id] for id in members]
+
+    def length_of_arrows(order: list[list[str]]) -> int:
+        rows = {id: row for row, id in enumerate(chain(*order))}
+        return sum(abs(rows[journey.source] - rows[journey.target]) for journey in journeys)
+
+    for block in blocks[::-1]:
+        others = [other for other in blocks if other != block]
+        orders = [[*others[:row], block, *others[row:]] for row in range(len(blocks))]
+        blocks = min([blocks, *orders], key=length_of_arrows)
+    return list(chain(*blocks))

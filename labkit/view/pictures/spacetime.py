@@ -1,0 +1,255 @@
+"""A space-time diagram: a lane for each node, with its states, messages and numbered events."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from itertools import accumulate, pairwise
+
+from labkit.view.director import duration, short
+from labkit.view.layout import Place
+from labkit.view.pictures import svg
+from labkit.view.pictures.footage import Appearance, Beat, Footage, Instant, Journey, Track, Value
+from labkit.view.pictures.panels import Panel
+from labkit.view.pictures.shot import Scale, Shot, widen
+from labkit.view.pictures.svg import BADGE_SIZE, Box, Drawing
+
+TOP = 22  # above the first lane, for events of the whole network
+# The lanes share this height, within the limits for one lane.
+PREFERRED_HEIGHT = 270
+MIN_LANE_HEIGHT = 56
+MAX_LANE_HEIGHT = 88
+BAND_HEIGHT = 16
+NAME_SIZE = 13
+LABEL_SIZE = 11
+GAP = 10
+# Time is not to scale. Successive instants are one unit apart, and these periods have more.
+FLIGHT_UNITS = 2.5
+BEAT_UNITS = 3.5
+# The first states have this many pixels before the first event.
+LEAD_WIDTH = 26
+MIN_BAND_WIDTH = 3
+# Where on its arrow a label is tried, from the middle outwards.
+LABEL_SHARES = sorted((step / 20 for step in range(2, 19)), key=lambda share: abs(share - 0.5))
+ENDING = "in the end"
+ARROWHEAD = "l-8-3v6z"
+
+
+class SpaceTime:
+    """The diagram of some events and messages. Each lane ends in its node's last elements."""
+
+    def __init__(
+        self,
+        footage: Footage,
+        *,
+        beats: list[Beat],
+        journeys: list[Journey],
+        lanes: list[str],
+        width: float,
+    ):
+        self._footage = footage
+        self._beats = beats
+        self._journeys = journeys
+        self._taken: list[Box] = []  # by texts and signs
+        last_frame = Shot(footage.end, footage.end)
+        self._panels = {id: Panel(footage, id, last_frame) for id in lanes}
+        self._endings = {id: footage.appearances[id].at(footage.end) for id in lanes}
+
+        lane_height = min(MAX_LANE_HEIGHT, max(MIN_LANE_HEIGHT, PREFERRED_HEIGHT / len(lanes)))
+        heights = [self._ending(id).height for id in lanes]
+        pitches = [
+            max(lane_height, (upper + lower) / 2 + GAP) for upper, lower in pairwise(heights)
+        ]
+        ys = list(accumulate(pitches, initial=TOP + max(heights[0] / 2, BAND_HEIGHT)))
+        self._y = dict(zip(lanes, map(round, ys), strict=True))
+        self._bottom = ys[-1] + max(heights[-1] / 2, BAND_HEIGHT + GAP)
+
+        self._left = GAP + max(svg.text_width(short(id), NAME_SIZE, bold=True) for id in lanes)
+        self._right = width - GAP - max(svg.text_width(ENDING), *map(self._ending_width, lanes))
+        self._x = self._time_scale()
+
+    def draw(self) -> Drawing:
+        # Whatever is drawn first gets the first choice of a place for its text.
+        badges = self._badges()
+        arrows = "".join(map(self._arrow, self._journeys))
+        lanes = "".join(map(self._lane, self._y))
+        states = "".join(map(self._state_labels, self._y))
+        labels = self._labels()
+        shapes = self._partitions() + lanes + arrows + states + labels + badges
+        return Drawing(shapes + self._endings_column() + self._axis(), self._bottom + 22)
+
+    def _time_scale(self) -> Scale:
+        end = self._footage.end.time
+        beat_times = [beat.instant.time for beat in self._beats]
+        flights = [(journey.start.time, min(end, journey.end.time)) for journey in self._journeys]
+        times = sorted({end, *beat_times, *(time for flight in flights for time in flight)})
+        gaps = [1.0] * (len(times) - 1)
+        for flight in flights:
+            widen(gaps, times, flight, FLIGHT_UNITS)
+        for period in pairwise([*beat_times, end]):
+            widen(gaps, times, period, BEAT_UNITS)
+        first_x = self._left + LEAD_WIDTH
+        unit = (self._right - BADGE_SIZE - first_x) / (math.fsum(gaps) or 1)
+        return Scale(times, list(accumulate((gap * unit for gap in gaps), initial=first_x)))
+
+    def _spans(self, track: Track[Value]) -> Iterator[tuple[float, Value, float]]:
+        """Yield each value of a track that is wide enough to be seen, between its two ends."""
+        first_time = self._x.times[0]
+        # Before time 0 no node has started, which is not worth showing.
+        before = Instant(math.nextafter(first_time, 0))
+        changes = track.changes(before, self._footage.end)
+        xs = [self._left, *map(self._x, list(changes)[1:]), self._right]
+        left: float = self._left
+        for value, right in zip(changes.values(), xs[1:], strict=True):
+            if right - left >= MIN_BAND_WIDTH:
+                yield left, value, right
+                left = right
+
+    def _lane(self, id: str) -> str:
+        y = self._y[id]
+        shapes = svg.text(short(id), (self._left - GAP, y), size=NAME_SIZE, bold=True, anchor="end")
+        for left, state, right in self._spans(self._footage.appearances[id]):
+            band = Box(left, y - BAND_HEIGHT / 2, right - 1, y + BAND_HEIGHT / 2)
+            if state.is_running:
+                shapes += svg.rectangle(band, rx=3, fill=_band_colour(state))
+            elif state.look != "absent":
+                shapes += svg.rectangle(band, fill="page", stroke="muted", stroke_dasharray="3 3")
+        return shapes
+
+    def _state_labels(self, id: str) -> str:
+        """Write each state into its band, as early as there is room."""
+        shapes = ""
+        for left, state, right in self._spans(self._footage.appearances[id]):
+            for words in filter(None, (_words(state), state.status)):
+                width = svg.text_width(words, LABEL_SIZE) + 6
+                xs = range(round(left + width / 2), round(right - width / 2), 3)
+                places = ((x, self._y[id]) for x in xs)
+                if box := svg.claim(places, width, BAND_HEIGHT, self._taken):
+                    shapes += svg.rectangle(box.grown(-2), fill=_band_colour(state))
+                    shapes += svg.text(words, box.centre, size=LABEL_SIZE)
+                    break
+        return shapes
+
+    def _partitions(self) -> str:
+        walls = []
+        for left, network, right in self._spans(self._footage.network):
+            # A client is on no side, and must not hide the wall between its neighbours.
+            members = [id for id in self._y if any(id in side for side in network.sides)]
+            for upper, lower in pairwise(members):
+                if network.separates(upper, lower):
+                    y = self._y[upper] + MIN_LANE_HEIGHT / 2
+                    walls.append(((left, y), (right, y)))
+        labels = ""
+        for start, end in walls:
+            places = [svg.between(start, end, share) for share in LABEL_SHARES]
+            labels += self._label("partition", "red", places, has_outline=False)
+        return svg.lines(walls, stroke="red", stroke_width=2, stroke_dasharray="2 5") + labels
+
+    def _badges(self) -> str:
+        shapes = ""
+        for number, beat in enumerate(self._beats, start=1):
+            x, y = self._place_of(beat)
+            places = [(x + step * BADGE_SIZE / 4, y) for step in range(4 * len(self._beats) + 1)]
+            if box := svg.claim(places, BADGE_SIZE, BADGE_SIZE, self._taken):
+                shapes += svg.badge(number, box.centre, beat.colour)
+        return shapes
+
+    def _place_of(self, beat: Beat) -> Place:
+        for journey in self._journeys:
+            if beat.kind == "loss" and journey.is_lost and journey.send.id in beat.messages:
+                _, (x, y) = self._ends(journey)
+                return x + BADGE_SIZE, y
+        is_about_network = beat.kind == "fault" and len(beat.nodes) > 1
+        ys = [self._y[node] for node in beat.nodes if node in self._y and not is_about_network]
+        return self._x(beat.instant.time), ys[0] if ys else min(self._y.values()) - TOP
+
+    def _ends(self, journey: Journey) -> tuple[Place, Place]:
+        """Return the ends of an arrow. One that does not arrive stops short of its lane."""
+        source_y = self._y[journey.source]
+        target_y = self._y[journey.target]
+        edge = math.copysign(BAND_HEIGHT / 2, target_y - source_y)
+        is_unfinished = journey.end > self._footage.end
+        shortfall = 2.5 * edge if journey.is_lost or is_unfinished else edge
+        end_x = self._right if is_unfinished else self._x(journey.end.time)
+        return (self._x(journey.start.time), source_y + edge), (end_x, target_y - shortfall)
+
+    def _arrow(self, journey: Journey) -> str:
+        start, end = self._ends(journey)
+        colour = self._footage.label(journey)[1] or "muted"
+        if journey.end > self._footage.end:
+            return svg.lines([(start, end)], stroke=colour, stroke_dasharray="2 3")
+        line = svg.lines([(start, end)], stroke=colour, stroke_width=1.3)
+        if journey.is_lost:
+            self._taken.append(Box.at(end, 12, 12))
+            return line + svg.cross(end)
+        degrees = round(math.degrees(math.atan2(end[1] - start[1], end[0] - start[0])))
+        transform = f"translate({svg.point(end)})rotate({degrees})"
+        return line + svg.tag("path", d=f"M0 0{ARROWHEAD}", fill=colour, transform=transform)
+
+    def _labels(self) -> str:
+        """Label the arrows that have room, first those of events, and a broadcast only once."""
+        self._taken += [Box(0, y - 10, math.inf, y + 10) for y in self._y.values()]
+        self._taken.append(Box(self._right + GAP, 0, math.inf, math.inf))
+        self._taken.append(Box(-math.inf, 0, 0, math.inf))
+        captioned = {id for beat in self._beats for id in beat.messages}
+        labels: dict[tuple[str, float, str], str] = {}
+        for journey in sorted(self._journeys, key=lambda way: way.send.id not in captioned):
+            words, colour = self._footage.label(journey)
+            broadcast = (journey.source, journey.start.time, words)
+            if words and not labels.get(broadcast):
+                places = [svg.between(*self._ends(journey), share) for share in LABEL_SHARES]
+                labels[broadcast] = self._label(words, colour, places)
+        return "".join(labels.values())
+
+    def _label(
+        self, words: str, colour: str | None, places: list[Place], *, has_outline: bool = True
+    ) -> str:
+        width = svg.text_width(words, LABEL_SIZE) + 10
+        box = svg.claim(places, width, BAND_HEIGHT, self._taken)
+        if box is None:
+            return ""
+        outline = (colour or "line") if has_outline else None
+        background = svg.rectangle(box.grown(-1), rx=7, fill="page", stroke=outline)
+        ink = None if has_outline else colour
+        return background + svg.text(words, box.centre, size=LABEL_SIZE, colour=ink)
+
+    def _ending_width(self, id: str) -> float:
+        panel = self._panels[id]
+        return max(svg.chip_width(_words(self._endings[id])), panel.width if panel.height else 0)
+
+    def _ending(self, id: str) -> Drawing:
+        """Draw the last state of a node, above its elements."""
+        state = self._endings[id]
+        box = Box(0, 0, svg.chip_width(_words(state)), svg.CHIP_HEIGHT)
+        status = svg.chip(_words(state), box, state.colour, rx=9) if state.details else ""
+        panel = self._panels[id]
+        return svg.stack([Drawing(status, box.height), Drawing(panel.draw(), panel.height)], gap=2)
+
+    def _endings_column(self) -> str:
+        left = self._right + GAP
+        shapes = ""
+        for id, y in self._y.items():
+            ending = self._ending(id)
+            top = y - ending.height / 2
+            shapes += svg.moved(ending.shapes, (left, top))
+            if ending.height > svg.CHIP_HEIGHT:
+                bracket = f"M{svg.point((left - 2, top))}h-4v{round(ending.height)}h4"
+                shapes += svg.tag("path", d=bracket, fill="none", stroke="muted")
+        return shapes and shapes + svg.note(ENDING, (left, TOP / 2), anchor="start")
+
+    def _axis(self) -> str:
+        y = self._bottom
+        remark = "time → (not to scale)"
+        if len(self._journeys) < len(self._footage.journeys):
+            remark += "; other messages are left out"
+        shapes = svg.lines([((self._left, y), (self._right, y))], stroke="line")
+        shapes += svg.note(remark, (self._left, y + 11), anchor="start")
+        return shapes + svg.note(duration(self._x.times[-1]), (self._right, y + 11), anchor="end")
+
+
+def _band_colour(state: Appearance) -> str:
+    return f"pale {state.colour or 'line'}" if state.is_running else "page"
+
+
+def _words(state: Appearance) -> str:
+    return ", ".join(state.details)

@@ -1,0 +1,109 @@
+"""A run as a figure for a textbook: its question, a diagram, the key events, and the outcome."""
+
+from __future__ import annotations
+
+from labkit.view.director import say
+from labkit.view.director.drawing_rows import describe_nodes
+from labkit.view.pictures import svg
+from labkit.view.pictures.footage import Beat, Footage
+from labkit.view.pictures.frames import MARGIN, subject
+from labkit.view.pictures.key_events import MAX_ARROWS, key_beats, key_journeys, key_lanes
+from labkit.view.pictures.picture import Picture
+from labkit.view.pictures.queue_chart import queue_chart, queue_lengths
+from labkit.view.pictures.ring import Ring
+from labkit.view.pictures.shot import Shot
+from labkit.view.pictures.spacetime import SpaceTime
+from labkit.view.pictures.svg import BADGE_SIZE, Box, Drawing
+from labkit.view.scene import moment
+
+WIDTH = 820
+TEXT_WIDTH = WIDTH - 2 * MARGIN
+FRAME_HEIGHT = 240
+TITLE_SIZE = 17
+OUTCOME_SIZE = 14
+TEXT_SIZE = 13
+MAX_LANES = 12  # more do not fit on a page
+MAX_CURVES = 6
+MAX_DESCRIBED_NODES = 8  # a text alternative is heard in one piece
+
+
+def still(footage: Footage) -> Picture:
+    """Draw what happened in a run, and how it ended."""
+    beats = key_beats(footage)
+    outcome = _outcome(footage)
+    parts = [
+        svg.paragraph(footage.title, MARGIN, TEXT_WIDTH, TITLE_SIZE, bold=True),
+        _diagram(footage, beats),
+        _legend(beats),
+        _outcome_box(outcome, "red" if footage.violation else "muted"),
+    ]
+    sentences = [footage.title, *(beat.sentence for beat in beats), *outcome, *_elements(footage)]
+    alt = " ".join(map(_with_full_stop, sentences))
+    return svg.card(svg.stack(parts, gap=10), WIDTH, alt)
+
+
+def _diagram(footage: Footage, beats: list[Beat]) -> Drawing:
+    """Choose a space-time diagram, unless the subject is a ring, a crowd or the load on queues."""
+    journeys = key_journeys(footage, beats)
+    lanes = key_lanes(footage, beats, journeys, MAX_LANES)
+    lengths = queue_lengths(footage)
+    is_about_load = 0 < len(lengths) <= MAX_CURVES and len(footage.journeys) > MAX_ARROWS
+    fits_lanes = bool(beats or journeys) and 0 < len(lanes) <= MAX_LANES
+    if fits_lanes and not is_about_load and not Ring.of(footage):
+        diagram = SpaceTime(footage, beats=beats, journeys=journeys, lanes=lanes, width=TEXT_WIDTH)
+        return diagram.draw().indented(MARGIN)
+
+    last_frame = subject(footage, Shot(footage.end, footage.end), (WIDTH, FRAME_HEIGHT))
+    if not is_about_load:
+        return last_frame
+    chart = queue_chart(footage, lengths, beats, TEXT_WIDTH)
+    return svg.stack([last_frame, chart.indented(MARGIN)], gap=6)
+
+
+def _legend(beats: list[Beat]) -> Drawing:
+    """List the events with their numbers and times."""
+    times = [f"{beat.instant.time:.3f} s" for beat in beats]
+    time_right = MARGIN + BADGE_SIZE + 4 + max(map(svg.text_width, times), default=0)
+    left = time_right + 10
+    y = BADGE_SIZE / 2
+    rows = []
+    for index, beat in enumerate(beats):
+        words = svg.paragraph(beat.sentence, left, WIDTH - MARGIN - left, TEXT_SIZE)
+        badge = svg.badge(index + 1, (MARGIN + BADGE_SIZE / 2, y), beat.colour)
+        time = svg.note(times[index], (time_right, y + 1), anchor="end")
+        rows.append(Drawing(badge + time + words.shapes, words.height))
+    return svg.stack(rows, gap=3)
+
+
+def _outcome(footage: Footage) -> list[str]:
+    """Return a headline, and any details."""
+    sentences = [say(phrase) for phrase in footage.story.get("outcome", {}).get("phrases", [])]
+    if mark := footage.violation:
+        sentences.insert(0, f"Violated at {mark['time']:.3f} s: {mark['label']}")
+    return sentences or [f"{moment(footage.data).sentence()}."]
+
+
+def _outcome_box(outcome: list[str], colour: str) -> Drawing:
+    headline, *details = outcome
+    padding = 7
+    left = MARGIN + 2 * padding
+    width = TEXT_WIDTH - 4 * padding
+    paragraphs = [
+        svg.paragraph(headline, left, width, OUTCOME_SIZE, bold=True),
+        svg.paragraph(" ".join(details), left, width, TEXT_SIZE),
+    ]
+    words = svg.stack(paragraphs, gap=0)
+    box = Box(MARGIN, 0, WIDTH - MARGIN, words.height + 2 * padding)
+    outline = svg.rectangle(box, rx=8, fill="raised", stroke=colour, stroke_width=1.5)
+    return Drawing(outline + svg.moved(words.shapes, (0, padding)), box.height)
+
+
+def _elements(footage: Footage) -> list[str]:
+    """Put the nodes' last elements into words."""
+    elements = {node: track.at(footage.end) for node, track in footage.elements.items()}
+    descriptions = describe_nodes(elements, footage.end.time)
+    return [f"At {node}, {words}" for node, words in descriptions.items()][:MAX_DESCRIBED_NODES]
+
+
+def _with_full_stop(sentence: str) -> str:
+    return sentence if sentence.endswith((".", "?", "!")) else f"{sentence}."
