@@ -30,6 +30,8 @@ MAX_REPORT_BYTES = 42_000
 # The script host.js sets the `--measured` height. Until then, and where the host runs no scripts,
 # the estimate `--high` applies, plus `--more` in a narrow container, where the controls wrap.
 # Without that script a shared player never arrives, so the still beneath it must scroll.
+# The still shows the outcome, so it is hidden wherever the player is sure to come, and waits a
+# moment wherever it may. On paper and without scripts, the still takes the player's place.
 _FRAME_STYLE = """
 .labkit-replay{position:relative;container-type:inline-size;min-height:120px}
 .labkit-replay[hidden]{display:none}
@@ -52,6 +54,15 @@ body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--t
   .labkit-replay[data-live]){display:none}
 .cell-output-ipywidget-background:has(.labkit-live){background:transparent!important}
 .labkit-replay:has(.labkit-host) .labkit-hold{display:none}
+@keyframes labkit-wait{0%,to{visibility:hidden}}
+@media screen and (scripting:enabled){
+  .labkit-still:has(+ iframe[data-player]){animation:labkit-wait 2s}
+  .labkit-hold>.labkit-still:has(+ iframe:not([data-player])),
+  [data-labkit-host] .labkit-hold>.labkit-still:has(+ iframe:not([data-waiting])){
+    visibility:hidden}}
+@media print,(scripting:none){.labkit-replay .labkit-hold{height:auto}
+  .labkit-replay iframe{display:none}}
+@media print{.labkit-hold p{display:none}}
 """
 
 _FRAGMENT = """
@@ -83,7 +94,8 @@ _PAGE = """
     <meta charset="utf-8">
     <meta name="viewport" content="width=device-width">
     <title>{{ title }}</title>
-    <style>{% if still %}:root{color-scheme:light dark}{{ style|safe }}{% endif %}</style>
+    <style>{% if still %}:root{color-scheme:light dark}{{ style|safe }}\
+@media (scripting:enabled){ #labkit-still{visibility:hidden} }{% endif %}</style>
   </head>
   <body>
     {% if still %}
@@ -308,13 +320,8 @@ class Replay:
         if self._is_report() and CHARTS.isdisjoint(self.views):
             document["withheld_views"] = sorted(CHARTS)
 
-        if isinstance(self.at, int):
-            opens_at: dict[str, Any] = {"seq": self.at, "time": 0}
-        else:
-            opens_at = {"seq": None, "time": self.at}
         return document | {
             "layout": self.layout,
-            "at": opens_at,
             "speed": self.speed,
             "run": self.live,
         }
@@ -343,7 +350,11 @@ class Replay:
             rows = [row for row in rows if row[1] not in document["drawn_values"]]
             document["story"] = document["story"] | {"drawings": rows}
 
-        return document | {"views": self.views}
+        if isinstance(self.at, int):
+            opens_at: dict[str, Any] = {"seq": self.at, "time": 0}
+        else:
+            opens_at = {"seq": None, "time": self.at}
+        return document | {"at": opens_at, "views": self.views}
 
 
 def _document_of(run: Any) -> dict[str, Any]:

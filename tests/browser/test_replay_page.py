@@ -30,6 +30,9 @@ def test_a_replay_in_a_notebook_takes_the_notebooks_theme(page: Page, theme, dar
     root.wait_for()
     color = root.evaluate("element => getComputedStyle(element).backgroundColor")
     assert (sum(map(int, re.findall(r"\d+", color)[:3])) < 200) is dark
+    expect(page.locator(".labkit-still img")).to_be_hidden()
+    page.emulate_media(media="print")
+    expect(page.locator(".labkit-still img")).to_be_visible()
 
 
 def test_without_scripts_the_still_image_is_shown(browser, guard):
@@ -37,8 +40,7 @@ def test_without_scripts_the_still_image_is_shown(browser, guard):
     guard.watch(context)
     page = context.new_page()
     page.set_content(f"<!DOCTYPE html><body>{Replay(eventful_run(), at=0.5).fragment()}</body>")
-    expect(page.locator(".labkit-poster table")).to_be_visible()
-    expect(page.locator(".labkit-poster img")).to_be_visible()
+    expect(page.locator(".labkit-still img")).to_be_visible()
     context.close()
 
 

@@ -26,7 +26,7 @@ def test_run_all_shows_the_live_view_and_its_keys_do_not_reach_the_notebook(lab,
     lab.wait_idle(page)
     view = page.locator(".labkit-live")
     expect(view.locator(".lk-node.lk-leader")).to_have_count(1)
-    states = page.locator(".labkit-poster table").last
+    states = page.locator(".labkit-still table").last
     expect(states).to_contain_text("n5")
     # the host's own tables stand to the right
     expect(states.locator("td").last).to_have_css("text-align", "left")
@@ -50,7 +50,7 @@ def test_run_all_shows_the_live_view_and_its_keys_do_not_reach_the_notebook(lab,
         assert any("text/html" in output.get("data", {}) for output in outputs[1])
 
 
-def test_a_notebook_that_is_not_trusted_shows_poster_and_table(lab):
+def test_a_notebook_that_is_not_trusted_shows_still_and_table(lab):
     lab.guard.allow("widget model not found")
     path = lab.write("stranger.ipynb", *CELLS)
     notebook = json.loads((lab.root / path).read_text())
@@ -65,11 +65,11 @@ def test_a_notebook_that_is_not_trusted_shows_poster_and_table(lab):
     (lab.root / path).write_text(json.dumps(notebook))
 
     page = lab.open(path, kernel=False)
-    expect(page.locator(".labkit-poster table").first).to_be_visible(timeout=20_000)
-    expect(page.locator(".labkit-poster img")).to_have_count(2)
+    expect(page.locator(".labkit-still table").first).to_be_visible(timeout=20_000)
+    expect(page.locator(".labkit-still img")).to_have_count(2)
     expect(page.locator("iframe[srcdoc]")).to_have_count(0)
     for number in range(2):
-        picture = page.locator(".labkit-poster img").nth(number)
+        picture = page.locator(".labkit-still img").nth(number)
         assert (
             picture.evaluate("async (img) => { await img.decode(); return img.naturalWidth; }")
             > 100

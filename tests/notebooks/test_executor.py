@@ -51,14 +51,14 @@ def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Pa
 
 
 @pytest.mark.parametrize(
-    ("options", "ending"),
+    ("options", "words"),
     [
-        ({}, "</table></div>"),
-        ({"draw": lambda node, state: [Records(["x=1"])]}, "x=1</li></ul></div>"),
-        ({"outcome": "All is well."}, "All is well.</p></div>"),
+        ({}, "3 nodes"),
+        ({"draw": lambda node, state: [Records(["x=1"])]}, "x=1"),
+        ({"outcome": "All is well."}, "All is well."),
     ],
 )
-def test_only_the_still_of_a_replay_is_kept(options, ending: str) -> None:
+def test_only_the_still_of_a_replay_is_kept(options, words: str) -> None:
     class Idle(Node):
         def start(self) -> None:
             self.x = 1
@@ -70,8 +70,8 @@ def test_only_the_still_of_a_replay_is_kept(options, ending: str) -> None:
     sample.cells[0].outputs = [nbformat.v4.new_output("display_data", data=bundle)]
     (output,) = tidy(sample).cells[0].outputs
     html = output.data["text/html"]
-    assert html.startswith('<div class="labkit-still">') and html.endswith(ending)
-    assert "<img" in html and "3 nodes" in html
+    assert html.startswith('<div class="labkit-still">') and html.endswith('"></div>')
+    assert "<img" in html and words in html
     assert not re.search("iframe|script|style>|data-live", html)
 
 

@@ -153,7 +153,7 @@ def test_no_step_is_called_violating_if_the_run_opens_at_its_evidence(tmp_path):
 def test_without_a_cited_attribute_a_node_shows_what_the_listed_steps_change():
     document = debugged_run()
     document["debugger"]["attributes"] = []
-    assert "voted_for = &#39;n2&#39;" in Replay(document).poster()
+    assert "voted_for = &#39;n2&#39;" in Replay(document).first_frame().svg
 
 
 @pytest.mark.parametrize("debugger", [None, 3, {"attributes": [[]]}, {"steps": [{}]}])

@@ -66,7 +66,7 @@ def test_the_still_picture_respects_drawn():
         "leader",
         "member",
     ]
-    assert "leader" in Replay(cluster.trace, at=0.1).poster()
+    assert "leader" in Replay(cluster.trace, at=0.1).first_frame().svg
 
 
 @pytest.mark.parametrize(

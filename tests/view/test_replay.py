@@ -66,22 +66,14 @@ def test_a_replay_opens_at_the_violation_and_describes_it():
     assert "two leaders at once" in repr(replay)
 
 
-def test_without_scripts_a_replay_shows_a_picture_a_sentence_and_a_table():
-    fragment = Replay(eventful_run(), at=0.5).fragment()
-    tags = Attributes(fragment).tags
-    assert any(
-        tag == "img" and "5 nodes at 0.500 s" in attributes["alt"] for tag, attributes in tags
-    )
-    assert any(tag == "table" for tag, _ in tags)
+def test_without_scripts_a_replay_shows_its_still():
+    replay = Replay(eventful_run(), at=0.5)
+    assert replay.still().html() in replay.fragment()
+    assert replay.still().html() in replay.html()
+    tags = Attributes(replay.fragment()).tags
     frame = next(attributes for tag, attributes in tags if tag == "iframe")
     assert frame["sandbox"] == "allow-scripts"
     assert "labkit-run" in frame["srcdoc"]
-
-
-def test_the_poster_is_svg_with_a_title_and_a_description():
-    svg = Replay(eventful_run(), at=0.5).poster()
-    assert svg.startswith("<svg ") and "<title>Raft</title><desc>5 nodes" in svg
-    assert "leader" in svg and svg.count("<circle") >= 10
 
 
 def test_names_and_notes_cannot_break_out_of_the_page():

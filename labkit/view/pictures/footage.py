@@ -11,6 +11,7 @@ from functools import cached_property
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from labkit.engine.data.kinds import EventKind
+from labkit.engine.trace.descriptions import count_of
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import COLUMNS
 from labkit.view.director import say, short
@@ -80,6 +81,7 @@ class Journey:
         send: The event with which it begins.
         end: When it arrives or is lost, which may be after the end of the run.
         reach: The share of the way that it gets.
+        waits_from: The virtual time from which it is held back, on its link or at its receiver.
     """
 
     send: Event
@@ -88,10 +90,25 @@ class Journey:
     end: Instant
     is_lost: bool = False
     reach: float = 1.0
+    waits_from: float = math.inf
 
     @property
     def start(self) -> Instant:
         return Instant(self.send.time, self.send.seq)
+
+    @property
+    def first_step(self) -> tuple[str, float]:
+        """The node and the time of the step that sends it."""
+        return self.source, self.send.time
+
+    @property
+    def last_step(self) -> tuple[str, float]:
+        return self.target, self.end.time
+
+    @property
+    def flight(self) -> tuple[float, float]:
+        """The period in which it moves, until it arrives, is lost or is held back."""
+        return self.send.time, min(self.waits_from, self.end.time)
 
 
 class Beat(NamedTuple):
@@ -102,6 +119,7 @@ class Beat(NamedTuple):
     weight: int
     nodes: list[str]
     kind: str = "step"
+    template: str = "{}"
     messages: Sequence[int] = ()
 
     @property
@@ -132,10 +150,11 @@ class Footage:
 
     Args:
         data: The result of `Replay.player_data`.
-        end: Where the story ends. The default is the first violation, or else the end of the run.
+        end: Where the story ends. The default is the violation, the bookmark or the run's end.
 
     Attributes:
         violation: The mark of the first violation, if there is one.
+        bookmark: Otherwise the mark at which the replay opens, if there is one.
         start: Where the story begins.
     """
 
@@ -144,21 +163,23 @@ class Footage:
         self.story: dict[str, Any] = data["story"]
         self.title = str(data.get("title") or "Cluster")
         self.nodes: list[str] = list(data["nodes"])
-        violations = (mark for mark in data.get("marks") or [] if mark["kind"] == "violation")
-        self.violation = next(violations, None)
+        marks = data.get("marks") or []
+        self.violation = next((mark for mark in marks if mark["kind"] == "violation"), None)
+        marks_by_seq = {} if self.violation else {mark["seq"]: mark for mark in marks}
+        self.bookmark = marks_by_seq.get(data["at"]["seq"])
         self.end = Instant(max([data["now"], *data["events"]["time"][-1:]]))
         if end is not None:
             self.end = end
-        elif self.violation:
-            self.end = Instant(self.violation["time"])
+        elif last_mark := self.violation or self.bookmark:
+            self.end = Instant(last_mark["time"])
         captions = self.story["captions"]
         self.start = min(Instant(captions[0]["from"]), self.end) if captions else self.end
 
     def events(self, *kinds: EventKind) -> Iterator[Event]:
-        columns = [self.data["events"][name] for name in COLUMNS]
-        for seq, kind in enumerate(self.data["events"]["kind"]):
+        columns = self.data["events"]
+        for seq, kind in enumerate(columns["kind"]):
             if kind in kinds:
-                yield Event(seq, *[column[seq] for column in columns])
+                yield Event(seq, **{name: columns[name][seq] for name in COLUMNS})
 
     def node_of(self, seq: int) -> str:
         """Return the node at which an event happens, or "" if there is none."""
@@ -189,6 +210,7 @@ class Footage:
                 instant=instant,
                 sentence=say(caption["words"]),
                 kind=caption["kind"],
+                template=caption["words"][0],
                 weight=caption["weight"],
                 nodes=caption.get("nodes", []),
                 messages=[id for id, _ in caption.get("messages", [])],
@@ -233,9 +255,13 @@ class Footage:
         if (tag := self.tags.get(journey.send.id)) is not None:
             prefix = "↻ " if tag.get("retry") and "text" in tag else ""
             return prefix + tag.get("text", ""), tag.get("colour")
+        return self.name(journey), None
+
+    def name(self, journey: Journey) -> str:
+        """Describe a message by its class and its main field."""
         part = self.data.get("drawn", {}).get(journey.source, {}).get("part")
         message = inner_message(journey.send.data, part)
-        return message_label(message) if isinstance(message, dict) else "", None
+        return message_label(message) if isinstance(message, dict) else ""
 
     @cached_property
     def appearances(self) -> dict[str, Track[Appearance]]:
@@ -258,7 +284,10 @@ class Footage:
             return Appearance("paused", "paused", term)
         status, tint = _carried(node, self.story["carries"].get(node.id, {}))
         colour = COLOUR_BY_LOOK.get(node.look, None if "watched" in self.story else tint)
-        return Appearance(node.look, short(status or node.role or ""), term, colour)
+        role = short(node.role or "")
+        if status and node.look != "member" and role not in status:
+            status = f"{role}, {status}"
+        return Appearance(node.look, status or role, term, colour)
 
     def _with_watch_labels(self, id: str, usual: Track[Appearance]) -> Track[Appearance]:
         labels = Track[tuple[str | None, str | None]]((None, None))
@@ -324,6 +353,8 @@ class Footage:
 
 def _continue_journey(journey: Journey, event: Event) -> None:
     due = journey.end.time
+    if event.kind == "wait":
+        journey.waits_from = min(journey.waits_from, max(due, event.time))
     if event.kind in ("retime", "wait"):
         journey.end = Instant(event.due or math.inf)
         return
@@ -351,6 +382,8 @@ def _carried(node: SceneNode, carry: dict[str, Any]) -> tuple[str, str | None]:
     if isinstance(value, bool):
         return (f"{name}: yes", TINTS[0]) if value else (f"{name}: no", None)
     status = f"{name} {short(value, MAX_CARRIED_LENGTH)}"
+    if isinstance(value, list | dict) and len(short(value)) > MAX_CARRIED_LENGTH:
+        status = f"{name}: {count_of(len(value), 'item')}"
     initial_value, *later_values = carry.get("values") or [value]
     if value == initial_value:
         return status, None

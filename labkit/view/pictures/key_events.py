@@ -13,6 +13,7 @@ from labkit.view.pictures.footage import Beat, Footage, Journey
 # A reader follows this many numbered events and arrows in one figure.
 MAX_BEATS = 8
 MAX_ARROWS = 24
+BEATS_BEFORE_BOOKMARK = 2  # its figure is about that one step
 # A message is shown with the one that caused it, such as a reply with its request, and so on.
 CAUSAL_DEPTH = 2
 
@@ -23,30 +24,29 @@ def key_beats(footage: Footage) -> list[Beat]:
         Beat(footage.after(count - 1), sentence, weight=HEADLINE, nodes=[node])
         for count, node, sentence in cited_steps(footage.data)
     ]
-    cited += [
-        Beat(
-            footage.after(mark["seq"]),
-            mark["label"],
-            weight=HEADLINE,
-            nodes=[footage.node_of(mark["seq"])],
-        )
-        for mark in footage.data.get("marks") or []
-        if mark["kind"] != "violation"
-    ]
+    if mark := footage.bookmark:
+        node = footage.node_of(mark["seq"])
+        cited.append(Beat(footage.after(mark["seq"]), str(mark["label"]), HEADLINE, [node]))
     cited = [beat for beat in cited if footage.start.time <= beat.instant.time <= footage.end.time]
     cited_sentences = {beat.sentence for beat in cited}
     captions = [beat for beat in footage.beats if beat.sentence not in cited_sentences]
 
-    # Among equally important events, those that lead up to the subject of the story come first.
-    subject_time = max((beat.instant.time for beat in cited), default=footage.end.time)
-    captions.sort(key=lambda beat: abs(beat.instant.time - subject_time))
+    if footage.bookmark:
+        captions = captions[-BEATS_BEFORE_BOOKMARK:]
+
+    # Each kind of sentence comes once before any comes again.
+    # Among equally important events, those that lead up to the outcome come first.
     repetitions: Counter[str] = Counter()
-    ranks = []
-    for index, beat in enumerate(captions):
-        ranks.append((repetitions[beat.sentence], -beat.weight, index))
-        repetitions[beat.sentence] += 1
-    ranked_beats = cited + [captions[index] for *_, index in sorted(ranks)]
-    return sorted(ranked_beats[:MAX_BEATS], key=lambda beat: beat.instant)
+    ranks = {}
+    for index, beat in reversed(list(enumerate(captions))):
+        pattern = beat.sentence if beat.template == "{}" else beat.template
+        ranks[index] = (repetitions[pattern], -beat.weight, -index)
+        repetitions[pattern] += 1
+    cited = cited[-MAX_BEATS:]
+    best_indexes = sorted(ranks, key=lambda index: ranks[index])[: MAX_BEATS - len(cited)]
+    return sorted(
+        [captions[index] for index in sorted(best_indexes)] + cited, key=lambda beat: beat.instant
+    )
 
 
 def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
@@ -54,31 +54,45 @@ def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
     journeys = {
         journey.send.id: journey for journey in footage.journeys if journey.source != journey.target
     }
-    if len(journeys) > MAX_ARROWS and footage.authors_tags:
-        # An author who tags messages has chosen which of them matter.
-        journeys = {id: journey for id, journey in journeys.items() if id in footage.tags}
     steps = {(node, beat.instant.time) for beat in beats for node in beat.nodes[:1]}
+    of_clients = [
+        id
+        for id, journey in journeys.items()
+        if journey.source in footage.clients or journey.target in footage.clients
+    ]
+    if len(journeys) > MAX_ARROWS and footage.authors_tags:
+        # An author who tags messages has chosen which of them matter. Those of clients, and those
+        # with which an event begins an exchange, are needed to understand the others.
+        initiatives = steps - {journey.last_step for journey in journeys.values()}
+        wanted = {*footage.tags, *of_clients}
+        wanted |= {id for id, journey in journeys.items() if journey.first_step in initiatives}
+        journeys = {id: journey for id, journey in journeys.items() if id in wanted}
     labelled = {id for beat in beats for id in beat.messages}
-    # By the node and the time of a step, the message that it receives.
-    arrivals = {(journey.target, journey.end.time): id for id, journey in journeys.items()}
-    received = [id for step, id in arrivals.items() if step in steps]
-    sent = [id for id, journey in journeys.items() if (journey.source, journey.start.time) in steps]
+    arrivals = {journey.last_step: id for id, journey in journeys.items()}
+    received = [id for id, journey in journeys.items() if journey.last_step in steps]
+    sent = [id for id, journey in journeys.items() if journey.first_step in steps]
     lost = [id for id, journey in journeys.items() if journey.is_lost and id in labelled]
     classes = [received, lost, sent]
     effects = received + lost
     for _ in range(CAUSAL_DEPTH):
-        senders = [(journeys[id].source, journeys[id].start.time) for id in effects]
+        senders = [journeys[id].first_step for id in effects]
         effects = [arrivals[step] for step in senders if step in arrivals]
         classes.append(effects)
 
     last_time = beats[-1].instant.time if beats else math.inf
     earlier = [id for id, journey in journeys.items() if journey.start.time <= last_time]
-    classes += [[id for id in earlier if id in footage.tags], earlier, list(journeys)]
+    if not footage.bookmark:
+        classes += [
+            of_clients,
+            [id for id in earlier if id in footage.tags],
+            earlier,
+            list(journeys),
+        ]
     chosen: set[object] = set()
     for ids in classes:
         if len(chosen.union(ids)) <= MAX_ARROWS:
             chosen.update(ids)
-    if not chosen:
+    if not chosen and not beats:
         chosen.update(list(journeys)[:MAX_ARROWS])
     return [journey for id, journey in journeys.items() if id in chosen]
 
@@ -100,13 +114,18 @@ def _untangled(footage: Footage, lanes: list[str], journeys: list[Journey]) -> l
     families = {id: id.rstrip("0123456789'") for id in footage.nodes}
     for title, members in footage.story.get("groups", {}).items():
         families |= dict.fromkeys(members, title)
+    # The sides of the last partition stay together, so that one line can separate them.
+    partitions = footage.network.changes(footage.start, footage.end).values()
+    sides = next((network.sides for network in reversed(partitions) if network.sides), [])
+    for side in sides:
+        families |= dict.fromkeys(side, " ".join(side))
     lanes_by_family: dict[str, list[str]] = defaultdict(list)
     for id in lanes:
         lanes_by_family[families.get(id, id)].append(id)
     blocks = []
     for members in lanes_by_family.values():
         # A pair reads best with whatever both talk to between them.
-        blocks += [members] if len(members) > 2 else [[id] for id in members]
+        blocks += [members] if sides or len(members) > 2 else [[id] for id in members]
 
     def length_of_arrows(order: list[list[str]]) -> int:
         rows = {id: row for row, id in enumerate(chain(*order))}

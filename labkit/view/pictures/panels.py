@@ -228,12 +228,15 @@ def _chip_rows(element: ElementData) -> list[list[Chip]]:
         return _wrapped(votes + empty_slots, MAX_ROW_WIDTH)
 
     is_stacked = "stacked" in element
-    items = element["items"]
-    while True:
+    row_width = 0 if is_stacked else MAX_ROW_WIDTH
+    max_rows = MAX_STACKED_ROWS if is_stacked else MAX_WRAPPED_ROWS
+    last_rows = _wrapped(element["items"][::-1], row_width)[:max_rows]
+    items = [item for row in last_rows for item in row][::-1]
+    while True:  # the counter needs room too
         omitted_count = element["count"] - len(items)
         counter = [{"text": f"+{omitted_count}", "colour": "page"}] if omitted_count else []
-        rows = _wrapped(counter + items, 0 if is_stacked else MAX_ROW_WIDTH)
-        if len(rows) <= (MAX_STACKED_ROWS if is_stacked else MAX_WRAPPED_ROWS):
+        rows = _wrapped(counter + items, row_width)
+        if len(rows) <= max_rows:
             return rows
         items = items[1:]
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from bisect import bisect_left
 from itertools import cycle
 from typing import Any, NamedTuple
 
@@ -66,7 +67,8 @@ class Ring:
         radius = height / 2 - NAME_OUTSET - 4
 
         def shapes(holdings: dict[str, Holding]) -> list[str]:
-            ring = [*self.arcs(holdings, radius), *self._keys_and_names(holdings, radius)]
+            ring = [self._circles(holdings, before, radius)]
+            ring += [*self.arcs(holdings, radius), *self._keys_and_names(holdings, radius)]
             return ring + self._bars(holdings, before, left=radius + 130, height=height)
 
         return Drawing(svg.moved(shot.show(self.track, shapes), (width / 4, height / 2)), height)
@@ -92,6 +94,21 @@ class Ring:
     def _place(self, position: float, radius: float) -> Place:
         angle = math.tau * position / self._size
         return radius * math.sin(angle), -radius * math.cos(angle)
+
+    def _circles(
+        self, holdings: dict[str, Holding], before: dict[str, Holding], radius: float
+    ) -> str:
+        """Circle the keys that now belong to another node than held them `before`."""
+        tokens = _tokens(holdings)
+        moved_keys = [
+            key
+            for node, holding in before.items()
+            for key in holding.keys
+            if tokens and tokens[bisect_left(tokens, (key, "")) % len(tokens)][1] != node
+        ]
+        places = [self._place(key, radius - KEY_INSET) for key in evenly(moved_keys, MAX_KEYS)]
+        circles = "".join(f"M{svg.point(place)}m0-6a6 6 0 1 0 .1 0" for place in places)
+        return svg.tag("path", d=circles, fill="none", stroke="text") if circles else ""
 
     def _keys_and_names(self, holdings: dict[str, Holding], radius: float) -> list[str]:
         shapes = []

@@ -64,7 +64,7 @@ def pace(footage: Footage) -> Scale:
     """Return the real second of each virtual time: the director's pacing, fitted to an opening."""
     captions = footage.story["captions"]
     journeys = evenly(footage.journeys, MAX_PACED_MESSAGES)
-    needs = [((journey.start.time, journey.end.time), MIN_FLIGHT_SECONDS) for journey in journeys]
+    needs = [(journey.flight, MIN_FLIGHT_SECONDS) for journey in journeys]
     for caption in captions:
         hold = HOLD_SHARE * caption.get("hold", 0)
         needs.append(((caption["from"], caption["to"]), caption["seconds"] + hold))

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 from itertools import accumulate, pairwise
 
-from labkit.view.director import duration, short
+from labkit.view.director import short
 from labkit.view.layout import Place
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Appearance, Beat, Footage, Instant, Journey, Track, Value
@@ -27,7 +27,8 @@ GAP = 10
 FLIGHT_UNITS = 2.5
 BEAT_UNITS = 3.5
 # The first states have this many pixels before the first event.
-LEAD_WIDTH = 26
+LEAD_WIDTH = 34
+TAIL_WIDTH = 70  # for the messages that are still on their way in the end
 MIN_BAND_WIDTH = 3
 # Where on its arrow a label is tried, from the middle outwards.
 LABEL_SHARES = sorted((step / 20 for step in range(2, 19)), key=lambda share: abs(share - 0.5))
@@ -75,7 +76,8 @@ class SpaceTime:
         lanes = "".join(map(self._lane, self._y))
         states = "".join(map(self._state_labels, self._y))
         labels = self._labels()
-        shapes = self._partitions() + lanes + arrows + states + labels + badges
+        partitions = self._partitions()
+        shapes = lanes + arrows + partitions + states + labels + badges
         return Drawing(shapes + self._endings_column() + self._axis(), self._bottom + 22)
 
     def _time_scale(self) -> Scale:
@@ -89,7 +91,10 @@ class SpaceTime:
         for period in pairwise([*beat_times, end]):
             widen(gaps, times, period, BEAT_UNITS)
         first_x = self._left + LEAD_WIDTH
-        unit = (self._right - BADGE_SIZE - first_x) / (math.fsum(gaps) or 1)
+        tail_width = BADGE_SIZE * max(1, beat_times.count(end))
+        if any(journey.end.time > end for journey in self._journeys):
+            tail_width = max(tail_width, TAIL_WIDTH)
+        unit = (self._right - tail_width - first_x) / (math.fsum(gaps) or 1)
         return Scale(times, list(accumulate((gap * unit for gap in gaps), initial=first_x)))
 
     def _spans(self, track: Track[Value]) -> Iterator[tuple[float, Value, float]]:
@@ -137,13 +142,24 @@ class SpaceTime:
             members = [id for id in self._y if any(id in side for side in network.sides)]
             for upper, lower in pairwise(members):
                 if network.separates(upper, lower):
-                    y = self._y[upper] + MIN_LANE_HEIGHT / 2
+                    y = self._quietest_gap(self._y[upper], self._y[lower])
                     walls.append(((left, y), (right, y)))
         labels = ""
         for start, end in walls:
             places = [svg.between(start, end, share) for share in LABEL_SHARES]
             labels += self._label("partition", "red", places, has_outline=False)
         return svg.lines(walls, stroke="red", stroke_width=2, stroke_dasharray="2 5") + labels
+
+    def _quietest_gap(self, top: float, bottom: float) -> float:
+        """Return the y between two neighbouring lanes that the fewest delivered messages cross."""
+        ys = [y for y in self._y.values() if top <= y <= bottom]
+        gaps = [(upper + lower) / 2 for upper, lower in pairwise(ys)]
+        arrows = [
+            sorted([self._y[journey.source], self._y[journey.target]])
+            for journey in self._journeys
+            if not journey.is_lost
+        ]
+        return min(gaps, key=lambda y: sum(upper < y < lower for upper, lower in arrows))
 
     def _badges(self) -> str:
         shapes = ""
@@ -176,10 +192,10 @@ class SpaceTime:
     def _arrow(self, journey: Journey) -> str:
         start, end = self._ends(journey)
         colour = self._footage.label(journey)[1] or "muted"
-        if journey.end > self._footage.end:
-            return svg.lines([(start, end)], stroke=colour, stroke_dasharray="2 3")
-        line = svg.lines([(start, end)], stroke=colour, stroke_width=1.3)
-        if journey.is_lost:
+        is_unfinished = journey.end > self._footage.end
+        dashes = "3 3" if is_unfinished else None
+        line = svg.lines([(start, end)], stroke=colour, stroke_width=1.3, stroke_dasharray=dashes)
+        if journey.is_lost and not is_unfinished:
             self._taken.append(Box.at(end, 12, 12))
             return line + svg.cross(end)
         degrees = round(math.degrees(math.atan2(end[1] - start[1], end[0] - start[0])))
@@ -193,8 +209,9 @@ class SpaceTime:
         self._taken.append(Box(-math.inf, 0, 0, math.inf))
         captioned = {id for beat in self._beats for id in beat.messages}
         labels: dict[tuple[str, float, str], str] = {}
-        for journey in sorted(self._journeys, key=lambda way: way.send.id not in captioned):
+        for journey in sorted(self._journeys, key=lambda journey: journey.send.id not in captioned):
             words, colour = self._footage.label(journey)
+            words = words or self._footage.name(journey)
             broadcast = (journey.source, journey.start.time, words)
             if words and not labels.get(broadcast):
                 places = [svg.between(*self._ends(journey), share) for share in LABEL_SHARES]
@@ -244,7 +261,7 @@ class SpaceTime:
             remark += "; other messages are left out"
         shapes = svg.lines([((self._left, y), (self._right, y))], stroke="line")
         shapes += svg.note(remark, (self._left, y + 11), anchor="start")
-        return shapes + svg.note(duration(self._x.times[-1]), (self._right, y + 11), anchor="end")
+        return shapes + svg.note(f"{self._x.times[-1]:.3f} s", (self._right, y + 11), anchor="end")
 
 
 def _band_colour(state: Appearance) -> str:

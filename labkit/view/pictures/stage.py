@@ -40,6 +40,8 @@ RESTING_SHARES = (
     0.1,
     0.9,
 )  # of its way, where a message rests if its place is taken
+WAITING_SHARE = 0.6  # of its way, where a message that is held back waits
+RELEASE_SECONDS = 0.4  # for the rest of its way
 CROWN = "m-10 0l-2-9l7 4l5-7l5 7l7-4l-2 9z"
 
 
@@ -186,30 +188,32 @@ class Stage:
         shot = self._shot
         box = Box.at((0, 0), svg.chip_width(words) + 6, MESSAGE_HEIGHT)
         route = self._route(journey, box)
-        first_place = svg.between(*route, _progress(journey, shot.start.time))
-        last_place = svg.between(*route, _progress(journey, shot.end.time))
-        since = shot.clock(journey.start.time)
+        since, halt = map(shot.clock, journey.flight)
         arrival = shot.clock(journey.end.time)
-        until = arrival + LOSS_SECONDS if journey.is_lost else arrival
+        first_place = svg.between(*route, _progress(journey, shot.start.time))
+        last_place = halting_place = svg.between(*route, _progress(journey, shot.end.time))
 
         dot = svg.tag("circle", r=DOT_RADIUS, fill=colour or "muted")
         shape = svg.chip(words, box, colour, rx=10, stroke_width=1.5) if words else dot
+        until = arrival
         if journey.end > shot.end:
             until = math.inf
             places = [last_place, *(svg.between(*route, share) for share in RESTING_SHARES)]
             if free_box := svg.claim(places, box.width, box.height, taken):
-                last_place = free_box.centre
+                last_place = halting_place = free_box.centre
             else:
-                shape = visible(shape, 0, arrival) + visible(dot, arrival)
+                shape = visible(shape, 0, halt) + visible(dot, halt)
         elif journey.is_lost:
-            wreck = svg.chip(words, box, "red", rx=10, stroke_dasharray="3 2") if words else ""
-            shape = visible(shape, 0, arrival)
-            shape += visible(wreck + svg.cross((box.right, box.top) if words else (0, 0)), arrival)
+            until += LOSS_SECONDS
+            shape = visible(shape, 0, arrival) + visible(_lost_message(words, box), arrival)
+        elif halt < arrival:
+            last_place = route[1]
+            release = max(halt, arrival - RELEASE_SECONDS)
+            shape = arriving(shape, _offset(halting_place, last_place), release, arrival)
 
-        dx = round(first_place[0] - last_place[0])
-        dy = round(first_place[1] - last_place[1])
-        shape = arriving(shape, f"translate({dx}px,{dy}px)", since, arrival)
-        return visible(svg.moved(shape, last_place), since, until)
+        shape = arriving(shape, _offset(first_place, halting_place), since, halt)
+        appearance = 0 if journey.start.time < shot.start.time else since
+        return visible(svg.moved(shape, last_place), appearance, until)
 
     def _route(self, journey: Journey, message: Box) -> tuple[Place, Place]:
         """Return where a message begins and ends: beside the nodes, on the right of the link."""
@@ -253,10 +257,23 @@ def _details(appearance: Appearance) -> list[str]:
 
 
 def _progress(journey: Journey, time: float) -> float:
-    if time >= journey.end.time:
-        return journey.reach
-    elapsed = max(0, time - journey.start.time)
-    return journey.reach * elapsed / (journey.end.time - journey.start.time) if elapsed else 0
+    """Return the share of its way that a message has flown, up to where it first halts."""
+    start, halt = journey.flight
+    reach = WAITING_SHARE if halt < journey.end.time else journey.reach
+    if time <= start:
+        return 0
+    return reach if time >= halt else reach * (time - start) / (halt - start)
+
+
+def _offset(place: Place, origin: Place) -> str:
+    return f"translate({round(place[0] - origin[0])}px,{round(place[1] - origin[1])}px)"
+
+
+def _lost_message(words: str, box: Box) -> str:
+    if not words:
+        return svg.cross((0, 0))
+    label = svg.chip(words, box, "red", rx=10, stroke_dasharray="3 2")
+    return label + svg.cross((box.right, box.top))
 
 
 def _frame(title: str, box: Box) -> str:

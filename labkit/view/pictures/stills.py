@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from labkit.engine.trace.descriptions import join_names
 from labkit.view.director import say
 from labkit.view.director.drawing_rows import describe_nodes
 from labkit.view.pictures import svg
@@ -46,9 +47,10 @@ def _diagram(footage: Footage, beats: list[Beat]) -> Drawing:
     """Choose a space-time diagram, unless the subject is a ring, a crowd or the load on queues."""
     journeys = key_journeys(footage, beats)
     lanes = key_lanes(footage, beats, journeys, MAX_LANES)
-    lengths = queue_lengths(footage)
+    lengths = {} if footage.bookmark else queue_lengths(footage)
     is_about_load = 0 < len(lengths) <= MAX_CURVES and len(footage.journeys) > MAX_ARROWS
-    fits_lanes = bool(beats or journeys) and 0 < len(lanes) <= MAX_LANES
+    has_story = footage.end.time > 0 and bool(beats or journeys)
+    fits_lanes = has_story and 0 < len(lanes) <= MAX_LANES
     if fits_lanes and not is_about_load and not Ring.of(footage):
         diagram = SpaceTime(footage, beats=beats, journeys=journeys, lanes=lanes, width=TEXT_WIDTH)
         return diagram.draw().indented(MARGIN)
@@ -77,10 +79,27 @@ def _legend(beats: list[Beat]) -> Drawing:
 
 def _outcome(footage: Footage) -> list[str]:
     """Return a headline, and any details."""
-    sentences = [say(phrase) for phrase in footage.story.get("outcome", {}).get("phrases", [])]
+    outcome = footage.story.get("outcome") or {"phrases": []}
+    sentences = [say(phrase) for phrase in outcome["phrases"]]
     if mark := footage.violation:
-        sentences.insert(0, f"Violated at {mark['time']:.3f} s: {mark['label']}")
-    return sentences or [f"{moment(footage.data).sentence()}."]
+        return [f"Violated at {mark['time']:.3f} s: {mark['label']}", *sentences]
+    if mark := footage.bookmark:
+        changes = [
+            f"{node.id} changes {join_names([f'“{name}”' for name in sorted(node.changed)])}."
+            for node in moment(footage.data, seq=mark["seq"]).nodes
+            if node.changed
+        ]
+        return [str(mark["label"]), *changes]
+    if sentences:
+        return sentences
+    last_moment = f"{moment(footage.data).sentence()}."
+    if not footage.end.time:
+        return ["The run has not started yet.", last_moment]
+    # Without an outcome, the last of the most important events stands for it.
+    steps = [beat for beat in reversed(footage.beats) if beat.kind == "step"]
+    if climax := max(steps, key=lambda beat: beat.weight, default=None):
+        return [f"At {climax.instant.time:.3f} s: {climax.sentence}", last_moment]
+    return [last_moment]
 
 
 def _outcome_box(outcome: list[str], colour: str) -> Drawing:

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from html import escape
+from functools import lru_cache
 from typing import NamedTuple
+
+from markupsafe import escape
 
 from labkit.display import COLOURS
 from labkit.view.layout import Place
@@ -140,7 +142,7 @@ def point(place: Place) -> str:
 
 
 def _escaped(words: str) -> str:
-    return escape(_FORBIDDEN_IN_XML.sub(" ", words))
+    return str(escape(_FORBIDDEN_IN_XML.sub(" ", words)))
 
 
 def tag(name: str, content: str = "", /, **attributes: object) -> str:
@@ -251,6 +253,7 @@ def stack(drawings: Iterable[Drawing], gap: float) -> Drawing:
     return Drawing(shapes, max(0, top - gap))
 
 
+@lru_cache(maxsize=1024)
 def chip_width(words: str) -> int:
     """Return the width of a chip that holds a text."""
     return max(CHIP_HEIGHT, text_width(words) + 2 * CHIP_PADDING)

@@ -250,8 +250,8 @@ ONE_OF_EACH = [
 
 
 @pytest.mark.parametrize("fault", ONE_OF_EACH, ids=repr)
-def test_every_kind_of_fault_has_a_caption_and_a_poster(fault):
-    from labkit.view.poster import poster
+def test_every_kind_of_fault_has_a_caption_and_pictures(fault):
+    from labkit.view import Replay
     from labkit.view.scene import moment
 
     kind = repr(fault)
@@ -262,4 +262,6 @@ def test_every_kind_of_fault_has_a_caption_and_a_poster(fault):
     for seq in random.Random(kind).sample(range(len(cluster.trace)), 4):
         now = moment(document, seq=seq)
         assert now.sentence()
-        assert poster(document, now)
+        assert Replay(document, at=seq).first_frame().svg
+    assert Replay(document).still().svg
+    assert Replay(document).opening().svg

@@ -13,8 +13,8 @@ import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
 /** A replay cannot push the rest of its page further away than this, in pixels. */
 const MAX_HEIGHT = 4000;
 
-/** Every replay brings this script along. This property says that the page has run it. */
-const INSTALLED = "labkitHostsReplays";
+/** Every replay brings this script along. This attribute says that the page has run it. */
+const INSTALLED = "data-labkit-host";
 
 /** The key under which the browser keeps the latest player. */
 const STORAGE_KEY = "labkit-player";
@@ -104,8 +104,8 @@ function noteRequest({ data, source }) {
   sendPlayers();
 }
 
-if (!Reflect.has(globalThis, INSTALLED)) {
-  Reflect.set(globalThis, INSTALLED, true);
+if (!document.documentElement.hasAttribute(INSTALLED)) {
+  document.documentElement.setAttribute(INSTALLED, "");
   globalThis.addEventListener("message", fitFrame);
   globalThis.addEventListener("message", revealCode);
   globalThis.addEventListener("message", keepPreference);

@@ -1,0 +1,192 @@
+"""Stills, frames, openings and thumbnails."""
+
+import re
+from itertools import combinations
+from xml.etree import ElementTree
+
+import pytest
+
+from labkit import Cluster, Message, Node, on
+from labkit.view import Replay
+from labkit.view.director import Item, Queue, Records, Tag
+from labkit.view.pictures import Picture
+from labkit.view.pictures.svg import FONT_SIZE, Box, text_width
+from tests.view.runs import big_run, eventful_run
+
+KINDS = ("still", "first_frame", "opening", "thumbnail")
+
+
+class Ball(Message):
+    n: int
+
+
+class Player(Node):
+    def start(self):
+        self.hits = []
+        self.tokens = [0.25 if self.id == "n1" else 0.75]
+        self.keys = {"a": 0.1} if self.id == "n1" else {}
+        if self.id == "n1":
+            self.send("n2", Ball(n=1))
+
+    @on(Ball)
+    def hit(self, msg, sender):
+        self.hits.append(msg.n)
+        self.send(sender, Ball(n=msg.n + 1))
+
+
+def rally(seconds: float = 0.35, **options) -> Replay:
+    cluster = Cluster(Player, size=2, latency=0.1)
+    cluster.run(seconds)
+    focus = {
+        "title": "Who hits more?",
+        "watch": lambda node, state: f"hits: {len(state['hits'])}",
+        "draw": lambda node, state: [Records([f"hit {n}" for n in state["hits"]])],
+        "messages": lambda flight: Tag(f"ball {flight.message['n']}"),
+        "says": {"Ball": "{node} returns ball {n}."},
+        "outcome": "n2 wins.",
+    }
+    return Replay(cluster, **(focus | options))
+
+
+def text_boxes(element: ElementTree.Element, x: float = 0, y: float = 0):
+    """Yield each text that a renderer without animations shows, with its box, ignoring any zoom."""
+    if element.get("opacity") == "0":
+        return
+    if shift := re.match(r"translate\((\S+) (\S+?)\)", element.get("transform", "")):
+        x += float(shift[1])
+        y += float(shift[2])
+    if element.tag.endswith("}text"):
+        size = int(element.get("font-size", FONT_SIZE))
+        width = text_width(element.text, size, bold="font-weight" in element.attrib)
+        share = {"start": 0, None: 0.5, "end": 1}[element.get("text-anchor")]
+        left = x + float(element.get("x", 0)) - share * width
+        baseline = y + float(element.get("y"))
+        yield element.text, Box(left, baseline - size, left + width, baseline)
+    for child in element:
+        yield from text_boxes(child, x, y)
+
+
+def texts(picture: Picture) -> list[str]:
+    return [text for text, _ in text_boxes(ElementTree.fromstring(picture.svg))]
+
+
+def test_a_still_has_the_question_the_events_and_the_outcome():
+    still = rally().still()
+    story = ["Who hits more?", "n2 returns ball 1.", "n1 returns ball 2.", "n2 wins."]
+    assert {*story, "ball 1", "ball 2", "hits: 1", "hit 3"} <= set(texts(still))
+    assert all(sentence in still.alt for sentence in story)
+
+
+def test_a_still_says_whether_it_leaves_messages_out():
+    assert "left out" not in rally().still().svg
+    assert "left out" in rally(5.0).still().svg
+
+
+def test_the_still_of_a_marked_step_ends_there():
+    trace = rally().subject
+    trace.mark(next(trace.select("deliver")).seq, "The first hit.", "bookmark")
+    still = Replay(trace).still()
+    assert "The first hit. n2 changes hits." in still.alt
+    assert "Ball 3" not in still.svg
+
+
+@pytest.mark.parametrize("make", [rally, lambda: rally(5.0), lambda: Replay(eventful_run())])
+def test_no_text_of_a_still_is_covered_or_cut(make):
+    root = ElementTree.fromstring(make().still().svg)
+    page = Box(0, 0, int(root.get("width")), int(root.get("height")))
+    boxes = list(text_boxes(root))
+    assert Box.around([page, *(box for _, box in boxes)]) == page
+    assert not [pair for pair in combinations(boxes, 2) if pair[0][1].overlaps(pair[1][1])]
+
+
+def test_a_ring_and_a_growing_queue_are_drawn_as_such():
+    assert {"1 key", "0 keys"} <= set(texts(rally(views=["ring"]).still()))
+    busy = rally(5.05, draw=lambda node, state: [Queue([Item()] * len(state["hits"]))])
+    assert {"waiting", "n1: 25"} <= set(texts(busy.still()))
+
+
+def test_the_first_frame_does_not_depend_on_what_follows():
+    frame = rally(at=0.05).first_frame()
+    assert frame == rally(0.05, at=0.05, outcome=None).first_frame()
+    assert 'data-node="n1"' in frame.svg
+
+
+def test_an_opening_plays_once_and_rests_on_its_last_frame():
+    opening = rally().opening()
+    assert {"Who hits more?", "hits: 2", "hit 3", "ball 4"} <= set(texts(opening))
+    for earlier_text in ("hits: 0", "ball 1"):
+        assert f">{earlier_text}<" in opening.svg
+        assert earlier_text not in texts(opening)
+    timings = re.findall(r"animation:\w+ ([\d.]+)s ([\d.]+)s", opening.svg)
+    assert 7 < max(float(length) + float(delay) for length, delay in timings) < 12
+    assert "infinite" not in opening.svg and "wins" not in opening.svg
+
+
+@pytest.mark.parametrize("make", [lambda: rally(8.0), lambda: Replay(big_run(9, 0.6))])
+def test_the_pictures_of_a_long_run_stay_small(make):
+    replay = make()
+    assert len(replay.opening().svg) <= 35_000
+    assert len(replay.thumbnail().svg) <= 1200
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_programs_text_cannot_break_a_picture(kind):
+    text = '<b a="\0">&'
+    replay = rally(title=text, watch=lambda *_: text, messages=lambda _: Tag(text), outcome=text)
+    picture = getattr(replay, kind)()
+    assert '<b a=" ">&' in texts(picture)
+    assert "<b " not in picture.html()
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("size", [1, 20, 200])
+def test_a_cluster_that_has_not_run_can_be_drawn(kind, size):
+    ElementTree.fromstring(getattr(Replay(Cluster(Node, size=size)), kind)().svg)
+
+
+def partitioned(size: int, *sides: list[str], newcomer: str = "") -> str:
+    cluster = Cluster(Node, size=size)
+    cluster.partition(*sides)
+    if newcomer:
+        cluster.add(newcomer)
+    cluster.run(0.1)
+    return Replay(cluster, at=0.1).first_frame().svg
+
+
+def dotted_links(svg: str) -> int:
+    return re.search(r' d="([^"]+)"[^>]*stroke-dasharray="2 6"', svg)[1].count("M")
+
+
+@pytest.mark.parametrize(
+    ("size", "sides", "letters"),
+    [
+        (5, [["n1", "n2"]], ""),
+        (5, [["n1", "n3"]], "A A B B B"),
+        (7, [["n1"]], "A B B B B B B"),
+        (5, [["n1", "n2", "n3"], ["n3", "n4", "n5"]], "A A AB B B"),
+        (200, [["n50"]], ""),
+    ],
+)
+def test_intermingled_sides_have_letters_if_there_is_room(size, sides, letters):
+    svg = partitioned(size, *sides)
+    assert " ".join(re.findall(r">([A-Z]+)</text>", svg)) == letters
+
+
+def test_the_links_of_a_node_that_bridges_a_partition_are_not_dotted():
+    assert dotted_links(partitioned(3, ["n1", "n2"], ["n2", "n3"])) == 1
+
+
+def test_the_links_of_a_node_that_joins_during_a_partition_are_not_dotted():
+    assert dotted_links(partitioned(2, ["n1"], newcomer="n3")) == 1
+
+
+@pytest.mark.parametrize(
+    ("size", "sides", "circled"),
+    [
+        (5, [["n2", "n4", "n5"], ["n1", "n3"]], 2),
+        (5, [["n1", "n3"], ["n2", "n3", "n4", "n5"]], 1),
+        (200, [["n50"]], 1),
+    ],
+)
+def test_only_the_nodes_outside_the_largest_side_are_circled(size, sides, circled):
+    assert partitioned(size, *sides).count('stroke-linejoin="round"') == circled
