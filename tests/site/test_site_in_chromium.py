@@ -249,10 +249,12 @@ def file_accesses(lite: Workbench, cell: str) -> int:
 
 def meet_two_challenges(lite: Workbench) -> None:
     lite.page.emulate_media(reduced_motion="no-preference")  # as most learners have it
-    lite.run("challenge")
+    lite.run("opening")
     rumour = ChallengePage(lite.page)
+    rumour.press("Goal 2")
+    rumour.hurry()
     rumour.on_node("n3", "Crash")
-    rumour.play(speed=10)
+    rumour.play()
     rumour.expect_stop("Your move")
     rumour.on_node("n3", "Restart")
     rumour.expect_stop("Goal reached")
@@ -262,15 +264,17 @@ def meet_two_challenges(lite: Workbench) -> None:
     (example,) = [code for code in guide.split("```") if "CHALLENGES" in code]
     show = (
         "from labkit.course.notebook import challenges\n"
-        "challenges.find_challenge = lambda _: CHALLENGES[0]"
+        "unit, _ = challenges.locate_challenge('stop the rumour')\n"
+        "challenges.locate_challenge = lambda _: (unit, CHALLENGES[0])"
     )
     lite.run("village", f"{example.removeprefix('python')}\n{show}")
-    lite.run("challenge")
+    lite.run("opening")
     election = ChallengePage(lite.page)
-    election.slide("Servers", -1)
+    election.choose("Servers", "3")
     expect(election.box.locator(".lk-node")).to_have_count(3)
     election.on_node(election.box.locator(".lk-leader").get_attribute("data-node"), "Cut off")
-    election.play(speed=0.5)
+    election.hurry()
+    election.play()
     election.expect_stop("Goal reached")
     lite.page.emulate_media(reduced_motion="reduce")
 

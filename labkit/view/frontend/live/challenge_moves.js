@@ -23,6 +23,10 @@ export class MoveRow {
     );
   }
 
+  get hasEnabledAction() {
+    return this.actionButtons.some((element) => element.matches("[aria-disabled=false]"));
+  }
+
   /**
    * @param {Reading} reading
    * @param {boolean} isLost Then only a parameter that restarts the cluster can be changed.

@@ -206,19 +206,24 @@ export class ChallengePanel {
   _nextStep() {
     const { player, session } = this;
     const { stop } = player;
-    if (player.playing || stop?.kind === "waiting") return null;
+    if (player.playing) return null;
     if (!stop) return { text: "Continue", take: () => player.play() };
 
     const { goal, goal_count: goalCount } = this._offer;
     const again = () => session.goBack("again");
-    if (!goalCount) return { text: "Once more", take: again };
+    // A cluster to touch may have run to its end while the learner was still reading.
+    if (!goalCount) return this.moves.hasEnabledAction ? null : { text: "Once more", take: again };
+    if (stop.kind === "waiting") return null;
     if (this._offer.is_rematch) return { text: "Try another attack", take: again };
-    if (!this._reason) {
-      if (session.attempt.is_helped) return { text: "Try it yourself", take: again };
-      if (stop.kind === "lost") return { text: "Rewind", take: () => session.goBack("rewind") };
-    }
-    if (goal + 1 === goalCount) return null;
-    return { text: "Next goal", take: () => session.chooseGoal(goal + 1) };
+
+    const isLastGoal = goal + 1 === goalCount;
+    const next = isLastGoal
+      ? null
+      : { text: "Next goal", take: () => session.chooseGoal(goal + 1) };
+    if (this._reason && next) return next;
+    if (session.attempt.is_helped) return { text: "Try it yourself", take: again };
+    if (stop.kind === "lost") return { text: "Rewind", take: () => session.goBack("rewind") };
+    return next;
   }
 
   _drawPrimaryButton() {

@@ -637,7 +637,7 @@ export class Player extends Playback {
     this.timeline.draw(time, {
       now: this.trace.now,
       revealedUntil: this.port ? Math.max(this.furthestTime, this.time) : Infinity,
-      isOpenEnded: Boolean(this.port) && !film.outcome,
+      isOpenEnded: Boolean(this.port) && this.furthestTime < (film.outcome?.from ?? Infinity),
     });
     this.timeline.drawBookmarks(this.bookmarks.inCurrentRun);
   }

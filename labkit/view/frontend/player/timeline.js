@@ -2,6 +2,7 @@
  * The timeline: one block per chapter, with a width in proportion to its playing time. A click goes
  * to the start of a chapter, and a drag moves the cursor.
  */
+import { SAME_INSTANT_SECONDS } from "../data/causes.js";
 import { html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { isGap } from "../data/film.js";
 import { clamp, TIME_EPSILON } from "../base/numbers.js";
@@ -74,7 +75,7 @@ export class Timeline {
     if (key !== this._blocksKey) {
       this._blocksKey = key;
       const chapters = film.chapters(Math.max(time, revealedUntil));
-      this._chapters = chapters.filter((chapter) => chapter.from <= revealedUntil);
+      this._chapters = chapters.filter(({ at }) => at <= revealedUntil + SAME_INSTANT_SECONDS);
       this._drawBlocks(isOpenEnded);
     }
 
@@ -122,7 +123,7 @@ export class Timeline {
     const index = this._indexAtPosition(position);
     const block = this._block(index);
     const isLaidOut = this.track.scrollWidth > 0;
-    if (!block || !isLaidOut) return null;
+    if (!this._chapters[index] || !isLaidOut) return null;
 
     const { start, seconds } = this._chapters[index];
     const fraction = Math.min(1, (position - start) / seconds);
