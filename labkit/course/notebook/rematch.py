@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import wraps
 from typing import Any, Literal, NamedTuple
 
-from labkit.authoring.attempt import Attempt
+from labkit.authoring.attempt import Attempt, Move
 from labkit.authoring.challenge import Goal
 from labkit.authoring.step_check import StepCheck
 from labkit.check import no_errors
@@ -196,6 +196,14 @@ class RematchGame(Game):
         """Begin an attempt that repeats the learner's attack, if there is one."""
         if attempt := self._replayed.attempt:
             self.play(attempt.initial_values, attempt.moves)
+            introduction = Move(
+                time=attempt.start_time,
+                verb="say",
+                args=("Your own attack, replayed.",),
+                options={},
+                event_count=len(self.attempt.cluster.trace),
+            )
+            self.script.appendleft(introduction)
             self._script_end = self._replayed.shown_until
 
     def rehearse(self) -> Rehearsal:
@@ -228,7 +236,7 @@ class RematchGame(Game):
             return stop
         if _exception_in(self.attempt.cluster):
             return stop._replace(heading="The run ends in an exception")
-        return stop._replace(kind="held", heading="Your fix holds")
+        return stop._replace(kind="held", heading="Your fix held")
 
     def _record_win(self) -> str:
         self._replayed = self._rematch.replay(attacks.save(self.attempt))

@@ -525,7 +525,8 @@ def _card(
             hints=hints,
             picture=verdict.picture,
             footer=footer,
-            guide=guide_html() if verdict.wrong else "",
+            # A rematch needs the room to fit on the same screen.
+            guide=guide_html() if verdict.wrong and verdict.rematch is None else "",
         )
     html = verdict_html(f"{warning_html(unrun_edit)}{body}")
     card = StepCard(html, f"{unrun_edit}\n{verdict.message}".strip(), verdict.counterexample)
