@@ -31,7 +31,8 @@ def in_flight(cut, transfers):
     return {}(t.amount for t in transfers if t.sent <= cut[t.sender]
               and t.received > cut[t.receiver])
 """),
-    "closing time": ("snapshots", ("bank", "clearing", "closing"), """
+    "closing time": ("snapshots", ("imports", "messages", "auditor", "cheques", "clearing",
+                                   "closing"), """
 class Closing(Closing):
     async def totals(self):
         counts = await self.ask_all()

@@ -96,8 +96,8 @@ def test_a_unit_hides_each_answer_until_a_prediction_and_its_replays_share_a_pla
     expect(
         question.get_by_text("You predicted “a minute”. The answer is “no time is enough”.")
     ).to_be_visible()
-    expect(page.locator("#cell-challenge")).to_contain_text("Challenge:")
-    replay = page.frame_locator("#cell-opening iframe")
+    expect(page.locator("#cell-opening")).to_contain_text("Challenge:")
+    replay = page.frame_locator("#cell-lossy iframe")
     replay.locator(".lk-play").click()
     expect(replay.locator(".lk-words")).to_contain_text("hears the rumour")
     assert len([path for path, _ in host.sent if "player" in path]) == 1
@@ -158,7 +158,7 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     lite.page.get_by_text("Start in your browser").click()
     expect(lite.page.frame_locator("#labkit-waiting iframe").locator(".lk-play")).to_be_visible()
     lite.wait(WELCOME)
-    assert "Will everyone hear the rumour?" in lite.run("opening")
+    assert "Let everyone hear the rumour" in lite.run("opening")
     assert sum(size for _, size in host.sent) <= 16_000_000
     expect(lite.page.locator("#labkit-waiting")).to_have_count(0)
     complete_the_unit(lite)
@@ -189,7 +189,8 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     assert "YOUR CODE HERE" not in lite.source("chatterbox")
     lite.run("opening", "from labkit.course import overview\noverview()")
     progress = lite.page.locator(".labkit-overview").first
-    expect(progress).to_contain_text("✓ 3 of 3 tasks, 1 of 2 predictions, 1 of 1 challenges")
+    expect(progress).to_contain_text("✓ 3 of 3 tasks, 1 of 2 predictions")
+    expect(progress).to_contain_text("★ 1 goal won")
     expect(progress).to_contain_text("✓ 10 of 10 points")
 
 
@@ -203,13 +204,13 @@ def write_damaged_zip(file: Path) -> Path:
 
 def complete_the_unit(lite: Workbench) -> None:
     solutions = solved_cells(COURSE.units[0].solved)
-    for cell in ("village", "thousand"):
+    for cell in ("imports", "village", "thousand"):
         lite.run(cell)
-    lite.page.get_by_role("button", name="500", exact=True).click()
-    expect(lite.page.locator(".labkit-widget").get_by_text("You predicted 500")).to_be_visible()
+    lite.page.get_by_role("button", name="less often", exact=True).click()
+    expect(lite.page.locator(".labkit-widget").get_by_text("You predicted")).to_be_visible()
     for cell in ("chatterbox", "rumour", "bob", "ada", "patience", "considerate", "quiet"):
         lite.run(cell, solutions.get(cell))
-    assert 0 < file_accesses(lite, "village") < 10
+    assert 0 < file_accesses(lite, "imports") < 10
     meet_two_challenges(lite)
     pie = "import matplotlib.pyplot as plt\nwedges, texts = plt.pie([1])\nprint(6 * 7)"
     assert lite.run("village", pie).startswith("42")

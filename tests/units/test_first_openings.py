@@ -37,7 +37,7 @@ def test_bob_reads_the_old_dinner_after_anns_write_is_confirmed():
         ("press", "Bob reads in Tokyo"),
     ]
     attempt = play("consistency", "what is for dinner", 0, moves)
-    assert attempt.status == "Ann had saved pizza, and Bob read sushi."
+    assert attempt.cluster.nodes["tokyo"].dinners == ["sushi"]
 
 
 def test_two_visitors_in_one_round_count_as_one():

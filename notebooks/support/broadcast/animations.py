@@ -24,7 +24,7 @@ def ticket(cluster: Cluster) -> Replay:
         cluster,
         title="Whose claim comes first?",
         watch=no_label,
-        draw=draw_screen,
+        draw=_draw_screen,
         messages=tag_post,
         says={"shown": caption_first_delivery},
         outcome=outcome,
@@ -45,7 +45,7 @@ def caption_first_delivery(step: NarratedStep) -> str | None:
     return f"{step.node.capitalize()}'s phone delivers “{step.changed['shown'][0]}”."
 
 
-def draw_screen(node: str, state: Mapping[str, Any]) -> list[Element]:
+def _draw_screen(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "shown" not in state:
         return []
     return [Records(screen_items(state), title="screen", stacked=True)]

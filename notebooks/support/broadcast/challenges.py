@@ -6,14 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import (
-    Attempt,
-    Challenge,
-    Goal,
-    Loss,
-    Parameter,
-    messages_in_flight,
-)
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag, join_names
 
 from .animations import TINTS, caption_first_delivery, screen_items

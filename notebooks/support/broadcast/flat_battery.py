@@ -6,19 +6,10 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message
-from labkit.authoring import (
-    Attempt,
-    Challenge,
-    Goal,
-    Loss,
-)
-from labkit.view.director import (
-    Focus,
-    Label,
-    join_names,
-)
+from labkit.authoring import Attempt, Challenge, Goal, Loss
+from labkit.view.director import Focus, Label, join_names
 
-from .animations import caption_first_delivery, draw_screen, tag_post
+from .animations import TINTS, caption_first_delivery, tag_post
 
 FRIENDS = ("ann", "bob", "cleo", "dan")
 TEXT = "Come at 7"
@@ -36,21 +27,24 @@ def group_chat(find: Callable[[str], Any]) -> Cluster:
 
         def start(self) -> None:
             self.unsent = 0
+            # The engine binds `send` to each node, so a subclass cannot override it.
+            self._send_at_once: Callable[[str, Message], None] = vars(self)["send"]
+            self.send = self.enqueue
             super().start()
             if self.id == "ann":
                 self.typed(typed_text, "Ann")
 
         def broadcast(self, msg: Message) -> None:
             for peer in self.peers:
-                self.send(peer, msg)
+                self.enqueue(peer, msg)
 
-        def send(self, to: str, msg: Message) -> None:
+        def enqueue(self, to: str, msg: Message) -> None:
             self.unsent += 1
             self.after(self.unsent * SENDING_TIME, self.transmit, to, msg)
 
         def transmit(self, to: str, msg: Message) -> None:
             self.unsent -= 1
-            super().send(to, msg)
+            self._send_at_once(to, msg)
 
     cluster = Cluster(nodes=dict.fromkeys(FRIENDS, Unhurried), latency=LATENCY)
     cluster.start()
@@ -100,7 +94,7 @@ def _why_lost(cluster: Cluster) -> Loss:
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return (f"{state['unsent']} to send", "amber") if state["unsent"] else ("", None)
+    return (TEXT, TINTS[TEXT]) if state["shown"] else ("no post", None)
 
 
 def _crash_the_author(attempt: Attempt) -> None:
@@ -128,10 +122,10 @@ FLAT_BATTERY = Challenge(
     focus=Focus(
         title="Does a post always reach everybody?",
         watch=_watch,
-        draw=draw_screen,
+        draw=lambda node, state: [],
         messages=tag_post,
         says={"shown": caption_first_delivery},
     ),
     speed=1.0,
-    preview=Attempt.finish,
+    preview=lambda attempt: attempt.run(3 * SENDING_TIME + LATENCY / 2),
 )

@@ -6,18 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import (
-    Action,
-    Attempt,
-    Challenge,
-    Goal,
-    Loss,
-    Past,
-    messages_in_flight,
-)
-from labkit.view.director import (
-    Focus,
-)
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Past, messages_in_flight
+from labkit.view.director import Focus
 from notebooks.support.caching import animations
 from notebooks.support.caching.leases import FIRST_PRICE
 
@@ -113,7 +103,7 @@ def _why_fresh(cluster: Cluster) -> Loss:
 def _read_and_then_write(attempt: Attempt) -> None:
     attempt.finish()
     attempt.press(WRITE)
-    attempt.finish()
+    attempt.run(2.3 * LATENCY)  # The picture rests with the deletion in flight.
 
 
 def _overtake_the_fill(attempt: Attempt) -> None:

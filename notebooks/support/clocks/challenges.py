@@ -6,16 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import (
-    Action,
-    Attempt,
-    Challenge,
-    Parameter,
-)
-from labkit.view.director import (
-    Focus,
-    NarratedStep,
-)
+from labkit.authoring import Action, Attempt, Challenge, Parameter
+from labkit.view.director import Focus, NarratedStep
 
 from .animations import draw_phone, label_phone, tag_note
 
@@ -51,9 +43,11 @@ def _caption_note(step: NarratedStep) -> str:
 
 def _take_turns(attempt: Attempt) -> None:
     attempt.set("clock", "right")
-    for name in ("Ann", "Bob", "Ann", "Bob"):
+    for name in ("Ann", "Bob", "Ann"):
         attempt.press(f"{name} edits the list")
         attempt.run(1.5 * LATENCY)
+    attempt.press("Bob edits the list")
+    attempt.run(LATENCY / 2)
 
 
 CHALLENGES = (

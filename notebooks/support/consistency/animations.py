@@ -78,13 +78,13 @@ def first(cluster: Cluster) -> Replay:
         notes = [event.data for event in cluster.trace.select("ok", node=reader)]
         return join_names([f"{note.key}'s" for note in notes if note.value != "nothing"]) or "no"
 
-    drawing = NotesDrawing(_writes(cluster), names_authors=True)
+    picture = _Picture(cluster, names_authors=True)
     return Replay(
         cluster,
         title="Whose comment was first?",
-        watch=no_label,
-        draw=drawing.draw,
-        messages=drawing.tag,
+        watch=_no_label,
+        draw=picture.draw,
+        messages=picture.tag,
         says={"Write": caption_post, "Note": caption_copy},
         outcome=f"Cho sees {seen_by('Cho')} comment, and Dan sees {seen_by('Dan')} comment.",
     )
@@ -107,14 +107,16 @@ def cut(cluster: Cluster) -> Replay:
     )
 
 
-class NotesDrawing:
+class _Picture:
     """Draws the notes of each city, what each client has read, and the notes in flight.
 
     Each write has a tint of its own, by which the eye can follow it from city to city.
     """
 
-    def __init__(self, writes: list[tuple[str, str]], names_authors: bool = False):
+    def __init__(self, cluster: Cluster, names_authors: bool = False):
         self._names_authors = names_authors  # for notes whose texts are equal
+        requests = [event.data for event in cluster.trace.select("invoke")]
+        writes = [(write.key, write.value) for write in requests if hasattr(write, "value")]
         self._tints = dict(zip(writes, cycle(TINTS), strict=False))
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -143,18 +145,8 @@ class NotesDrawing:
         return Item(text, colour=self._tints.get((key, value)))
 
 
-def no_label(node: str, state: Mapping[str, Any]) -> Label:
+def _no_label(node: str, state: Mapping[str, Any]) -> Label:
     return "", None
-
-
-def caption_write(step: NarratedStep) -> str:
-    return f"{step.sender} writes “{step.message['value']}” in {step.node.title()}."
-
-
-def _writes(cluster: Cluster) -> list[tuple[str, str]]:
-    """Return the key and the value of each write."""
-    requests = [event.data for event in cluster.trace.select("invoke")]
-    return [(write.key, write.value) for write in requests if hasattr(write, "value")]
 
 
 def _second_write_time(cluster: Cluster) -> float:
@@ -206,14 +198,17 @@ def _replay_store(
             )
         return None
 
+    def caption_write(step: NarratedStep) -> str | None:
+        return f"{step.sender} writes “{step.message['value']}” in {step.node.title()}."
+
     says = {"Write": caption_write, "Read": caption_read, "Note": caption_copy} | (says or {})
-    drawing = NotesDrawing(_writes(cluster))
+    picture = _Picture(cluster)
     return Replay(
         cluster,
         title=title,
-        watch=no_label,
-        draw=drawing.draw,
-        messages=drawing.tag,
+        watch=_no_label,
+        draw=picture.draw,
+        messages=picture.tag,
         says=says,
         start=start,
         outcome=outcome,

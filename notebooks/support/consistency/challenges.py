@@ -2,91 +2,97 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import (
-    Action,
-    Challenge,
-    request,
-)
-from labkit.view.director import (
-    Focus,
-    NarratedStep,
-)
+from labkit.authoring import Action, Attempt, Challenge
+from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
-from .animations import NotesDrawing, caption_write, no_label
-
-DINNERS = ("sushi", "pizza", "curry", "tacos")
-# The app runs in real time. The ocean leaves a person time to read before a write has crossed it.
-LOCAL_LATENCY = 0.8
-OCEAN_LATENCY = 6.0
+DINNER_TINTS = {"sushi": "tint1", "pizza": "tint2", "curry": "tint3", "tacos": "tint4"}
+DINNERS = tuple(DINNER_TINTS)
+LATENCY = 5.0  # in real seconds, which leaves a person time to read before a write has arrived
 WRITE = "Ann changes the dinner in Paris"
 READ = "Bob reads in Tokyo"
-DRAWING = NotesDrawing([("dinner", dinner) for dinner in DINNERS])
 
 
 def app(find: Callable[[str], Any]) -> Cluster:
-    """Return two of the notebook's replicas, once Bob has read Ann's first note."""
-    cluster = Cluster(nodes=dict.fromkeys(("paris", "tokyo"), find("City")), latency=LOCAL_LATENCY)
-    cluster.link("paris", "tokyo", latency=OCEAN_LATENCY)
-    _write(cluster)
-    cluster.run(OCEAN_LATENCY + LOCAL_LATENCY)
-    _read(cluster)
-    cluster.run(3 * LOCAL_LATENCY)
+    """Return two of the notebook's replicas, which agree on the dinner."""
+
+    class Inhabited(find("City")):  # type: ignore[misc]
+        """Also plays the person who lives there, and lists what they have written or read."""
+
+        def start(self) -> None:
+            super().start()
+            self.dinners: list[str] = []
+            self.keep(find("Note")("dinner", DINNERS[0], self.now), self.id)
+
+        def change_dinner(self) -> None:
+            dinner = DINNERS[(len(self.dinners) + 1) % len(DINNERS)]
+            note = self.write(find("Write")("dinner", dinner), "Ann")
+            self.dinners.append(note.value)
+
+        def look(self) -> None:
+            note = self.read(find("Read")("dinner"), "Bob")
+            self.dinners.append(note.value)
+
+    cluster = Cluster(nodes=dict.fromkeys(("paris", "tokyo"), Inhabited), latency=LATENCY)
+    cluster.start()
     return cluster
 
 
 def _write(cluster: Cluster) -> None:
-    ann = cluster.client("Ann")
-    dinner = DINNERS[len(ann.operations) % len(DINNERS)]
-    ann.invoke("paris", request(cluster, "Write", key="dinner", value=dinner), timeout=None)
+    paris = cluster.nodes["paris"]
+    paris.after(0, paris.change_dinner)
 
 
 def _read(cluster: Cluster) -> None:
-    cluster.client("Bob").invoke("tokyo", request(cluster, "Read", key="dinner"), timeout=None)
+    tokyo = cluster.nodes["tokyo"]
+    tokyo.after(0, tokyo.look)
 
 
-def _is_idle(cluster: Cluster, client: str) -> bool:
-    return not any(call.client == client and call.outcome == "pending" for call in cluster.history)
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    dinner = state["notes"]["dinner"]
+    return dinner, DINNER_TINTS[dinner]
 
 
-def _compare_last_read(cluster: Cluster) -> str:
-    """Compare Bob's last read with the last write that was confirmed before it began."""
-    answered = [call for call in cluster.history if call.reply]
-    read = [call for call in answered if call.client == "Bob"][-1]
-    writes = [call for call in answered if call.client == "Ann" and call.completed <= read.invoked]
-    return f"Ann had saved {writes[-1].reply.value}, and Bob read {read.reply.value}."
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    items = [Item(dinner, colour=DINNER_TINTS[dinner]) for dinner in state["dinners"]]
+    return [Records(items, title="Ann has written" if node == "paris" else "Bob has read")]
 
 
-def _caption_copy(step: NarratedStep) -> str:
-    verb = "receives" if "notes" in step.changed else "is told"
-    return f"{step.node.title()} {verb} “{step.message['value']}”."
+def _tag(flight: SendRecord) -> Tag:
+    dinner = flight.message["value"]
+    return Tag(dinner, colour=DINNER_TINTS[dinner])
 
 
-def _change_the_dinner(attempt: Attempt) -> None:
+def _caption_operation(step: NarratedStep) -> str:
+    deed = "Ann writes" if step.node == "paris" else "Bob reads"
+    return f"{deed} “{step.changed['dinners'][-1]}” in {step.node.title()}."
+
+
+def _read_between_two_writes(attempt: Attempt) -> None:
     attempt.press(WRITE)
-    attempt.run(LOCAL_LATENCY + OCEAN_LATENCY / 2)
+    attempt.run(1.2 * LATENCY)
+    attempt.press(READ)
+    attempt.run(LATENCY / 2)
+    attempt.press(WRITE)
+    attempt.run(LATENCY / 2)
 
 
 CHALLENGES = (
     Challenge(
         name="what is for dinner",
         cluster=app,
-        actions=(
-            Action(WRITE, _write, enabled=lambda cluster: _is_idle(cluster, "Ann")),
-            Action(READ, _read, enabled=lambda cluster: _is_idle(cluster, "Bob")),
-        ),
+        actions=(Action(WRITE, _write), Action(READ, _read)),
         focus=Focus(
             title="Can Bob still read the old dinner after Ann has changed it?",
-            watch=no_label,
-            draw=DRAWING.draw,
-            messages=DRAWING.tag,
-            says={"Write": caption_write, "Note": _caption_copy},
+            watch=_watch,
+            draw=_draw,
+            messages=_tag,
+            says={"dinners": _caption_operation, "Note": "Tokyo receives “{value}”."},
         ),
-        status=_compare_last_read,
         speed=1.0,
-        preview=_change_the_dinner,
+        preview=_read_between_two_writes,
     ),
 )

@@ -6,17 +6,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message
-from labkit.authoring import (
-    Attempt,
-    Challenge,
-    Parameter,
-)
-from labkit.view.director import (
-    Countdown,
-    Element,
-    Focus,
-    NarratedStep,
-)
+from labkit.authoring import Attempt, Challenge, Parameter
+from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
 
 from .animations import label_at_sea, tag_radio
 
@@ -44,18 +35,20 @@ def at_sea(delay: int, find: Callable[[str], Any]) -> Cluster:
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    return [Countdown("time to reply", *state["waiting"])] if state.get("waiting") else []
+    if node == "boat":
+        return []
+    if state.get("waiting"):
+        return [Countdown("time to reply", *state["waiting"])]
+    return [Records(["asks again soon"])]
 
 
 def _caption_reply(step: NarratedStep) -> str:
     return f"The reply arrives {'in time' if 'waiting' in step.changed else 'too late'}."
 
 
-def _sink_the_boat(attempt: Attempt) -> None:
-    guard = attempt.cluster.nodes["guard"]
-    attempt.run(guard.TIMEOUT)
-    attempt.crash("boat")
-    attempt.run(until=lambda cluster: guard.flights)
+def _await_the_second_reply(attempt: Attempt) -> None:
+    attempt.run(until=lambda cluster: len(list(cluster.trace.select("send", node="boat"))) == 2)
+    attempt.run(attempt.values["delay"] / 2)
 
 
 CHALLENGES = (
@@ -79,6 +72,6 @@ CHALLENGES = (
         ),
         speed=SPEED,
         delay=4.0,  # makes even the fastest reply late
-        preview=_sink_the_boat,
+        preview=_await_the_second_reply,
     ),
 )

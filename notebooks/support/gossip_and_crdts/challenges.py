@@ -6,19 +6,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import (
-    Action,
-    Attempt,
-    Challenge,
-)
-from labkit.view.director import (
-    Element,
-    Focus,
-    Label,
-    Records,
-    SendRecord,
-    Tag,
-)
+from labkit.authoring import Action, Attempt, Challenge
+from labkit.view.director import Element, Focus, Label, Records, SendRecord, Tag
 
 from .animations import VISITORS
 

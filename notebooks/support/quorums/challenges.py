@@ -3,19 +3,8 @@
 from __future__ import annotations
 
 from labkit import Cluster
-from labkit.authoring import (
-    Attempt,
-    Challenge,
-    Goal,
-    Loss,
-    Parameter,
-    messages_in_flight,
-)
-from labkit.view.director import (
-    Focus,
-    SendRecord,
-    Tag,
-)
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
+from labkit.view.director import Focus, SendRecord, Tag
 from notebooks.support.quorums import airport, animations
 from notebooks.support.quorums.airport import LATENCY, START, Find
 from notebooks.support.quorums.animations import NEW_GATE, OLD_GATE, SERVERS
@@ -67,6 +56,11 @@ def _prompt(cluster: Cluster) -> str | None:
     return None
 
 
+def _describe_links(cluster: Cluster) -> str:
+    bobs_order = "Bob's fastest link is to n1, then n2, and so on."
+    return f"{bobs_order} Ann's is to n5." if "ann" in cluster.ids else bobs_order
+
+
 def _delay(attempt: Attempt, phone: str, *servers: str) -> None:
     for message in attempt.in_flight():
         if message.sender == phone and message.receiver in servers:
@@ -74,7 +68,7 @@ def _delay(attempt: Attempt, phone: str, *servers: str) -> None:
 
 
 def _tag(flight: SendRecord) -> Tag:
-    return animations.tag_gate(flight) or Tag("look!" if flight.name == "Shout" else "?")
+    return animations.tag_gate(flight) or Tag("look!" if flight.name == "Shout" else "read")
 
 
 def _focus(title: str, first_phone: str) -> Focus:
@@ -110,7 +104,7 @@ def _watch_the_write(attempt: Attempt) -> None:
 
 
 def _keep_the_write_from_n1(attempt: Attempt) -> None:
-    attempt.say("n1 is nearest to Bob, and Dora does not need it. Delay her write to n1.")
+    attempt.say("n1 answers Bob first, and Dora does not need it. Delay her write to n1.")
     _delay(attempt, "dora", "n1")
     attempt.finish()
 
@@ -191,6 +185,7 @@ CHALLENGES = (
         ),
         controls=("delay",),
         focus=_focus("Can you send Bob to the wrong gate?", "dora"),
+        status=_describe_links,
         speed=SPEED,
         horizon=HORIZON,
         delay=DELAY,
@@ -212,6 +207,7 @@ CHALLENGES = (
         ),
         controls=("delay",),
         focus=_focus("Can a later read return an older gate?", "ann"),
+        status=_describe_links,
         speed=SPEED,
         horizon=HORIZON,
         delay=DELAY,
@@ -248,6 +244,7 @@ CHALLENGES = (
         controls=("delay", "crash", "restart"),
         parameters=(Parameter("has_disks", "Disks", values=(False, True), default=False),),
         focus=_focus("Is one shared server enough?", "dora"),
+        status=_describe_links,
         speed=SPEED,
         horizon=HORIZON,
         delay=DELAY,

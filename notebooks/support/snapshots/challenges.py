@@ -6,16 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import (
-    Action,
-    Challenge,
-)
-from labkit.view.director import (
-    Focus,
-    NarratedStep,
-    SendRecord,
-    Tag,
-)
+from labkit.authoring import Action, Attempt, Challenge
+from labkit.view.director import Focus, NarratedStep, SendRecord, Tag
 
 from .animations import ALL_COINS, balance_label, draw_audit
 
@@ -63,6 +55,11 @@ def _caption_total(step: NarratedStep) -> str | None:
     return None if total is None else f"The auditor counts {total} coins."
 
 
+def _begin_an_audit(attempt: Attempt) -> None:
+    attempt.press(AUDIT)
+    attempt.run(0.012)  # about half of the longest delay, so that no total is known yet
+
+
 CHALLENGES = (
     Challenge(
         name="count the coins",
@@ -77,6 +74,6 @@ CHALLENGES = (
         ),
         speed=SPEED,
         horizon=0.2,  # as long as several audits
-        preview=lambda attempt: attempt.run(OPENING_TIME),
+        preview=_begin_an_audit,
     ),
 )

@@ -105,11 +105,13 @@ def _caption_order(step: NarratedStep) -> str:
 
 
 def _order_patiently(attempt: Attempt) -> None:
-    for order in ("coffee", "cake"):
+    for order in ("tea", "cake"):
         attempt.press(f"Order {order}")
         attempt.run(LATENCY + 1.5 * SEGMENT_INTERVAL)
         attempt.press(READ)
         attempt.run(SEGMENT_INTERVAL / 2)
+    attempt.press("Order coffee")
+    attempt.run(LATENCY / 2)
 
 
 CHALLENGES = (

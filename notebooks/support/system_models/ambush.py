@@ -6,16 +6,8 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import (
-    Attempt,
-    Challenge,
-    Goal,
-    Loss,
-    messages_in_flight,
-)
-from labkit.view.director import (
-    join_names,
-)
+from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
+from labkit.view.director import join_names
 
 from .animations import VALLEY_FOCUS
 from .valley import AMBUSH, CROSSING, DAWN, MAX_CAPTURES, attackers, describe_dawn
@@ -104,5 +96,5 @@ ATTACK_ALONE = Challenge(
     ),
     controls=("drop",),
     focus=VALLEY_FOCUS,
-    preview=lambda attempt: attempt.run(2 * max(CROSSING)),
+    preview=lambda attempt: attempt.run(min(CROSSING)),
 )

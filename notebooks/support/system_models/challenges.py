@@ -6,13 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import (
-    Attempt,
-    Challenge,
-    Goal,
-    Loss,
-    Parameter,
-)
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter
 from labkit.view.director import Countdown, Element, Focus, join_names
 
 from .ambush import ATTACK_ALONE

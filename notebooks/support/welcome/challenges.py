@@ -85,7 +85,7 @@ def _drop_one_to_target(attempt: Attempt) -> None:
 def _drop_the_direct_message(attempt: Attempt) -> None:
     attempt.run(LATENCY / 4)
     _drop_one_to_target(attempt)
-    attempt.run(3 * LATENCY)
+    attempt.run(0.7 * LATENCY)  # The picture rests with the second wave in flight.
 
 
 def _block_two_routes(attempt: Attempt) -> None:
