@@ -13,10 +13,10 @@ NOTEBOOK = "window.jupyterapp.shell.currentWidget.content"
 COUNT = f"index => {NOTEBOOK}.widgets[index].model.executionCount"
 
 
-def run(page: Page, index: int, keys: str) -> None:
-    """Press keys, and wait until they have run the code cell with this index."""
+def run(page: Page, index: int) -> None:
+    """Press Shift+Enter, and wait until that has run the code cell with this index."""
     old_count = page.evaluate(COUNT, index) or 0
-    page.keyboard.press(keys)
+    page.keyboard.press("Shift+Enter")
     page.wait_for_function(f"({COUNT})({index}) > {old_count}", polling=100, timeout=120_000)
     expect(page.locator(".jp-InputPrompt", has_text="*")).to_have_count(0)
 
@@ -35,11 +35,10 @@ def click_output(cell: Locator) -> str | None:
         expect(widget.get_by_role("button").first).to_be_visible()
         expect(widget).to_be_in_viewport(ratio=1)
         return click_widget(cell)
-    if cell.locator("iframe").count():
-        replay = cell.locator("iframe").first
-        expect(replay).to_be_in_viewport()
-        replay.content_frame.locator(".lk-play").click()
-        return "replay"
+    if cell.locator(".said").count():
+        expect(cell.locator(".said").first).to_be_in_viewport()
+        cell.locator(".said").first.click()
+        return "step"
     return None
 
 
@@ -55,7 +54,12 @@ def click_widget(cell: Locator) -> str:
         field.fill("1")
     answers.get_by_role("button").first.click()
     expect(answers).to_have_count(0)
-    return "prediction"
+    if not cell.locator(".labkit-questions iframe").count():
+        return "prediction"
+    play_button = cell.frame_locator(".labkit-questions iframe").first.locator(".lk-play")
+    expect(play_button).to_be_in_viewport(ratio=1)
+    play_button.click()
+    return "replay"
 
 
 def test_shift_enter_and_ctrl_s_work_after_every_click_in_a_unit(lab: Lab) -> None:
@@ -70,15 +74,15 @@ def test_shift_enter_and_ctrl_s_work_after_every_click_in_a_unit(lab: Lab) -> No
         if cell.cell_type != "code":
             page.keyboard.press("Shift+Enter")
             continue
-        run(page, index, "Shift+Enter")
+        run(page, index)
         element = page.locator(f".jp-Cell[data-windowed-list-index='{index}']")
         if kind := click_output(element):
             if kind not in clicked_kinds:
                 save(page)
             clicked_kinds.add(kind)
-            run(page, index, "Shift+Enter")
+            run(page, index)
 
-    assert clicked_kinds == {"challenge", "prediction", "replay", "editor"}
+    assert clicked_kinds == {"challenge", "prediction", "replay", "editor", "step"}
     assert not any(cell["error"] or cell["stderr"] for cell in lab.cells(page))
     save(page)
     saved_cells = nbformat.read(lab.root / UNIT.notebook.name, as_version=4).cells[: len(cells)]
