@@ -71,6 +71,8 @@ def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(l
     lab.wait_idle(page)
     page.get_by_role("button", name="yes", exact=True).click()
     film = page.frame_locator(".labkit-replay iframe:visible")
+    verdict = page.locator(".labkit-widget").get_by_text("Correct: yes.")
+    expect(verdict).to_be_in_viewport(ratio=1, timeout=60_000)  # once the film has played by itself
     film.get_by_text("Take over from here").click()
 
     live = page.locator(".labkit-live")

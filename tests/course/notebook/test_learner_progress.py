@@ -117,7 +117,7 @@ def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
         progress.save(ReachedGoal(name="two leaders", key=goal))
     html = unescape(overview().html)
     assert "★ 2 goals won" in html and all(f"★ {goal}" in html for goal in goals)
-    assert html.count("<section>") == len({unit.part for unit in COURSE.units}) == 8
+    assert html.count("</section>") == len({unit.part for unit in COURSE.units}) == 8
 
 
 def test_the_start_page_stores_the_progress_without_running_the_courses_code(

@@ -94,6 +94,7 @@ class QuestionPanel {
     this.status.textContent = "";
     this.stopWaiting?.();
     if (this._answeredQuestion?.hasRun) this.stopWaiting = playBeforeAnswer(this.root);
+    const hadCards = this._shownCards.length > 0;
     this._drawCards(cards);
 
     this.controls.replaceChildren();
@@ -104,7 +105,11 @@ class QuestionPanel {
     }
     if (fallback) saveInNotebook(this.model.widget_manager, fallback);
 
-    if (this._answeredQuestion && !question && cards.length === 1) bringIntoView(this.root);
+    if (this._answeredQuestion && cards.length === 1) {
+      // The answer has replaced the only card, as a plan does its map, or was a prediction.
+      if (hadCards) this.root.scrollIntoView();
+      else if (!question) bringIntoView(this.root);
+    }
     this._answeredQuestion = undefined;
   }
 
