@@ -1,9 +1,12 @@
 """A step that repairs a challenge faces the learner's own attack, and then their further ones."""
 
 import math
+from random import Random
 
 import pytest
 
+from labkit.authoring import Attempt
+from labkit.check import no_errors
 from labkit.course import reset_progress
 from labkit.course.notebook import attacks, progress, steps
 from labkit.course.notebook.challenge_game import Game, Stop
@@ -11,8 +14,10 @@ from labkit.course.notebook.challenges import find_challenge
 from labkit.course.notebook.rematch import Rematch, RematchGame
 from labkit.course.program.unit_code import finder
 from labkit.course.publish.guarantees import steps_of
+from tests.harness.random_moves import attack
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rematch, solved
+from tests.notebooks.test_challenges import ATTACKS
 
 UNIT = "remote-calls"
 NO_FIX = "class Careful(Shop): pass"
@@ -123,3 +128,21 @@ def test_a_message_is_found_again_among_others_that_the_fix_sends():
     trace = match.replay(attacks.save(attempt)).attempt.cluster.trace
     (drop,) = trace.select("drop")
     assert trace.message(drop).number == 2
+
+
+@pytest.mark.usefixtures("sweep")
+@pytest.mark.parametrize(("unit", "step"), REPAIRS)
+def test_the_model_answer_withstands_random_attacks(unit, step):
+    """Otherwise a learner could store an attack with which no answer passes."""
+    match = Rematch(steps.find_step(step), solved(unit, step=step))
+    replayed = rematch(unit, step)
+    seconds = replayed.shown_until - replayed.attempt.start_time
+    parameters = match.challenge.parameters
+    for seed in range(ATTACKS):
+        rng = Random(seed)
+        values = {parameter.name: rng.choice(parameter.values) for parameter in parameters}
+        attempt = Attempt(match.challenge, values=values, find=match.find)
+        attack(attempt, rng, moves=rng.randint(1, 12), seconds=seconds / 2)
+        attempt.finish()
+        assert attempt.achievement is None, attempt.moves
+        assert no_errors(attempt.cluster.trace) is None, attempt.moves
