@@ -17,16 +17,12 @@ NOTICE = (
     "This is a saved copy. Run the cell to bring it to life.</p>"
 )
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
-# A player is also of no use once its kernel has been restarted.
-_ERROR = ":is(.jupyter-widgets-error-widget,.jupyter-widgets-disconnected .labkit-host)"
+_ERROR = ".jupyter-widgets-error-widget"
 _OUTPUT = ".jp-OutputArea-child"
 _HAS_WIDGET = f":has(.labkit-widget > *):not(:has({_ERROR}))"
-_BROKEN_LINK_ICON = ".labkit-widget.jupyter-widgets-disconnected::before"
 _FAILED_WIDGET_OUTPUT = f"{_OUTPUT}:not({_HAS_WIDGET}):has(+ {_OUTPUT} .labkit-fallback)"
 _UNNEEDED_FALLBACK_OUTPUT = f"{_OUTPUT}{_HAS_WIDGET} + {_OUTPUT}:has(.labkit-fallback)"
-_JUPYTERLAB_STYLE = (
-    f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT},{_BROKEN_LINK_ICON}{{display:none}}"
-)
+_JUPYTERLAB_STYLE = f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT}{{display:none}}"
 # VS Code puts every widget on white, even in a dark theme, where our text is light.
 _VS_CODE_STYLE = (
     ".cell-output-ipywidget-background:has(.labkit-widget){background:transparent!important}"

@@ -18,7 +18,7 @@ _MOUNT = """async ({script, values}) => {
   const listeners = new Set();
   const model = {
     get: (name) => values[name],
-    on: (_, listener) => listeners.add(listener),
+    on: (event, listener) => event === "msg:custom" && listeners.add(listener),
     off: (_, listener) => listeners.delete(listener),
     async send(request) {
       const replies = JSON.parse(await window.answer(JSON.stringify(request)));

@@ -67,7 +67,7 @@ def test_two_challenges_are_won_with_the_mouse_and_counted_on_the_start_page(lab
     assert "believe that they lead" in json.dumps(json.loads(saved)["cells"][0]["outputs"][-1])
 
     run_instead(page, "from labkit.course import overview\noverview()")
-    expect(page.locator(".labkit-overview")).to_contain_text("★ 2 goals won")
+    expect(page.locator(".labkit-overview:visible")).to_contain_text("★ 2 goals won")
 
 
 def tab_to(page: Page, target: Locator, *, backwards: bool = False) -> Locator:

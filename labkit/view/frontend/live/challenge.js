@@ -283,13 +283,22 @@ export class ChallengeSession extends Session {
     root.classList.add("lk-challenge");
     this.panel = new ChallengePanel(this);
     model.on("msg:custom", this._receiveChallenge);
+    model.on("comm_live_update", this._giveWayToSavedCopy);
   }
 
   /** @override */
   close() {
     this.model.off("msg:custom", this._receiveChallenge);
+    this.model.off("comm_live_update", this._giveWayToSavedCopy);
     super.close();
   }
+
+  /** No move is answered after a restart of the kernel. An empty widget shows its fallback. */
+  _giveWayToSavedCopy = () => {
+    this.player.dispose();
+    const { host } = /** @type {ShadowRoot} */ (this.root.getRootNode());
+    host.remove();
+  };
 
   get _player() {
     return /** @type {ChallengePlayer} */ (this.player);
