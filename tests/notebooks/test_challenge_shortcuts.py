@@ -18,12 +18,3 @@ def test_a_deposed_leader_without_a_saved_name_is_not_a_new_leader():
     attempt.crash("n2")
     attempt.crash("n3")
     assert attempt.achievement is None
-
-
-def test_starting_both_proposers_at_once_gives_one_sign():
-    attempt = first_goal("two signs")
-    attempt.press("Ann starts")
-    attempt.press("Bob starts")
-    attempt.run(30.0)
-    assert attempt.cluster.nodes["bob"].chosen == "right"
-    assert attempt.achievement is None

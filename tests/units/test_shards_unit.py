@@ -107,4 +107,4 @@ def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
 
 def test_the_fifth_server_makes_baskets_move_between_old_servers():
     attempt = play("shards", "a fifth server", 0, [("press", "Add the fifth server")])
-    assert attempt.status.startswith("XX")
+    assert attempt.status.startswith("6 of 8 baskets have moved, 4 of them")

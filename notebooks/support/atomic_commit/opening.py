@@ -32,7 +32,7 @@ def last_places(find: Callable[[str], Any]) -> Cluster:
     for traveller, trip in TRIPS.items():
         for company in PLACES:
             cluster.send(traveller, company, find("Book")(trip=trip))
-    cluster.run(LATENCY / 2)
+    cluster.run(2 * LATENCY)
     return cluster
 
 

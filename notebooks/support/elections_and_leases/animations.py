@@ -29,7 +29,7 @@ def election(cluster: Cluster) -> Replay:
 
     def role(step: NarratedStep) -> str | None:
         if step.changed["role"] != "candidate":
-            return _caption_election(step)
+            return caption_election(step)
         if step.sender:
             return "Higher servers answer, and ask in turn."
         return "n1 starts an election."
@@ -56,7 +56,7 @@ def cut(cluster: Cluster) -> Replay:
         watch=leader_label,
         draw=draw_timeout,
         messages=tag_election,
-        says={"role": _caption_election, "drop": ""},
+        says={"role": caption_election, "drop": ""},
         start=start,
         end=heal_time + 0.01,
         outcome=_describe_leaders,
@@ -118,7 +118,7 @@ def tag_election(flight: SendRecord) -> Tag | None:
     return None
 
 
-def _caption_election(step: NarratedStep) -> str | None:
+def caption_election(step: NarratedStep) -> str | None:
     if step.changed["role"] != "leader":
         return None
     return f"{step.node} gets no answer, and becomes the leader."

@@ -7,9 +7,10 @@ from labkit.authoring import Attempt, Challenge
 from labkit.protocols.bully import Bully
 from labkit.view.director import Focus, SendRecord, Tag, join_names
 
-from .animations import draw_timeout, leader_label, tag_election
+from .animations import caption_election, draw_timeout, leader_label, tag_election
 
 LATENCY = 0.02
+SPEED = 0.03  # slow enough to read a message
 QUESTIONS = {"Election": "anyone higher?", "Answer": "I am"}
 
 
@@ -48,8 +49,9 @@ OPENING = Challenge(
         watch=leader_label,
         draw=draw_timeout,
         messages=_tag,
-        says={"role": "{node} becomes a {role}.", "drop": ""},
+        says={"role": caption_election, "drop": ""},
     ),
+    speed=SPEED,
     status=_describe_leaders,
     horizon=1.0,
     preview=_crash_the_leader,

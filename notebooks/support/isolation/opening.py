@@ -71,6 +71,7 @@ OPENING = Challenge(
         watch=lambda node, state: ("", TINTS.get(node)),
         draw=_draw,
         messages=_tag,
+        groups={"one saver": ["ann"], "the other": ["bob"]},
         says={"Euros": _caption_euros},
     ),
     speed=SPEED,

@@ -8,16 +8,7 @@ from typing import Any
 
 from labkit import Cluster, Node
 from labkit.authoring import Attempt, Challenge, Goal, Loss, Past, Step
-from labkit.view.director import (
-    Element,
-    Focus,
-    Item,
-    NarratedStep,
-    Records,
-    SendRecord,
-    Tag,
-    join_names,
-)
+from labkit.view.director import Focus, Label, NarratedStep, SendRecord, Tag, join_names
 
 from .animations import (
     ACCEPTORS,
@@ -179,9 +170,7 @@ def _prompt(cluster: Cluster) -> str | None:
         return None
     past = Past.of(cluster.trace)
     waiting_count = len(past.sent()) - len(past.received())
-    if waiting_count == 0:
-        return None
-    return f"Which request arrives next? Click it. Still waiting: {waiting_count}."
+    return f"Which request arrives next? Still waiting: {waiting_count}."
 
 
 def _goal(text: str, *rules: Callable[[Past], Iterator[Loss]], **details: Any) -> Goal:
@@ -221,32 +210,21 @@ def _let_one_reply_go_stale(attempt: Attempt) -> None:
 # --- the picture
 
 
-def _describe_reply(reply: Mapping[str, Any]) -> tuple[str, str | None]:
-    """Return the text and the colour of a Promise or an Accepted."""
-    if "accepted_value" not in reply:
-        return "yes", None
-    value = reply["accepted_value"]
-    return f"has {value or 'nothing'}", VALUE_COLOURS.get(value)
-
-
-def _draw_replies(node: str, state: Mapping[str, Any]) -> list[Element]:
-    if node in ACCEPTORS:
-        return []
-    items = []
-    for clerk, reply in state.get("answers", {}).items():
-        text, colour = _describe_reply(reply)
-        items.append(Item(f"{clerk}: {text}", colour=colour))
-    return [Records(items, title="replies: needs 2", stacked=True, capacity=QUORUM)]
+def _label_progress(node: str, state: Mapping[str, Any]) -> Label:
+    """Label a proposer that has no sign yet with the number of replies to its current request."""
+    if node in ACCEPTORS or state["chosen"]:
+        return label_value(node, state)
+    return f"{len(state.get('answers', ()))} of {QUORUM} replies", None
 
 
 def _tag(flight: SendRecord) -> Tag | None:
     if flight.name == "Prepare":
         return Tag(f"ask (#{flight.message['n']})")
-    if flight.name == "Accept":
+    if flight.name == "Promise":
+        value = flight.message["accepted_value"]
+        return Tag(f"has {value or 'nothing'}", colour=VALUE_COLOURS.get(value))
+    if flight.name in ("Accept", "Accepted"):
         return tag_proposal(flight)
-    if flight.name in ("Promise", "Accepted"):
-        text, colour = _describe_reply(flight.message)
-        return Tag(text, colour=colour)
     return None
 
 
@@ -254,8 +232,8 @@ def _caption_report(step: NarratedStep) -> str | None:
     proposer = step.node.title()
     if step.sent and step.sent[0].name == "Accept":
         return f"{proposer} has two replies, and proposes “{step.sent[0].message['value']}”."
-    text, _ = _describe_reply(step.message)
-    return f"{proposer} hears that {step.sender.title()} {text}."
+    value = step.message["accepted_value"] or "nothing"
+    return f"{proposer} hears that {step.sender.title()} has accepted {value}."
 
 
 def _caption_proposal(step: NarratedStep) -> str:
@@ -264,8 +242,8 @@ def _caption_proposal(step: NarratedStep) -> str:
 
 
 _FOCUS = Focus(
-    watch=label_value,
-    draw=_draw_replies,
+    watch=_label_progress,
+    draw=lambda node, state: [],  # Panels would take the room that the waiting requests need.
     messages=_tag,
     groups={"wants left": ["ann"], "wants right": ["bob"]},
     says={"chosen": caption_sign, "Promise": _caption_report, "Accept": _caption_proposal},
@@ -277,7 +255,10 @@ CHALLENGES = (
         cluster=lambda find: _island(find("Acceptor"), find("Proposer")),
         controls=("deliver", "crash"),
         focus=replace(
-            _FOCUS, title="Can one crash leave the island without a law?", draw=draw_acceptances
+            _FOCUS,
+            title="Can one crash leave the island without a law?",
+            watch=label_value,
+            draw=draw_acceptances,
         ),
         speed=SPEED,
         status=_describe_law,

@@ -16,6 +16,7 @@ FIRST_PRICE = 101  # cents
 MISSED_PRICES = 4
 ENTRIES_SHOWN = 8
 LATENCY = 0.01
+SPEED = 0.025  # a write takes under two seconds on screen
 WRITE_SECONDS = 5 * LATENCY  # a write takes four messages
 
 
@@ -103,6 +104,7 @@ CHALLENGES = (
             messages=_tag,
             says={"log": _caption_log, "drop": ""},
         ),
+        speed=SPEED,
         horizon=1.0,
         preview=_raise_once,
     ),

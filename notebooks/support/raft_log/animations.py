@@ -33,6 +33,11 @@ def rosa(cluster: Cluster) -> Replay:
     replies = trace.select("ok", node=request.node)
     saved_at = next(event.time for event in replies if event.id == request.id)
 
+    def draw_guests(node: str, state: Mapping[str, Any]) -> list[Element]:
+        if "log" not in state:
+            return [Records([_guest(name) for name in _saved_names(state)], title="told “saved”")]
+        return [guest_records(state["log"])]
+
     def caption_acknowledgement(step: NarratedStep) -> str | None:
         return "Ann is told that Rosa is saved." if step.time == saved_at else None
 
@@ -105,12 +110,10 @@ def repair(cluster: Cluster) -> Replay:
     )
 
 
-def draw_guests(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw a server's log, or the names that Ann believes to be saved."""
-    if "log" not in state:
-        return [Records([_guest(name) for name in _saved_names(state)], title="told “saved”")]
-    guests = [_guest(name) for name in _names(state["log"])]
-    return [Records(guests, title="log", durable=True)]
+def guest_records(log: Any, capacity: int | None = None) -> Records:
+    """Draw the names in a log. Rosa stands out."""
+    guests = [_guest(name) for name in _names(log)]
+    return Records(guests, title="log", durable=True, capacity=capacity)
 
 
 def caption_leader(step: NarratedStep) -> str | None:

@@ -9,7 +9,7 @@ from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss
 from labkit.view.director import Element, Focus, NarratedStep, SendRecord, Tag
 
-from .animations import caption_leader, draw_guests, label_role, tag_write
+from .animations import caption_leader, guest_records, label_role, tag_write
 from .whole_logs import Done, Write
 
 QUORUM = 3
@@ -89,10 +89,11 @@ def _crash_after_the_reply(attempt: Attempt) -> None:
 
 def _replicate(attempt: Attempt) -> None:
     attempt.run(until=lambda cluster: not _servers_without_rosa(cluster))
+    attempt.run(2 * LATENCY)
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    return draw_guests(node, state) if "log" in state else []
+    return [guest_records(state["log"], capacity=2)] if "log" in state else []
 
 
 def _tag(flight: SendRecord) -> Tag | None:

@@ -42,7 +42,6 @@ class Server(Node):
     def start(self) -> None:
         self.is_owner = self.id == "n1"
         self.last_move = 0
-        self.open_transfers = 0
 
     @on(HandOver)
     async def hand_over(self, msg: HandOver, sender: str) -> None:
@@ -52,13 +51,11 @@ class Server(Node):
         self.last_move += 1
         basket = Basket(move=self.last_move)
         (other,) = set(SERVERS) - {self.id}
-        self.open_transfers += 1
         while True:
             try:
                 await self.call(other, basket, timeout=RETRY_TIMEOUT)
             except TimeoutError:
                 continue
-            self.open_transfers -= 1
             return
 
     @on(Basket)
@@ -115,12 +112,8 @@ def _prompt(cluster: Cluster) -> str | None:
 
 
 def _is_settled(cluster: Cluster) -> bool:
-    """Return whether the basket was sent more than once, and nothing is under way any more."""
-    if any(cluster.nodes[server].open_transfers for server in SERVERS):
-        return False
-    sends = list(cluster.trace.select("send"))
-    has_all_arrived = len(sends) == len(list(cluster.trace.select("deliver", "drop")))
-    return has_all_arrived and sum(isinstance(send.data, Basket) for send in sends) > 1
+    """Return whether the basket has arrived more than once, and nothing is under way any more."""
+    return cluster.is_idle and len(Past.of(cluster.trace).received(kind="Basket")) > 1
 
 
 def _explain_single_owner(cluster: Cluster) -> str:

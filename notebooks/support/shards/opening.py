@@ -12,7 +12,8 @@ from labkit.view.director import Element, Focus, Item, Label, Records, SendRecor
 from .ring import NEW_SERVER, OLD_SERVERS, Joined
 
 SERVERS = (*OLD_SERVERS, NEW_SERVER)
-CLIENTS = ("ann", "bob", "eve", "joe", "kim", "liz", "max", "sue", "tom", "ali", "ida", "ben")
+# These names go to the four servers in turn, so that the picture begins balanced.
+CLIENTS = ("kim", "dan", "ann", "eve", "max", "jan", "lea", "ali", "amy", "gus", "joe", "sue")
 FIRST_CLIENTS = 8  # who have a basket at the start
 NEW_CLIENT = "A new client"
 LATENCY = 0.02

@@ -12,11 +12,9 @@ from labkit.view.director import Focus, SendRecord, Tag
 from .animations import TINTS, describe_agreement, draw_moves, label_place
 
 ORDERS = {"ann": "go", "bob": "turn"}
-# Ann is nearest to n1, and Bob to n3.
-LATENCIES = {
-    "ann": {"n1": 0.010, "n2": 0.015, "n3": 0.025},
-    "bob": {"n1": 0.025, "n2": 0.020, "n3": 0.010},
-}
+COMPUTERS = ("n1", "n2", "n3")
+SLOW_LINKS = (("ann", "n3"), ("bob", "n1"))
+LATENCY = 0.012
 SPEED = 0.012  # the slowest command takes two seconds on screen
 
 
@@ -28,19 +26,18 @@ def mission_control(find: Callable[[str], Any]) -> Cluster:
         def command(self) -> Any:
             return drive(order=ORDERS[self.id])
 
-    computers = dict.fromkeys(LATENCIES["ann"], find("Computer"))
-    cluster = Cluster(nodes=computers | dict.fromkeys(ORDERS, Operator))
-    for operator, latencies in LATENCIES.items():
-        for computer, latency in latencies.items():
-            cluster.link(operator, computer, latency=latency)
-    cluster.run(0.01)
+    computers = dict.fromkeys(COMPUTERS, find("Computer"))
+    cluster = Cluster(nodes=computers | dict.fromkeys(ORDERS, Operator), latency=LATENCY)
+    for operator, computer in SLOW_LINKS:
+        cluster.link(operator, computer, latency=2 * LATENCY)
+    cluster.run(LATENCY)
     return cluster
 
 
 def _button(label: str, *operators: str) -> Action:
     def send_commands(cluster: Cluster) -> None:
         for operator in operators:
-            for computer in LATENCIES[operator]:
+            for computer in COMPUTERS:
                 cluster.send(operator, computer, cluster.nodes[operator].command())
 
     return Action(label, send_commands)

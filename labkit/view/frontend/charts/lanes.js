@@ -73,7 +73,7 @@ export class Lanes {
   /* The visible window. */
   _windowStart = 0;
   _windowSeconds = 0;
-  /** Whether the window's length was set by zooming or by `showPeriod`. */
+  /** Whether the window's length was set by zooming. */
   _hasFixedLength = false;
   _cursorTime = 0;
 
@@ -124,26 +124,12 @@ export class Lanes {
     this._layoutKey = "";
   }
 
-  /**
-   * Set the window to a period, with a margin on both sides.
-   * @param {number} from
-   * @param {number} to
-   */
-  showPeriod(from, to) {
-    this._windowSeconds = Math.max((to - from) * 1.25, MIN_WINDOW_SECONDS);
-    this._windowStart = from - this._windowSeconds * 0.1;
-    this._hasFixedLength = true;
-  }
-
-  /**
-   * @param {Scene} scene
-   * @param {{followCursor?: boolean}} [options]
-   */
-  draw(scene, { followCursor = true } = {}) {
+  /** @param {Scene} scene */
+  draw(scene) {
     if (!this._width) return;
     this._cursorTime = scene.time;
     this._updateLayout();
-    if (followCursor || !this._windowSeconds) this._updateWindow();
+    this._updateWindow();
     this._updateContent();
     setAttribute(this._content, "transform", `translate(${this._x(this._contentStart)} 0)`);
     this._drawCursor();
