@@ -251,7 +251,8 @@ def reset_progress(what: int | str) -> None:
         CourseError: There is no such unit or lab.
     """
     course = current_course()
-    records = _load_records(PartScore, PassedStep, Answer, ReachedGoal, BrokenFix, DefenceState)
+    kinds = (PartScore, PassedStep, Answer, ReachedGoal, BrokenFix, DefenceState)
+    records = _load_records(*kinds)
     if what != "all":
         entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
         records = _records_of(entry, _read(entry.notebook), records)
