@@ -20,6 +20,8 @@ class Repair:
         replaces: For each name of faulty code that the challenge passes to `find`, the name of
             the learner's repair, or of given code that uses it.
         goal: The position of the goal that the repair puts out of reach.
+        max_moves: How many moves the repair must withstand, if the task bounds the faults. A
+            further move ends the attempt.
 
     Example:
         >>> repair = Repair("pay twice", replaces={"Shop": "Careful"})
@@ -28,6 +30,7 @@ class Repair:
     challenge: str
     replaces: Mapping[str, str]
     goal: int = 0
+    max_moves: int | None = None
 
 
 @dataclass(frozen=True)

@@ -85,7 +85,8 @@ class Rematch:
         self._notebook = dict(notebook)
         self._find_given = finder(unit, notebook)
         self._goal = original.goals[repair.goal]
-        self.challenge = replace(original, goals=(_against_fix(self._goal, self.names),))
+        goal = _against_fix(self._goal, self.names, repair.max_moves)
+        self.challenge = replace(original, goals=(goal,))
 
     def find(self, name: str) -> Any:
         """Return the fix if this is the `name` of faulty code, and otherwise the unit's object."""
@@ -135,14 +136,22 @@ class Rematch:
         return Replayed("stopped", "Your attack no longer works", reason, attempt, end)
 
 
-def _against_fix(goal: Goal, names: str) -> Goal:
+def _against_fix(goal: Goal, names: str, max_moves: int | None) -> Goal:
     """Return a goal without its hint and its reasons for a loss, which presume the faulty code."""
 
     @wraps(goal.reached)  # An attempt passes the parameters that the function names.
     def reached(cluster: Cluster, **values: Any) -> str | None:
         return None if _exception_in(cluster) else goal.reached(cluster, **values)
 
-    def why_lost(cluster: Cluster) -> str:
+    def has_too_many(moves: Sequence[Move]) -> bool:
+        return max_moves is not None and len(moves) > max_moves
+
+    def is_lost(cluster: Cluster, moves: Sequence[Move]) -> bool:
+        return has_too_many(moves) or _exception_in(cluster) is not None
+
+    def why_lost(cluster: Cluster, moves: Sequence[Move]) -> str:
+        if has_too_many(moves):
+            return f"That was move {len(moves)}, but this task allows an attack only {max_moves}."
         return _exception_in(cluster) or f"Against your {names}, this attempt misses the goal."
 
     return replace(
@@ -150,7 +159,7 @@ def _against_fix(goal: Goal, names: str) -> Goal:
         text=f"Against your {names}: {goal.text}",
         reached=reached,
         hint=_HINT,
-        is_lost=lambda cluster: _exception_in(cluster) is not None,
+        is_lost=is_lost,
         why_lost=why_lost,
     )
 
@@ -236,6 +245,8 @@ class RematchGame(Game):
             return stop
         if _exception_in(self.attempt.cluster):
             return stop._replace(heading="The run ends in an exception")
+        if not self.attempt.has_ended:  # It was cut short, which says nothing about the fix.
+            return stop._replace(heading="Too many moves")
         return stop._replace(kind="held", heading="Your fix held")
 
     def _record_win(self) -> str:

@@ -110,7 +110,11 @@ STEPS = (
         "two generals",
         ("CleverAnn", "CleverBob"),
         check_generals,
-        repairs=Repair("attack alone", replaces={"Ann": "CleverAnn", "Bob": "CleverBob"}),
+        repairs=Repair(
+            "attack alone",
+            replaces={"Ann": "CleverAnn", "Bob": "CleverBob"},
+            max_moves=MAX_CAPTURES,
+        ),
     ),
     StepCheck("one crash too many", ("sabotage",), check_sabotage),
 )

@@ -146,3 +146,13 @@ def test_the_model_answer_withstands_random_attacks(unit, step):
         attempt.finish()
         assert attempt.achievement is None, attempt.moves
         assert no_errors(attempt.cluster.trace) is None, attempt.moves
+
+
+@pytest.mark.parametrize(("captures", "heading"), [(2, "Your fix held"), (3, "Too many moves")])
+def test_an_attack_stays_within_the_faults_that_the_task_assumes(captures, heading):
+    match = Rematch(steps.find_step("two generals"), solved("system-models", step="two generals"))
+    game = RematchGame(match, match.replay_own_attacks())
+    for _ in range(captures):
+        game.attempt.run(until=lambda _: game.attempt.in_flight())
+        game.attempt.drop(game.attempt.in_flight()[0])
+    assert watch(game).heading == heading
