@@ -18,10 +18,13 @@ def test_the_search_finds_the_reordering_that_the_text_describes() -> None:
 @pytest.mark.usefixtures("sweep")
 def test_the_suggested_fix_passes_the_search() -> None:
     (fix,) = re.findall(r"`(self\.count = [^`]+)`", PAGE)
-    fixed = PROGRAM.replace("self.count = msg.value", fix).replace(
-        "assert found", "assert not found"
-    )
-    exec(
-        fixed.replace("[never_decreases], size=2", "[never_decreases], size=2, runs=50"),
-        {"__name__": "tutorial"},
-    )
+    edits = {
+        "self.count = msg.value": fix,
+        "assert found": "assert not found",
+        "[never_decreases], slow_network": "[never_decreases], slow_network, runs=50",
+    }
+    fixed = PROGRAM
+    for old, new in edits.items():
+        assert old in fixed
+        fixed = fixed.replace(old, new)
+    exec(fixed, {"__name__": "tutorial"})
