@@ -13,10 +13,10 @@ from labkit.view.pictures.svg import Box, between, text_width
 Size = tuple[float, float]
 
 # The distances between the outermost nodes that are tried, as shares of the room.
-WIDTH_SHARES = (0.3, 0.4, 0.5, 0.6, 0.72, 0.85, 1.05)
-HEIGHT_SHARES = (0.45, 0.58, 0.7, 0.85, 1.05, 1.4, 1.9)
-MAX_ZOOM = 1.2  # of a small cluster; beyond this its names would outweigh the title
-LONG_LINK = 330  # a message has all the room that it needs on such a link
+WIDTH_SHARES = (0.4, 0.5, 0.6, 0.72, 0.85, 1.05)
+HEIGHT_SHARES = (0.4, 0.5, 0.6, 0.7, 0.85, 1.05, 1.4, 1.9)
+MAX_ZOOM = 1.25  # of a small cluster; beyond this its names would outweigh the title
+LONG_LINK = 230  # a message has all the room that it needs on such a link
 STEM_LENGTH = 10  # between a node and its panel
 CLEARANCE = 4
 FRAME_MARGIN = 12
@@ -26,7 +26,7 @@ CLIENT_DISTANCE = 1.3
 # A plan is judged by its zoom. These say how much zoom its other qualities are worth.
 OVERLAP_COST = 1.0
 COVERED_LINK_COST = 0.1
-LONG_LINK_VALUE = 0.6
+LONG_LINK_VALUE = 0.7
 HEIGHT_VALUE = 0.1
 LINK_SAMPLES = (0.2, 0.35, 0.5, 0.65, 0.8)  # where a link is tested for a panel that covers it
 
@@ -55,9 +55,9 @@ def unit_places(footage: Footage) -> dict[str, Place]:
     """Return the places of the nodes and clients, with coordinates from 0 to 1."""
     places = dict(zip(footage.nodes, footage.data["positions"], strict=False))
     partners: dict[str, list[Place]] = {client: [] for client in footage.clients}
-    for journey in footage.journeys:
-        if journey.source in partners and journey.target in places:
-            partners[journey.source].append(places[journey.target])
+    for source, target in footage.contacts:
+        if source in partners and target in places:
+            partners[source].append(places[target])
     # A client stands on the side of the nodes that it calls, and in their order.
     clients = sorted(partners, key=lambda client: [y for _, y in partners[client][:1]])
     on_right = [id for id in clients if min((x for x, _ in partners[id]), default=0) > 0]
@@ -125,7 +125,9 @@ class Planner:
         return plan
 
     def _add_panel(self, plan: FloorPlan, node: str, link_points: list[Place]) -> None:
-        obstacles = [*plan.nodes.values(), *plan.panels.values()]
+        # A panel is further from any other node than from its own.
+        obstacles = [box.grown(STEM_LENGTH) for id, box in plan.nodes.items() if id != node]
+        obstacles += plan.panels.values()
         bounds = plan.bounds
         middle = Box.around(plan.nodes.values()).centre
         costs = {}

@@ -23,6 +23,7 @@ from labkit.view.scene import SceneNode, node_changes
 
 Value = TypeVar("Value")
 
+JOURNEY_KINDS: tuple[EventKind, ...] = ("send", "duplicate", "retime", "wait", "deliver", "drop")
 COLOUR_BY_LOOK = {"leader": "blue", "candidate": "amber"}
 MAX_CARRIED_LENGTH = 10  # of a value inside a node, as in the player
 
@@ -197,6 +198,14 @@ class Footage:
         return [name for name in dict.fromkeys(names) if name not in self.nodes]
 
     @cached_property
+    def contacts(self) -> list[tuple[str, str]]:
+        """Who has sent to whom by the end of the story, also before its start."""
+        ids = {*self.nodes, *self.clients}
+        sends = (event for event in self.events("send") if (event.time, event.seq) <= self.end)
+        pairs = dict.fromkeys((str(event.node), str(event.peer)) for event in sends)
+        return [pair for pair in pairs if ids.issuperset(pair)]
+
+    @cached_property
     def beats(self) -> list[Beat]:
         """The captions, except those of gaps."""
         beats = []
@@ -222,7 +231,7 @@ class Footage:
     def journeys(self) -> list[Journey]:
         """The messages that are on their way at some time of the story."""
         journeys: dict[Any, Journey] = {}
-        for event in self.events("send", "duplicate", "retime", "wait", "deliver", "drop"):
+        for event in self.events(*JOURNEY_KINDS):
             if event.kind in ("send", "duplicate"):
                 due = Instant(event.due or event.time)
                 journeys[event.id] = Journey(event, str(event.node), str(event.peer), due)
@@ -388,6 +397,11 @@ def _carried(node: SceneNode, carry: dict[str, Any]) -> tuple[str, str | None]:
     if value == initial_value:
         return status, None
     return status, TINTS[later_values.index(value) if value in later_values else 0]
+
+
+def family(id: str) -> str:
+    """Return what names such as n1, n2 and n2' have in common."""
+    return id.rstrip("0123456789'")
 
 
 def evenly(values: list[Value], limit: int) -> list[Value]:

@@ -8,7 +8,7 @@ from itertools import chain
 
 from labkit.view.cited import cited_steps
 from labkit.view.director import HEADLINE
-from labkit.view.pictures.footage import Beat, Footage, Journey
+from labkit.view.pictures.footage import Beat, Footage, Journey, family
 
 # A reader follows this many numbered events and arrows in one figure.
 MAX_BEATS = 8
@@ -111,7 +111,7 @@ def key_lanes(
 
 def _untangled(footage: Footage, lanes: list[str], journeys: list[Journey]) -> list[str]:
     """Move each lane to where its arrows cross the fewest others. A family moves as one."""
-    families = {id: id.rstrip("0123456789'") for id in footage.nodes}
+    families = {id: family(id) for id in footage.nodes}
     for title, members in footage.story.get("groups", {}).items():
         families |= dict.fromkeys(members, title)
     # The sides of the last partition stay together, so that one line can separate them.

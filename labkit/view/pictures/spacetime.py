@@ -33,7 +33,6 @@ MIN_BAND_WIDTH = 3
 # Where on its arrow a label is tried, from the middle outwards.
 LABEL_SHARES = sorted((step / 20 for step in range(2, 19)), key=lambda share: abs(share - 0.5))
 ENDING = "in the end"
-ARROWHEAD = "l-8-3v6z"
 
 
 class SpaceTime:
@@ -192,15 +191,12 @@ class SpaceTime:
     def _arrow(self, journey: Journey) -> str:
         start, end = self._ends(journey)
         colour = self._footage.label(journey)[1] or "muted"
-        is_unfinished = journey.end > self._footage.end
-        dashes = "3 3" if is_unfinished else None
-        line = svg.lines([(start, end)], stroke=colour, stroke_width=1.3, stroke_dasharray=dashes)
-        if journey.is_lost and not is_unfinished:
+        if journey.end > self._footage.end:
+            return svg.arrow(start, end, colour, stroke_dasharray="3 3")
+        if journey.is_lost:
             self._taken.append(Box.at(end, 12, 12))
-            return line + svg.cross(end)
-        degrees = round(math.degrees(math.atan2(end[1] - start[1], end[0] - start[0])))
-        transform = f"translate({svg.point(end)})rotate({degrees})"
-        return line + svg.tag("path", d=f"M0 0{ARROWHEAD}", fill=colour, transform=transform)
+            return svg.lines([(start, end)], stroke=colour) + svg.cross(end)
+        return svg.arrow(start, end, colour)
 
     def _labels(self) -> str:
         """Label the arrows that have room, first those of events, and a broadcast only once."""

@@ -10,7 +10,7 @@ from labkit.view.director import short
 from labkit.view.layout import Place
 from labkit.view.pictures import svg
 from labkit.view.pictures.floor_plan import FloorPlan, Planner, Size, unit_places, zoom_to_fit
-from labkit.view.pictures.footage import Appearance, Connectivity, Footage, Journey, evenly
+from labkit.view.pictures.footage import Appearance, Connectivity, Footage, Journey, evenly, family
 from labkit.view.pictures.panels import Panel
 from labkit.view.pictures.partitions import partition_shapes
 from labkit.view.pictures.shot import Shot, arriving, visible
@@ -21,6 +21,7 @@ MAX_DETAILED_NODES = 14  # with more, a node has only its name and its colour
 MAX_NAMED_NODES = 50  # with more, each node is a dot in a grid
 MAX_PANELS = 10
 MAX_LINKS = 66
+MAX_TRAILS = 4
 MAX_PLAIN_LABELS = 24  # among more messages, only those with a tag have a text
 
 NODE_HEIGHT = 56
@@ -42,12 +43,13 @@ RESTING_SHARES = (
 )  # of its way, where a message rests if its place is taken
 WAITING_SHARE = 0.6  # of its way, where a message that is held back waits
 RELEASE_SECONDS = 0.4  # for the rest of its way
+POINTER_LENGTH = 11  # of the arrow that shows the direction of a message at rest
 CROWN = "m-10 0l-2-9l7 4l5-7l5 7l7-4l-2 9z"
 
 
 def links_of(footage: Footage) -> list[tuple[str, str]]:
     """Return the links of the topology, and those that messages use."""
-    pairs = [(journey.source, journey.target) for journey in footage.journeys]
+    pairs = list(footage.contacts)
     pairs += footage.data.get("edges") or []
     silent_nodes = set(footage.nodes).difference(*pairs)
     has_structure = footage.data.get("edges") or footage.story.get("groups")
@@ -104,9 +106,14 @@ class Stage:
         return FloorPlan(nodes, panels={}, frames={})
 
     def _best_plan(self) -> FloorPlan:
+        sizes: dict[str, Size] = {}  # nodes of one family look alike
+        for id in self._ids:
+            width, height = self._node_size(id)
+            widest, highest = sizes.get(family(id), (0, 0))
+            sizes[family(id)] = (max(width, widest), max(height, highest))
         planner = Planner(
             places=unit_places(self._footage),
-            node_sizes={id: self._node_size(id) for id in self._ids},
+            node_sizes={id: sizes[family(id)] for id in self._ids},
             panel_sizes={id: (panel.width, panel.height) for id, panel in self._panels.items()},
             links=self._links,
             groups=self._footage.story.get("groups", {}),
@@ -175,18 +182,45 @@ class Stage:
             if journey.source != journey.target
         ]
         taken = [*self._plan.nodes.values(), *self._plan.panels.values()]
-        shapes = []
+        needs_tag = len(journeys) > MAX_PLAIN_LABELS or bool(self._footage.authors_tags)
+        shapes = ""
+        labelled = []
         for journey in evenly(journeys, shot.detail):
             words, colour = self._footage.label(journey)
-            if len(journeys) > MAX_PLAIN_LABELS and journey.send.id not in self._footage.tags:
+            if needs_tag and journey.send.id not in self._footage.tags:
                 words = ""
-            shapes.append(self._message(journey, words, colour, taken))
-        return "".join(shapes)
+            if words:
+                labelled.append(journey)
+            shapes += self._message(journey, words, colour, taken)
+        if all(journey.end <= shot.end for journey in labelled):
+            shapes += visible(self._trails(labelled, taken), shot.clock(shot.end.time))
+        return shapes
+
+    def _trails(self, journeys: list[Journey], taken: list[Box]) -> str:
+        """Draw the last messages as arrows, so that a run that has fallen silent shows them."""
+        latest = {(journey.source, journey.target): journey for journey in journeys}
+        arrows = labels = ""
+        for journey in sorted(latest.values(), key=lambda journey: journey.end)[-MAX_TRAILS:]:
+            words, colour = self._footage.label(journey)
+            start, end = self._route(journey, _message_box(""))
+            end = svg.between(start, end, journey.reach)
+            places = [svg.between(start, end, share) for share in RESTING_SHARES]
+            tip = Box.at(end, POINTER_LENGTH, POINTER_LENGTH)
+            box = svg.claim(places, _message_box(words).width, MESSAGE_HEIGHT, [*taken, tip])
+            if box is None:
+                continue
+            taken.append(box)
+            labels += svg.chip(words, box, colour, rx=10)
+            if journey.is_lost:
+                arrows += svg.lines([(start, end)], stroke=colour or "muted") + svg.cross(end)
+            else:
+                arrows += svg.arrow(start, end, colour or "muted")
+        return arrows + labels
 
     def _message(self, journey: Journey, words: str, colour: str | None, taken: list[Box]) -> str:
         """Draw a message on its way. One that is still there at the end is added to `taken`."""
         shot = self._shot
-        box = Box.at((0, 0), svg.chip_width(words) + 6, MESSAGE_HEIGHT)
+        box = _message_box(words)
         route = self._route(journey, box)
         since, halt = map(shot.clock, journey.flight)
         arrival = shot.clock(journey.end.time)
@@ -201,6 +235,8 @@ class Stage:
             places = [last_place, *(svg.between(*route, share) for share in RESTING_SHARES)]
             if free_box := svg.claim(places, box.width, box.height, taken):
                 last_place = halting_place = free_box.centre
+                pointer = _pointer(route, box, colour) if words else ""
+                shape = visible(pointer, halt) + shape
             else:
                 shape = visible(shape, 0, halt) + visible(dot, halt)
         elif journey.is_lost:
@@ -267,6 +303,18 @@ def _progress(journey: Journey, time: float) -> float:
 
 def _offset(place: Place, origin: Place) -> str:
     return f"translate({round(place[0] - origin[0])}px,{round(place[1] - origin[1])}px)"
+
+
+def _pointer(route: tuple[Place, Place], message: Box, colour: str | None) -> str:
+    (x1, y1), (x2, y2) = route
+    across = (x2 - x1) / (message.right + POINTER_LENGTH)
+    down = (y2 - y1) / (message.bottom + POINTER_LENGTH)
+    scale = max(abs(across), abs(down)) or 1
+    return svg.arrow((0, 0), ((x2 - x1) / scale, (y2 - y1) / scale), colour or "muted")
+
+
+def _message_box(words: str) -> Box:
+    return Box.at((0, 0), svg.chip_width(words) + 6, MESSAGE_HEIGHT)
 
 
 def _lost_message(words: str, box: Box) -> str:

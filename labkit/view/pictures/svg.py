@@ -6,6 +6,7 @@ an attribute of `tag`, which escape it.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable
 from functools import lru_cache
@@ -175,6 +176,14 @@ def lines(pairs: Iterable[tuple[Place, Place]], **style: object) -> str:
     """Draw straight lines."""
     path = "".join(f"M{point(start)}L{point(end)}" for start, end in pairs)
     return tag("path", d=path, **style) if path else ""
+
+
+def arrow(start: Place, end: Place, colour: str, **style: object) -> str:
+    """Draw a line with a head."""
+    degrees = round(math.degrees(math.atan2(end[1] - start[1], end[0] - start[0])))
+    transform = f"translate({point(end)})rotate({degrees})"
+    head = tag("path", d="M1 0l-9-3.5v7z", fill=colour, transform=transform)
+    return lines([(start, end)], stroke=colour, stroke_width=1.3, **style) + head
 
 
 def dots(centres: Iterable[Place], diameter: int, colour: str) -> str:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
+from itertools import combinations
 
 from labkit.view.layout import Place
 from labkit.view.pictures import svg
@@ -16,8 +18,10 @@ from labkit.view.pictures.svg import Box
 WIDTH = 120
 HEIGHT = 72
 MAX_BYTES = 1200  # the start page holds one for each unit
-NODE_AREA = Box(18, 10, 102, 38)  # of the nodes' centres; the message is below
-MAX_LARGE_NODES = 7
+NODE_AREA = Box(16, 8, 104, 39)  # of the nodes' centres; the message is below
+MIN_DIAMETER = 4
+MAX_DIAMETER = 15
+MIN_DISTANCE_FOR_MARKS = 27  # between two nodes
 MAX_MARKS = 4  # for the records of one node
 MARK_PITCH = 6
 
@@ -42,7 +46,8 @@ def _cluster_layers(footage: Footage) -> list[str]:
         id: (NODE_AREA.left + x * NODE_AREA.width, NODE_AREA.top + y * NODE_AREA.height)
         for id, (x, y) in unit_places(footage).items()
     }
-    diameter = 14 if len(places) <= MAX_LARGE_NODES else 8
+    distance = min((math.dist(*pair) for pair in combinations(places.values(), 2)), default=WIDTH)
+    diameter = min(MAX_DIAMETER, max(MIN_DIAMETER, round(distance) - 2))
     nodes: dict[str, list[Place]] = defaultdict(list)
     marks: dict[str, list[Place]] = defaultdict(list)
     crosses = ""
@@ -51,6 +56,8 @@ def _cluster_layers(footage: Footage) -> list[str]:
         nodes[appearance.colour or "line"].append((x, y))
         if appearance.look == "down":
             crosses += svg.cross((x, y))
+        if distance < MIN_DISTANCE_FOR_MARKS:
+            continue
         elements = footage.elements[id].at(footage.end)
         items = [item for element in elements for item in element.get("items", [])][-MAX_MARKS:]
         for index, item in enumerate(items):
@@ -67,8 +74,9 @@ def _cluster_layers(footage: Footage) -> list[str]:
 
 
 def _message(footage: Footage) -> str:
-    """Draw the first message that fits, and prefer one with a tag."""
-    journeys = sorted(footage.journeys, key=lambda journey: journey.send.id not in footage.tags)
+    """Draw the longest message that fits, which says most, and prefer one with a tag."""
+    journeys = sorted(footage.journeys, key=lambda journey: -len(footage.label(journey)[0]))
+    journeys.sort(key=lambda journey: journey.send.id not in footage.authors_tags)
     for journey in journeys:
         words, colour = footage.label(journey)
         width = svg.chip_width(words) + 4
