@@ -86,7 +86,7 @@ def test_the_still_of_a_marked_step_ends_there():
     trace = rally().subject
     trace.mark(next(trace.select("deliver")).seq, "The first hit.", "bookmark")
     still = Replay(trace).still()
-    assert "The first hit. n2 changes hits." in still.alt
+    assert "The first hit. n2 changes “hits”." in still.alt
     assert "Ball 3" not in still.svg
 
 
@@ -120,6 +120,14 @@ def test_an_opening_plays_once_and_rests_on_its_last_frame():
     timings = re.findall(r"animation:\w+ ([\d.]+)s ([\d.]+)s", opening.svg)
     assert 7 < max(float(length) + float(delay) for length, delay in timings) < 12
     assert "infinite" not in opening.svg and "wins" not in opening.svg
+
+
+def test_an_opening_that_ends_in_silence_rests_on_its_last_messages():
+    cluster = Cluster(Player, size=2, latency=0.1)
+    cluster.run(0.15)
+    cluster.crash("n1")
+    cluster.run(0.2)
+    assert {"Ball 1", "Ball 2", "crashed"} <= set(texts(Replay(cluster).opening()))
 
 
 @pytest.mark.parametrize("make", [lambda: rally(8.0), lambda: Replay(big_run(9, 0.6))])

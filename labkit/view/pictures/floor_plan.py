@@ -16,7 +16,7 @@ Size = tuple[float, float]
 WIDTH_SHARES = (0.4, 0.5, 0.6, 0.72, 0.85, 1.05)
 HEIGHT_SHARES = (0.4, 0.5, 0.6, 0.7, 0.85, 1.05, 1.4, 1.9)
 MAX_ZOOM = 1.25  # of a small cluster; beyond this its names would outweigh the title
-LONG_LINK = 230  # a message has all the room that it needs on such a link
+LONG_LINK = 260  # a message has all the room that it needs on such a link
 STEM_LENGTH = 10  # between a node and its panel
 CLEARANCE = 4
 FRAME_MARGIN = 12
@@ -25,8 +25,8 @@ CLIENTS_IN_COLUMN = 6
 CLIENT_DISTANCE = 1.3
 # A plan is judged by its zoom. These say how much zoom its other qualities are worth.
 OVERLAP_COST = 1.0
-COVERED_LINK_COST = 0.1
-LONG_LINK_VALUE = 0.7
+COVERED_LINK_COST = 0.07
+LONG_LINK_VALUE = 0.55
 HEIGHT_VALUE = 0.1
 LINK_SAMPLES = (0.2, 0.35, 0.5, 0.65, 0.8)  # where a link is tested for a panel that covers it
 

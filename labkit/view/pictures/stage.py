@@ -78,12 +78,14 @@ class Stage:
         plan = self._plan
         shapes = self._shot.show(self._footage.network, self._network)
         shapes += "".join(_frame(title, box) for title, box in plan.frames.items())
+        messages, trails = self._messages()
+        shapes += trails
         shapes += "".join(self._panel(id) for id in plan.panels)
         for id, box in plan.nodes.items():
             node = self._shot.show(self._footage.appearances[id], partial(self._node, id))
             place = f"translate({svg.point(box.centre)})"
             shapes += svg.tag("g", node, data_node=id, transform=place)
-        shapes += self._messages()
+        shapes += messages
 
         width, height = self._room
         bounds = plan.bounds
@@ -173,7 +175,8 @@ class Stage:
         shapes += svg.lines(whole, stroke="edge", stroke_width=2.5)
         return [shapes + svg.lines(severed, stroke="red", stroke_dasharray="2 6")]
 
-    def _messages(self) -> str:
+    def _messages(self) -> tuple[str, str]:
+        """Draw the messages, and the trails that remain if none with a text is left."""
         shot = self._shot
         journeys = [
             journey
@@ -192,9 +195,9 @@ class Stage:
             if words:
                 labelled.append(journey)
             shapes += self._message(journey, words, colour, taken)
-        if all(journey.end <= shot.end for journey in labelled):
-            shapes += visible(self._trails(labelled, taken), shot.clock(shot.end.time))
-        return shapes
+        if any(journey.end > shot.end for journey in labelled):
+            return shapes, ""
+        return shapes, visible(self._trails(labelled, taken), shot.clock(shot.end.time))
 
     def _trails(self, journeys: list[Journey], taken: list[Box]) -> str:
         """Draw the last messages as arrows, so that a run that has fallen silent shows them."""
@@ -203,19 +206,28 @@ class Stage:
         for journey in sorted(latest.values(), key=lambda journey: journey.end)[-MAX_TRAILS:]:
             words, colour = self._footage.label(journey)
             start, end = self._route(journey, _message_box(""))
-            end = svg.between(start, end, journey.reach)
+            end = self._uncovered_end(start, svg.between(start, end, journey.reach))
             places = [svg.between(start, end, share) for share in RESTING_SHARES]
             tip = Box.at(end, POINTER_LENGTH, POINTER_LENGTH)
             box = svg.claim(places, _message_box(words).width, MESSAGE_HEIGHT, [*taken, tip])
             if box is None:
                 continue
-            taken.append(box)
+            taken.append(box.grown(2))
             labels += svg.chip(words, box, colour, rx=10)
             if journey.is_lost:
                 arrows += svg.lines([(start, end)], stroke=colour or "muted") + svg.cross(end)
             else:
                 arrows += svg.arrow(start, end, colour or "muted")
         return arrows + labels
+
+    def _uncovered_end(self, start: Place, end: Place) -> Place:
+        """Shorten an arrow until no panel hides its head."""
+        for percent in range(100, 0, -2):
+            place = svg.between(start, end, percent / 100)
+            head = Box.at(place, POINTER_LENGTH, POINTER_LENGTH)
+            if not any(map(head.overlaps, self._plan.panels.values())):
+                return place
+        return end
 
     def _message(self, journey: Journey, words: str, colour: str | None, taken: list[Box]) -> str:
         """Draw a message on its way. One that is still there at the end is added to `taken`."""
@@ -237,8 +249,11 @@ class Stage:
                 last_place = halting_place = free_box.centre
                 pointer = _pointer(route, box, colour) if words else ""
                 shape = visible(pointer, halt) + shape
-            else:
+            elif free_box := svg.claim(places, DOT_RADIUS, DOT_RADIUS, taken):
+                last_place = halting_place = free_box.centre
                 shape = visible(shape, 0, halt) + visible(dot, halt)
+            else:
+                until = halt  # it would cover a text
         elif journey.is_lost:
             until += LOSS_SECONDS
             shape = visible(shape, 0, arrival) + visible(_lost_message(words, box), arrival)
