@@ -92,7 +92,9 @@ def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
     ],
 )
 def test_a_task_of_the_unit_explains_the_mistake(step: str, code: str, expected: str) -> None:
-    names = run_cells(UNIT.solved, "door", "morning", "push", "pull", then=code)
+    names = run_cells(
+        UNIT.solved, "imports", "messages", "door", "morning", "push", "pull", then=code
+    )
     assert expected in check_step(find_step(step), names).text
 
 

@@ -133,9 +133,8 @@ WRONG_CITIES = {
 @pytest.mark.parametrize("name", WRONG_CITIES)
 def test_feedback_on_a_wrong_city_reports_what_clients_saw(name):
     step, body, expected = WRONG_CITIES[name]
-    (given,) = [
-        cell.source for cell in nbformat.read(UNIT, as_version=4).cells if cell.id == "city"
-    ]
+    sources = {cell.id: cell.source for cell in nbformat.read(UNIT, as_version=4).cells}
+    given = "\n".join(sources[id] for id in ("imports", "messages", "city"))
     notebook = {"__name__": "__main__"}
     exec(given + "\n\nclass Patient(City):\n    pass", notebook)
     exec(f"class {find_step(step).writes[0]}(City):\n    {body.strip()}", notebook)

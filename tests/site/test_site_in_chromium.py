@@ -206,8 +206,10 @@ def complete_the_unit(lite: Workbench) -> None:
     solutions = solved_cells(COURSE.units[0].solved)
     for cell in ("imports", "village", "thousand"):
         lite.run(cell)
-    lite.page.get_by_role("button", name="less often", exact=True).click()
-    expect(lite.page.locator(".labkit-widget").get_by_text("You predicted")).to_be_visible()
+    lite.page.get_by_role("button", name="more often", exact=True).click()
+    expect(
+        lite.page.locator(".labkit-widget").get_by_text("predicted “more often”")
+    ).to_be_visible()
     for cell in ("chatterbox", "rumour", "bob", "ada", "patience", "considerate", "quiet"):
         lite.run(cell, solutions.get(cell))
     assert 0 < file_accesses(lite, "imports") < 10
@@ -304,10 +306,7 @@ def test_units_run_to_their_end_in_pyodide_without_sockets_and_matplotlib(host: 
     }
     assert [report["errors"] for report in reports.values()] == [{}] * 4, done.stderr
     sockets = reports["03-sockets"]["outputs"]
-    assert (
-        "This cell was skipped" in sockets["chat-tcp"]
-        and "after the restart" in sockets["labkit-system"]
-    )
+    assert "This cell was skipped" in sockets["chat-tcp"] and "after the restart" in sockets["stop"]
     assert "over TCP: I am not angry" in (host.folder / "notebooks/03-sockets.html").read_text(
         "utf-8"
     )

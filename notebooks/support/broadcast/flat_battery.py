@@ -25,10 +25,12 @@ def group_chat(find: Callable[[str], Any]) -> Cluster:
     class Unhurried(find("Phone")):  # type: ignore[misc]
         """Takes time for each send, so that a person can crash it between two."""
 
+        send: Callable[[str, Message], None]
+
         def start(self) -> None:
             self.unsent = 0
             # The engine binds `send` to each node, so a subclass cannot override it.
-            self._send_at_once: Callable[[str, Message], None] = vars(self)["send"]
+            self._send_at_once = self.send
             self.send = self.enqueue
             super().start()
             if self.id == "ann":

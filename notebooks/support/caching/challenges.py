@@ -173,7 +173,7 @@ def _fate_of_old_copy(cluster: Cluster, confirmed_at: float) -> str:
         return "No cache ever kept the old price. A read must leave a copy before Dora writes."
 
     last = with_copy[-1]
-    if last.after["price"] == FIRST_PRICE:
+    if last.kind == "crash":
         return f"The copy in {last.node} was lost in a crash."
     if last.message is not None:
         return f"The store reached {last.node}, which gave up its old copy."
