@@ -78,9 +78,9 @@ def two_owners(cluster: Cluster) -> str | None:
 
 def _prompt(cluster: Cluster) -> str | None:
     if cluster.now < LATENCY:
-        return "Both claims are on their way. Make a move, or play on."
+        return "Both claims are on their way."
     if cluster.now < 2 * LATENCY and messages_in_flight(cluster):
-        return "A phone acknowledges each claim that it gets. Make a move, or play on."
+        return "A phone acknowledges each claim that it gets."
     return None
 
 

@@ -78,7 +78,7 @@ def _prompt(cluster: Cluster) -> str | None:
     ]
     if not backlogs:
         return None
-    return f"Copies still to send: {join_names(backlogs)}. Click a phone to crash it, or play on."
+    return f"Copies still to send: {join_names(backlogs)}."
 
 
 def _all_know(cluster: Cluster) -> bool:

@@ -133,12 +133,11 @@ def _prompt(cluster: Cluster) -> str | None:
         return "Dora's new price is confirmed. Who reads now?"
     for message in reversed(messages_in_flight(cluster)):
         if message.name in STORE_MESSAGES:
-            news = f"The store sends {message.receiver} {STORE_MESSAGES[message.name]}."
-            return f"{news} Click the message, or play on."
+            return f"The store sends {message.receiver} {STORE_MESSAGES[message.name]}."
     if has_readers or _writes(cluster):
         return None
     if holders := _holders_of_old_price(cluster):
-        return f"There is a copy in {join_names(holders)}. Make a move."
+        return f"There is a copy in {join_names(holders)}."
     return "Neither cache has a copy. Let somebody read or write."
 
 
@@ -173,7 +172,7 @@ def _fate_of_old_copy(cluster: Cluster, confirmed_at: float) -> str:
         return "No cache ever kept the old price. A read must leave a copy before Dora writes."
 
     last = with_copy[-1]
-    if last.kind == "crash":
+    if last.cause == "boot" or last.after["price"] == FIRST_PRICE:  # restarted, or still down
         return f"The copy in {last.node} was lost in a crash."
     if last.message is not None:
         return f"The store reached {last.node}, which gave up its old copy."

@@ -74,10 +74,9 @@ def is_stale_forever(cluster: Cluster) -> str | None:
 
 
 def _prompt(cluster: Cluster) -> str | None:
-    moves = "Change the price, delay a message," if _can_write(cluster) else "Delay a message,"
     for message in messages_in_flight(cluster):
         if stage := READ_STAGES.get((message.name, message.receiver)):
-            return f"{stage} {moves} or play on."
+            return stage if _can_write(cluster) else f"{stage} The writer has sent its change."
     if _can_write(cluster) and cluster.is_idle:
         return "The read is over. See what a change of the price does now."
     return None

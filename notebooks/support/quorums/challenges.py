@@ -48,11 +48,9 @@ def _prompt(cluster: Cluster) -> str | None:
         return None
     name = str(sends[-1].node).title()
     if type(sends[-1].data).__name__ == "Read":
-        return f"{name}'s phone asks all five servers. Click a message to delay it, or play on."
+        return f"{name}'s phone asks all five servers."
     if sends[-1].peer in SERVERS:
-        return (
-            f"{name}'s phone writes to all five servers. Click a message to delay it, or play on."
-        )
+        return f"{name}'s phone writes to all five servers."
     return None
 
 

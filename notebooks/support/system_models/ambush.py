@@ -42,7 +42,7 @@ def _prompt(cluster: Cluster) -> str | None:
     if not in_valley or _capture_count(cluster) >= MAX_CAPTURES:
         return None
     newest = in_valley[-1]
-    return f"{newest.sender.title()} sends “{newest.name}”. Click it to drop it, or play on."
+    return f"{newest.sender.title()} sends “{newest.name}”."
 
 
 def _is_over(cluster: Cluster) -> bool:

@@ -90,7 +90,7 @@ def _prompt(cluster: Cluster) -> str | None:
     if any(cluster.trace.select("deliver", "drop")):
         return None
     latest = _senders(cluster)[-1]
-    return f"{latest} has sent its proposal: {PROPOSALS[latest]} o'clock. Make a move, or play on."
+    return f"{latest} has sent its proposal: {PROPOSALS[latest]} o'clock."
 
 
 def _all_have_sent(cluster: Cluster) -> bool:

@@ -63,14 +63,14 @@ def _prompt_to_drop(cluster: Cluster) -> str | None:
     if not tellers:
         return None
     verb = "is" if len(tellers) == 1 else "are"
-    return f"{join_names(sorted(tellers))} {verb} telling the others. Click a message to drop it."
+    return f"{join_names(sorted(tellers))} {verb} telling the others."
 
 
 def _why_not_left_out(cluster: Cluster) -> Loss:
     arrival = next(cluster.trace.select("deliver", node=TARGET), None)
     if arrival is not None:
         reason = f"{TARGET} heard the rumour from {arrival.peer}. One message is enough."
-        return Loss(reason, rewind_to=max(START, arrival.time - LATENCY / 2))
+        return Loss(reason, rewind_to=max(START, arrival.time - LATENCY))
     others = [id for id in _uninformed(cluster) if id != TARGET]
     if others:
         reason = f"{join_names(others)} did not hear it either. Leave out only {TARGET}."
@@ -138,7 +138,7 @@ def missed_for_good(cluster: Cluster) -> str | None:
 
 def _prompt_to_crash(cluster: Cluster) -> str | None:
     if not any(cluster.trace.select("crash", "deliver")):
-        return "Click a villager to crash it. When you restart it, its memory is empty."
+        return "The rumour is on its way. A villager who crashes restarts with an empty memory."
     if _crashed(cluster) and not messages_in_flight(cluster):
         return f"Nobody is talking. Click {join_names(_crashed(cluster))}, and choose Restart."
     return None
