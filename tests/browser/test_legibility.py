@@ -182,7 +182,7 @@ def test_the_header_says_that_a_partition_is_one_way(page: Page):
     assert page.get_by_text("1 cut off one way").is_visible()
 
 
-@pytest.mark.parametrize(("size", "min_timers"), [(10, 10), (12, 0), (13, 13), (15, 0)])
+@pytest.mark.parametrize(("size", "min_timers"), [(10, 10), (12, 0), (14, 14), (15, 0)])
 def test_timers_and_outlines_stay_within_the_picture(page: Page, size, min_timers):
     cluster = Cluster(Raft, size=size, seed=3)
     cluster.run(0.5)
