@@ -683,11 +683,12 @@ class Scenario:
         repairs: dict[tuple[Action, tuple[Any, ...]], None] = {}  # an ordered set, with arguments
         for fault in faults:
             repair = FAULTS[fault.action].repair
-            has_own_repair = repair == "heal" or fault.action in ("crash", "link", "prioritize")
+            is_link_fault = repair == "heal" or fault.action in ("link", "prioritize")
+            is_repaired_elsewhere = is_link_fault or fault.action == "crash"
             if fault.action == "restart":
                 # Unlike the other repairs, a restart does harm if it is repeated.
                 repairs.pop(("restart", fault.args), None)
-            elif repair and not has_own_repair:
+            elif repair and not is_repaired_elsewhere:
                 args = () if FAULTS[repair].target == "network" else fault.args
                 repairs[repair, args] = None
         for node in self.lost:
