@@ -47,32 +47,23 @@ def test_the_search_defeats_a_careless_lieutenant(code, expected):
 
 
 BOTH_VOTES = [f"n{number}: {order}" for number in range(1, 5) for order in ("attack", "retreat")]
+EVEN_SPLIT = ["n1: attack", "n2: attack", "n3: retreat", "n4: retreat"]
+
+
+def at_once(*labels):
+    return [("press", label) for label in labels]
 
 
 @pytest.mark.parametrize(
-    ("goal", "moves", "reason"),
+    ("moves", "reason"),
     [
-        (0, presses("n1: attack", "n2: attack", "n3: attack"), "only 2 of the 3"),
-        (0, [("press", label) for label in BOTH_VOTES], "only 1 of the 3"),
-        (
-            0,
-            [
-                ("press", label)
-                for label in (
-                    "n1: attack",
-                    "n2: attack",
-                    "n3: retreat",
-                    "n4: retreat",
-                    "n3: attack",
-                    "n4: attack",
-                )
-            ],
-            "“attack” first",
-        ),
+        (presses("n1: attack", "n2: attack", "n3: attack"), "only 2 of the 3"),
+        (at_once(*BOTH_VOTES), "only 1 of the 3"),
+        (at_once(*EVEN_SPLIT, "n3: attack", "n4: attack"), "“attack” first"),
     ],
 )
-def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
-    assert reason in play("byzantine-faults", "split the vote", goal, moves).loss.reason
+def test_a_wrong_attempt_is_told_why_it_failed(moves, reason):
+    assert reason in play("byzantine-faults", "split the vote", 0, moves).loss.reason
 
 
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():

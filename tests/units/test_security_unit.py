@@ -3,6 +3,8 @@
 import pytest
 
 from labkit import Cluster
+from labkit.authoring import Attempt
+from labkit.course.notebook.challenges import find_challenge
 from tests.harness.plays import NEXT, play, presses
 from tests.harness.units import rejection, rematch, solved, violations
 
@@ -65,6 +67,20 @@ def test_the_search_defeats_a_server_that_lacks_a_defence(code, expected):
 )
 def test_a_wrong_attempt_is_told_why_it_failed(name, buttons, reason):
     assert reason in play("security", name, 0, [NEXT, *presses(*buttons)]).loss.reason
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "def make_tag(key, packet): raise NotImplementedError",
+        "def is_authentic(key, me, packet): raise NotImplementedError",
+        "def is_authentic(key, me, packet): return False",
+    ],
+)
+def test_a_challenge_with_broken_tags_points_back_to_the_task(code):
+    attempt = Attempt(find_challenge("overpay Bob"), find=solved("security", code).get)
+    attempt.finish()
+    assert "the task above" in attempt.loss.reason
 
 
 def test_a_filter_for_mallorys_name_is_rejected():

@@ -80,3 +80,13 @@ class Yielding(Polite):
 """
     assert not rematch("shared-memory", "after you", code).still_works
     assert "must give way" in rejection("shared-memory", "after you", code)
+
+
+def test_the_rematch_names_the_exception_that_a_lock_raises():
+    code = """
+class Yielding(Polite):
+    async def acquire(self):
+        await self.flag[0].read()
+        raise ValueError
+"""
+    assert "p0 raised ValueError" in rematch("shared-memory", "after you", code).reason

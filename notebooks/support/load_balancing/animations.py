@@ -144,4 +144,5 @@ def _count_dispatched_orders(cluster: Cluster, start: float) -> Counter[str | No
 
 
 def caption_queue(step: NarratedStep) -> str | None:
+    """Point out a long queue."""
     return f"A queue builds up at {step.node}." if step.changed["queue"] >= LONG_QUEUE else None

@@ -90,7 +90,7 @@ def stays_down(cluster: Cluster, moves: Sequence[Move]) -> str | None:
     sent = cluster.nodes["apps"].sent_each_second[-1]
     return (
         f"The pause ended {AFTERMATH_SECONDS} s ago. Yet {NORMAL_RATE} customers a second now "
-        f"send {sent} requests, and {goodput(cluster):.0f} are answered in time."
+        f"send {sent} requests, and get {goodput(cluster):.0f} answered in time."
     )
 
 

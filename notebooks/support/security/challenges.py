@@ -45,7 +45,8 @@ def _packets_left(cluster: Cluster) -> int:
 
 
 def _can_send(cluster: Cluster) -> bool:
-    return cluster.is_idle and _packets_left(cluster) > 0
+    has_genuine_packet = bool(_packets_for_victim(cluster))
+    return cluster.is_idle and has_genuine_packet and _packets_left(cluster) > 0
 
 
 def _is_out_of_packets(cluster: Cluster) -> bool:
@@ -165,7 +166,17 @@ def is_overpaid(cluster: Cluster) -> str | None:
     return None
 
 
+def _is_bank_broken(cluster: Cluster) -> bool:
+    """Return whether the learner's tags have crashed the victim, or stopped Ann's own payment."""
+    return not cluster.up(VICTIM) or (cluster.is_idle and not cluster.nodes[VICTIM].ledger)
+
+
 def _explain_rejections(cluster: Cluster) -> str:
+    if _is_bank_broken(cluster):
+        return (
+            "The bank does not work with your make_tag and is_authentic. Pass the check of the "
+            "task above, and then run this cell again."
+        )
     genuine_packet, *attacks = _packets_for_victim(cluster)
     if genuine_packet in attacks:
         return f"{VICTIM} rejected both packets, even an exact copy with a valid tag."
@@ -189,7 +200,7 @@ OVERPAY_BOB = Challenge(
             hint="For which packet do you know the right tag?",
             solution=_repeat_the_payment,
             turn=_ask_for_packet,
-            is_lost=_is_out_of_packets,
+            is_lost=lambda cluster: _is_bank_broken(cluster) or _is_out_of_packets(cluster),
             why_lost=_explain_rejections,
         ),
     ),

@@ -87,7 +87,7 @@ def _step_action(id: str) -> Action:
     return Action(
         button_of(id),
         do=lambda cluster: cluster.nodes[id].take_step(),
-        enabled=lambda cluster: cluster.nodes[id].can_step(),
+        enabled=lambda cluster: cluster.up(id) and cluster.nodes[id].can_step(),
     )
 
 
