@@ -134,7 +134,7 @@ def learners_map(course: Course, folder: Path) -> Card:
         original = originals.get(entry.notebook, entry.notebook)
         if content := _read(original) or _read(entry.notebook):
             notebooks[entry] = content
-    return course_map(course, notebooks, folder, records, plans.chosen_plan(course))
+    return course_map(course, notebooks, folder, records=records, plan=plans.chosen_plan(course))
 
 
 def course_map(
