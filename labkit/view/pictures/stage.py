@@ -51,10 +51,11 @@ def links_of(footage: Footage) -> list[tuple[str, str]]:
     """Return the links of the topology, and those that messages use."""
     pairs = list(footage.contacts)
     pairs += footage.data.get("edges") or []
+    # One silent node is a spare. Several only have not spoken yet, and must not seem cut off.
     silent_nodes = set(footage.nodes).difference(*pairs)
     has_structure = footage.data.get("edges") or footage.story.get("groups")
-    if silent_nodes and not has_structure and len(footage.nodes) <= MAX_DETAILED_NODES:
-        pairs += combinations(footage.nodes, 2)  # or they would seem to be cut off
+    if len(silent_nodes) > 1 and not has_structure and len(footage.nodes) <= MAX_DETAILED_NODES:
+        pairs += combinations(footage.nodes, 2)
     links = sorted({(min(pair), max(pair)) for pair in pairs if pair[0] != pair[1]})
     return links if len(links) <= MAX_LINKS else []
 
@@ -205,14 +206,14 @@ class Stage:
         arrows = labels = ""
         for journey in sorted(latest.values(), key=lambda journey: journey.end)[-MAX_TRAILS:]:
             words, colour = self._footage.label(journey)
-            start, end = self._route(journey, _message_box(""))
+            start, end = self._route(journey, _message_box("").grown(2))
             end = self._uncovered_end(start, svg.between(start, end, journey.reach))
             places = [svg.between(start, end, share) for share in RESTING_SHARES]
             tip = Box.at(end, POINTER_LENGTH, POINTER_LENGTH)
             box = svg.claim(places, _message_box(words).width, MESSAGE_HEIGHT, [*taken, tip])
             if box is None:
                 continue
-            taken.append(box.grown(2))
+            taken.append(box)
             labels += svg.chip(words, box, colour, rx=10)
             if journey.is_lost:
                 arrows += svg.lines([(start, end)], stroke=colour or "muted") + svg.cross(end)
