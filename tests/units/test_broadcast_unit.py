@@ -3,9 +3,9 @@
 from itertools import permutations
 
 import pytest
-from tests.harness.plays import play
 
 from labkit import Cluster
+from tests.harness.plays import play
 from tests.harness.units import judge, passes, rejection, rematch, solved
 
 RELAY = """

@@ -1,10 +1,10 @@
 """The tasks, guarantees, numbers and problems of the unit on caching."""
 
 import pytest
-from tests.harness.plays import NEXT, play
 
 from labkit import Cluster
 from labkit.catalog import import_file
+from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 

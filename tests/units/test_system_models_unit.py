@@ -3,10 +3,10 @@
 from itertools import product
 
 import pytest
-from tests.harness.plays import NEXT, play
 
 from labkit import Cluster
 from labkit.errors import LabkitError
+from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 from notebooks.support.system_models.animations import deciders
 from notebooks.support.system_models.valley import Valley, attackers, messengers

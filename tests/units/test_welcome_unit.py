@@ -5,9 +5,9 @@ from math import comb
 from statistics import mean
 
 import pytest
-from tests.harness.plays import NEXT, play
 
 from labkit import Cluster
+from tests.harness.plays import NEXT, play
 from tests.harness.units import rejection, rematch, solved, violations
 
 BURST = """
