@@ -8,6 +8,7 @@ from playwright.sync_api import Page, expect
 from labkit.authoring import Action
 from labkit.course.notebook.challenge_game import Game
 from labkit.view.director import Focus, Records
+from tests.course.notebook.test_rematch import LAST_NUMBER, game_against, win
 from tests.harness.challenge_page import ChallengePage, show_without_jupyter
 from tests.harness.challenges import COUNTING, ONE_CHANCE, Ping
 
@@ -64,6 +65,25 @@ def test_a_missed_turn_is_lost_rewound_and_won_while_the_buttons_stay_in_place(p
     view.on_first_message("Drop")
     view.play()
     view.expect_stop("Goal reached")
+
+
+def test_a_fix_that_stops_the_replayed_attack_is_broken_by_hand(page: Page):
+    win()
+    game = game_against(LAST_NUMBER)
+    game.challenge = replace(game.challenge, speed=0.2)
+    view = show_without_jupyter(page, game)
+    rematch = view.box.locator(".lk-rematch")
+    view.expect_stop("Your attack no longer works")
+    expect(rematch).to_have_attribute("data-situation", "reached")
+
+    view.press("Try another attack")
+    view.on_message("ann → shop", "Delay by")
+    view.play_to_verdict()
+    view.expect_stop("You broke your fix")
+    expect(rematch).to_have_attribute("data-situation", "lost")
+
+    view.press("Replay my attack")
+    view.expect_stop("Your attack still works")
 
 
 def test_each_of_several_messages_that_were_just_sent_is_delivered_by_one_click(page: Page):

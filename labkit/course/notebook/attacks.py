@@ -127,7 +127,7 @@ def repeat(attack: SavedAttack, challenge: Challenge, find: Callable[[str], Any]
             obstacles.append(f"Move {number} ({move.verb}) no longer applies: {obstacle}.")
             attempt = attempt.rewound(planned_time)
     attempt.finish()
-    return Repetition(attempt, obstacles)
+    return Repetition(attempt=attempt, obstacles=obstacles)
 
 
 def _wait_for(move: SavedMove, time: float, attempt: Attempt) -> str | None:

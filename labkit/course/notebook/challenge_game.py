@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import wraps
-from typing import Any, NamedTuple
+from typing import Any, Literal, NamedTuple
 
 from labkit.authoring.attempt import IDLE_SECONDS, Attempt, Move
 from labkit.authoring.challenge import Challenge
@@ -25,6 +25,8 @@ ATTEMPTS_BEFORE_EXPLANATION = 3
 MOVES_BEFORE_EXPLANATION = 10
 # A rehearsal is cut short after this many steps. More would noticeably delay the opening of a goal.
 MAX_REHEARSED_STEPS = 400
+
+StopKind = Literal["reached", "lost", "impossible", "waiting", "over", "held"]
 
 
 class Reading(NamedTuple):
@@ -56,7 +58,7 @@ class Stop(NamedTuple):
         text: Its reason.
     """
 
-    kind: str
+    kind: StopKind
     time: float
     heading: str
     text: str
@@ -160,15 +162,7 @@ class Game:
         return Rehearsal(traces=traces, starts_by_itself=_is_safe_to_start(typical))
 
     def _rehearse(self, play: Callable[[Attempt], object]) -> Attempt:
-        @wraps(self.challenge.cluster)
-        def build_with_budget(**arguments: Any) -> Cluster:
-            cluster = self.challenge.cluster(**arguments)
-            loop = cluster.loop
-            steps = loop.steps_taken + MAX_REHEARSED_STEPS
-            cluster.limit(steps, seconds=loop.step_cpu_limit, still=loop.standstill_limit)
-            return cluster
-
-        challenge = replace(self.challenge, cluster=build_with_budget)
+        challenge = with_budget(self.challenge, MAX_REHEARSED_STEPS)
         with quietly():
             attempt = Attempt(challenge, self.attempt.goal_index, find=self._find)
             # It may fail on the learner's code, which is reported when the learner gets that far.
@@ -314,8 +308,12 @@ class Game:
         heading = "Shown to you" if self.is_helped else "✓ Goal reached"
         if self._is_achievement_seen and has_ended and end_time > attempt.achieved_at:
             # The sentence about the goal may no longer describe the picture, but the goal counts.
-            return Stop("over", end_time, f"{heading} earlier", "The run ends here.")
-        return Stop("reached", attempt.achieved_at, heading, attempt.achievement)
+            return Stop(
+                kind="over", time=end_time, heading=f"{heading} earlier", text="The run ends here."
+            )
+        return Stop(
+            kind="reached", time=attempt.achieved_at, heading=heading, text=attempt.achievement
+        )
 
     def _end_time(self) -> float:
         """Return the virtual time beyond which the picture does not go, unless somebody acts."""
@@ -334,15 +332,20 @@ class Game:
         attempt = self.attempt
         if self._script_end is not None and attempt.goal.impossible:
             reason = attempt.loss.reason if attempt.loss else ""
-            return Stop("impossible", time, "The closest attempt", reason)
+            return Stop(kind="impossible", time=time, heading="The closest attempt", text=reason)
         if attempt.loss is not None:
             heading = "✗ Bad luck" if attempt.loss.is_bad_luck else "✗ Goal missed"
-            return Stop("lost", time, heading, attempt.loss.reason)
+            return Stop(kind="lost", time=time, heading=heading, text=attempt.loss.reason)
         if attempt.is_waiting:
-            return Stop("waiting", time, "Your move", attempt.prompt or "")
+            return Stop(kind="waiting", time=time, heading="Your move", text=attempt.prompt or "")
         if attempt.can_move:
-            return Stop("waiting", time, "Your move", "The cluster is paused until you act.")
-        return Stop("over", time, "The run is over", "")
+            return Stop(
+                kind="waiting",
+                time=time,
+                heading="Your move",
+                text="The cluster is paused until you act.",
+            )
+        return Stop(kind="over", time=time, heading="The run is over", text="")
 
     def arrive(self) -> None:
         """Note that the picture has reached the next stop."""
@@ -395,6 +398,20 @@ class Game:
         self._attempt_count += 1
         if self._attempt_count >= ATTEMPTS_BEFORE_EXPLANATION:
             self.explanation = self.attempt.goal.impossible
+
+
+def with_budget(challenge: Challenge, steps: int) -> Challenge:
+    """Return a `challenge` that raises BudgetExceeded after some `steps`, or in an endless one."""
+
+    @wraps(challenge.cluster)
+    def build(**arguments: Any) -> Cluster:
+        cluster = challenge.cluster(**arguments)
+        loop = cluster.loop
+        budget = loop.steps_taken + steps
+        cluster.limit(budget, seconds=loop.step_cpu_limit, still=loop.standstill_limit)
+        return cluster
+
+    return replace(challenge, cluster=build)
 
 
 def _press_every_button(attempt: Attempt) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import wraps
 from typing import Any, Literal, NamedTuple
@@ -14,20 +14,30 @@ from labkit.check import no_errors
 from labkit.cluster import Cluster
 from labkit.course.notebook import attacks, progress
 from labkit.course.notebook.attacks import SavedAttack
-from labkit.course.notebook.challenge_game import Game, Rehearsal, Stop
+from labkit.course.notebook.challenge_game import Game, Rehearsal, Stop, StopKind, with_budget
 from labkit.course.notebook.challenge_view import ChallengeView
 from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.program.unit_code import finder
 from labkit.display import Card
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.descriptions import join_names
-from labkit.errors import LabkitError
+from labkit.errors import BudgetExceeded, LabkitError
 from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import main_loop
 
 # An attack that fails is judged to the end of its run, but shown for at most this many times as
 # long as it once took to win. That is enough to see what happens instead.
 SHOWN_DURATIONS = 2
+# The model answers need under 1,000 steps. A message storm must not keep the cell busy for long.
+MAX_REPLAYED_STEPS = 10_000
+
+# How the picture stops after each kind of replay that can be shown.
+_STOP_KINDS: dict[str, StopKind] = {
+    "works": "reached",
+    "raises": "lost",
+    "stopped": "held",
+    "outdated": "over",
+}
 
 _HINT = (
     "If your fix is right, this cannot be done. What does your code assume about the order, the "
@@ -40,14 +50,14 @@ class Replayed(NamedTuple):
 
     Attributes:
         kind: It still "works", the fix "raises" an exception, a move is "outdated", the fix has
-            "stopped" it, or there is "nothing" to replay.
+            "stopped" it, it is "unplayable", or there is "nothing" to replay.
         headline: That in a few words.
         reason: The sentences that follow.
         attempt: The replay, if there is one.
         shown_until: The virtual time up to which it is worth watching.
     """
 
-    kind: Literal["works", "raises", "outdated", "stopped", "nothing"]
+    kind: Literal["works", "raises", "outdated", "stopped", "unplayable", "nothing"]
     headline: str
     reason: str
     attempt: Attempt | None = None
@@ -84,6 +94,7 @@ class Rematch:
         self._replacements = repair.replaces
         self._notebook = dict(notebook)
         self._find_given = finder(unit, notebook)
+        self._original = original
         self._goal = original.goals[repair.goal]
         goal = _against_fix(self._goal, self.names, repair.max_moves)
         self.challenge = replace(original, goals=(goal,))
@@ -101,39 +112,89 @@ class Rematch:
         return progress.save(progress.BrokenFix(attack, name=self.challenge.name, key=self.names))
 
     def replay_own_attacks(self) -> Replayed:
-        """Replay the learner's last win against a fix, and that against the faulty code."""
-        records: Sequence[progress.BrokenFix | progress.ReachedGoal | None] = (
-            progress.load(progress.BrokenFix, self.challenge.name, self.names),
-            progress.load(progress.ReachedGoal, self.challenge.name, self._goal.text),
-        )
-        results = [self.replay(record.attack) for record in records if record and record.attack]
-        if not results:
-            advice = f"Reach this goal above, and run this cell again: “{self._goal.text}”"
-            return Replayed("nothing", "You have no attack to replay yet", advice)
-        return next((result for result in results if result.still_works), results[0])
+        """Replay the learner's wins. Prefer one that still works, then one that can be shown."""
+        results = [self.replay(attack) for attack in self._own_attacks()]
+        if results:
+            return max(results, key=lambda result: (result.still_works, result.attempt is not None))
+
+        advice = f"Reach this goal above, and run this cell again: “{self._goal.text}”"
+        if progress.load(progress.ReachedGoal, self.challenge.name, self._goal.text):
+            advice = f"The moves of your earlier win were not kept. {advice}"
+        return Replayed(kind="nothing", headline="You have no attack to replay yet", reason=advice)
+
+    def _own_attacks(self) -> Iterator[SavedAttack]:
+        """Yield the last win against a fix, and then those against the faulty code."""
+        if broken_fix := progress.load(progress.BrokenFix, self.challenge.name, self.names):
+            yield broken_fix.attack
+        for goal in self._original.goals:
+            win = progress.load(progress.ReachedGoal, self.challenge.name, goal.text)
+            if win is None or win.attack is None:
+                continue
+            if goal is self._goal or self._breaks_faulty_code(win.attack):
+                yield win.attack
+
+    def _breaks_faulty_code(self, attack: SavedAttack) -> bool:
+        """Return whether a win at another goal also reaches the one that the fix is about."""
+        challenge = replace(self._original, goals=(self._goal,))
+        try:
+            with quietly():
+                attempt, _ = attacks.repeat(attack, challenge, self._find_given)
+        except LabkitError:  # This goal forbids one of the moves.
+            return False
+        return attempt.achievement is not None
 
     def replay(self, attack: SavedAttack) -> Replayed:
         """Make the moves of an `attack` against the fix."""
+        challenge = with_budget(self.challenge, MAX_REPLAYED_STEPS)
         try:
             with quietly():
-                attempt, obstacles = attacks.repeat(attack, self.challenge, self.find)
+                attempt, obstacles = attacks.repeat(attack, challenge, self.find)
         except LabkitError as error:
-            return Replayed("nothing", "Your attack cannot be replayed", f"The cause: {error}.")
+            reason = f"The cause: {error}."
+            if isinstance(error, BudgetExceeded):
+                reason = "Look for an endless loop, or a great many messages or timers."
+            return Replayed(
+                kind="unplayable", headline="Your attack cannot be replayed", reason=reason
+            )
 
         end = attempt.cluster.now
         if attempt.achievement is not None:
-            return Replayed("works", "Your attack still works", attempt.achievement, attempt, end)
+            return Replayed(
+                kind="works",
+                headline="Your attack still works",
+                reason=attempt.achievement,
+                attempt=attempt,
+                shown_until=end,
+            )
         if exception := _exception_in(attempt.cluster):
-            return Replayed("raises", "Your attack ends in an exception", exception, attempt, end)
+            return Replayed(
+                kind="raises",
+                headline="Your attack ends in an exception",
+                reason=exception,
+                attempt=attempt,
+                shown_until=end,
+            )
 
         shown_seconds = SHOWN_DURATIONS * (attack.won_at - attempt.start_time)
         last_move_time = attempt.moves[-1].time if attempt.moves else attempt.start_time
         end = min(end, last_move_time + shown_seconds)
         if obstacles:
             reason = f"{obstacles[0]} What is left of the attack does not reach the goal."
-            return Replayed("outdated", "Your attack does not fit this code", reason, attempt, end)
+            return Replayed(
+                kind="outdated",
+                headline="Your attack does not fit this code",
+                reason=reason,
+                attempt=attempt,
+                shown_until=end,
+            )
         reason = f"Against your {self.names}, the same moves miss the goal."
-        return Replayed("stopped", "Your attack no longer works", reason, attempt, end)
+        return Replayed(
+            kind="stopped",
+            headline="Your attack no longer works",
+            reason=reason,
+            attempt=attempt,
+            shown_until=end,
+        )
 
 
 def _against_fix(goal: Goal, names: str, max_moves: int | None) -> Goal:
@@ -236,8 +297,12 @@ class RematchGame(Game):
             return stop
         if self.is_helped:
             replayed = self._replayed
-            kinds = {"works": "reached", "raises": "lost", "stopped": "held", "outdated": "over"}
-            return Stop(kinds[replayed.kind], stop.time, replayed.headline, replayed.reason)
+            return Stop(
+                kind=_STOP_KINDS[replayed.kind],
+                time=stop.time,
+                heading=replayed.headline,
+                text=replayed.reason,
+            )
         if stop.kind == "reached":
             text = f"{stop.text} The next check replays this attack."
             return stop._replace(heading="You broke your fix", text=text)

@@ -380,6 +380,8 @@ def _face_attack(check: StepCheck, notebook: dict[str, Any]) -> StepVerdict:
     last_failure.remember(None)
     if replayed.kind != "works":
         searched = _run_check(check, notebook)
+        if replayed.kind == "unplayable" and not searched.passed:
+            return searched  # A live view would only hang or fail, as the replay has.
         # If the check fails too, its debugger explains an exception better than the replay does.
         if not (searched.passed and replayed.still_works):
             verdict = replace(searched, picture="")  # The live view takes its place.

@@ -50,8 +50,9 @@ def cafe() -> Game:
     return Game(find_challenge("pay twice"), finder(COURSE.unit(UNIT), {}))
 
 
-def win() -> None:
+def win(goal_index: int = 0) -> None:
     game = cafe()
+    game.choose_goal(goal_index)
     game.attempt.solve()
     watch(game)
 
@@ -93,6 +94,40 @@ def test_a_solution_that_was_only_shown_is_not_replayed():
     card = judge(UNIT, "once")
     assert passes(card) and "no attack to replay yet" in card.html
     assert not game_against("").has_solution
+
+
+def test_a_win_at_another_goal_is_replayed_if_it_reaches_this_one_too():
+    win(goal_index=1)
+    assert judge(UNIT, "once", NO_FIX).text.startswith("Your attack still works")
+
+
+def test_a_win_by_faults_that_the_task_rules_out_is_not_replayed():
+    game = Game(find_challenge("stop the rumour"), finder(COURSE.unit("welcome"), {}))
+    game.choose_goal(1)
+    game.attempt.solve()
+    assert watch(game).kind == "reached"
+    match = Rematch(steps.find_step("rumour"), solved("welcome", step="rumour"))
+    assert match.replay_own_attacks().kind == "nothing"
+
+
+def test_a_win_that_was_stored_without_its_moves_is_acknowledged():
+    progress.save(progress.ReachedGoal(name="pay twice", key=cafe().attempt.goal.text))
+    card = judge(UNIT, "once")
+    assert passes(card) and "your earlier win were not kept" in card.html
+
+
+def test_a_replay_that_runs_away_is_cut_short():
+    win()
+    busy = HANDLER.format("while True: await self.sleep(1e-9)")
+    match = Rematch(steps.find_step("once"), solved(UNIT, busy, step="once"))
+    assert "endless loop" in match.replay_own_attacks().reason
+
+
+def test_a_fix_that_the_goal_cannot_read_gets_only_the_checks_verdict():
+    win()
+    card = judge(UNIT, "once", "class Careful(Shop):\n    def start(self): pass")
+    assert "shop raised AttributeError" in card.text
+    assert "cannot be replayed" not in card.html
 
 
 def test_a_win_against_the_fix_is_replayed_next_time():
