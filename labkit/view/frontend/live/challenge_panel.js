@@ -211,6 +211,7 @@ export class ChallengePanel {
 
     const { goal, goal_count: goalCount } = this._offer;
     const again = () => session.goBack("again");
+    if (stop.kind === "waiting" && player.offers("deliver")) return null;
     // A cluster to touch may have run to its end while the learner was still reading.
     if (!goalCount) return this.moves.hasEnabledAction ? null : { text: "Once more", take: again };
     if (stop.kind === "waiting") return null;
