@@ -31,7 +31,6 @@ class ViewHeight:
 # One entry for each view in frontend/player/views.js. A replay's iframe has this estimated height
 # until it has loaded, and keeps it in a host that runs no scripts.
 VIEW_HEIGHTS = {
-    "ballots": ViewHeight(base=138, per_node=33, maximum=570),
     "cluster": ViewHeight(base=360),
     "history": ViewHeight(base=120, per_client=40, maximum=600),
     "load": ViewHeight(base=100, per_node=29, maximum=570),

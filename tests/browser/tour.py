@@ -20,7 +20,6 @@ from tests.view.test_runs import grown_tree
 # Rows of: a run, the views that it suits, and the keys that lead to the moments to inspect.
 VIEWS = [
     (protocol_runs.divergent_logs, ["table", "spacetime", "logs"], ("Home", "End")),
-    (protocol_runs.rival_ballots, ["ballots"], ("Home", "End")),
     (data_runs.ring_run, ["ring"], ("End",)),
     (data_runs.load_run, ["load"], ("End",)),
     (data_runs.lossy_run, ["rates", "history"], ("End",)),

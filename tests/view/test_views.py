@@ -27,7 +27,7 @@ def test_an_unknown_view_name_gets_a_suggestion_and_the_list_of_views():
     with pytest.raises(
         LabkitError,
         match=r"there is no view 'clutser'. Did you mean 'cluster'\? "
-        r"The views are ballots, cluster, ",
+        r"The views are cluster, history, ",
     ):
         Cluster(Raft, size=3).view("clutser")
     with pytest.raises(LabkitError, match="'table' is requested twice"):

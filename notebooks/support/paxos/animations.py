@@ -49,26 +49,6 @@ def newest(cluster: Cluster) -> Replay:
     return _replay_morning(cluster, "What if clerks accept any higher number?", says)
 
 
-def duel(cluster: Cluster) -> Replay:
-    """Proposers outbid each other, in a table of the ballots."""
-    proposers = [node for id, node in cluster.nodes.items() if id not in ACCEPTORS]
-    attempt_count = sum(proposer.tries for proposer in proposers)
-
-    def caption_refusal(step: NarratedStep) -> str | None:
-        if step.sent[0].name != "Refused":
-            return None
-        return f"Proposal {step.message['n']} is refused: a higher number was promised."
-
-    return Replay(
-        cluster,
-        views=["ballots"],
-        layout="minimal",
-        title="Which ballot gets through?",
-        says={"Accept": caption_refusal},
-        outcome=f"{len(proposers)} proposers needed {attempt_count} attempts to choose one value.",
-    )
-
-
 def label_value(node: str, state: Mapping[str, Any]) -> Label:
     """Label an acceptor with the proposal that it has accepted, and a proposer with its sign."""
     if node in ACCEPTORS:

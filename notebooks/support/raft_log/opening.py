@@ -17,6 +17,7 @@ LATENCY = 0.01
 # Rosa is typed this long after the election. She then reaches the leader just after a heartbeat,
 # and a prompt reply reaches Ann before the next one.
 TYPING_DELAY = 0.21
+HEAD_START = LATENCY / 5  # The game begins when the name has visibly left Ann.
 
 
 def leaders(cluster: Cluster) -> list[str]:
@@ -33,7 +34,7 @@ def guest_list(find: Callable[[str], Any]) -> Cluster:
     ann.invoke(leader, Write(command="Tom"), timeout=TYPING_DELAY - LATENCY)
     cluster.run(TYPING_DELAY)
     ann.invoke(leader, Write(command="Rosa"), timeout=None)
-    cluster.run(LATENCY / 2)
+    cluster.run(HEAD_START)
     return cluster
 
 
@@ -68,7 +69,7 @@ def _find_loss(cluster: Cluster) -> Loss | None:
         reason = f"{write.to} has sent its log, and every running server has Rosa now."
     else:
         return None
-    return Loss(reason, rewind_to=write.invoked + LATENCY / 2)
+    return Loss(reason, rewind_to=write.invoked + HEAD_START)
 
 
 def _prompt(cluster: Cluster) -> str | None:

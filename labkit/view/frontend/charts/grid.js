@@ -1,6 +1,6 @@
 /*
- * A table with a row for each node and a column for each item of a sequence, such as log entries,
- * terms or ballots. It shows as many columns around the cursor as fit, with buttons to page to the
+ * A table with a row for each node and a column for each item of a sequence, such as log entries.
+ * It shows as many columns around the cursor as fit, with buttons to page to the
  * others. Its cells are updated in place.
  */
 import { classes, html, setAttribute, setChildren, setText } from "../base/dom.js";

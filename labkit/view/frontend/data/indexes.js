@@ -1,10 +1,9 @@
 /* Helpers for the indexes that views build with `gather`, and for looking things up in them. */
-import { gather, readAttribute } from "./gather.js";
+import { gather } from "./gather.js";
 import { upperBound } from "../base/numbers.js";
 
 /** @import { Index } from "./gather.js" */
 /** @import { Trace } from "./trace.js" */
-/** @import { Values } from "../types.d.ts" */
 
 /**
  * The subclasses that `gatherWith` has made, by base class and argument.
@@ -90,30 +89,4 @@ export function countHappened(seqs, count) {
  */
 export function latestChange(changes, count) {
   return changes[upperBound(changes, count - 1, (change) => change.seq) - 1];
-}
-
-/**
- * Return the index of the last item, such as a term, that has begun. If none has, return 0.
- * @param {{seq: number}[]} items `seq` is an item's first event. They need not begin in order.
- * @param {number} count How many events have happened.
- */
-export function currentIndex(items, count) {
-  return Math.max(0, items.findLastIndex(({ seq }) => seq < count));
-}
-
-/**
- * Return what is known of a node's attributes after a "state" event, by their meaning.
- * @param {Trace} trace
- * @param {number} seq
- * @param {string[]} meanings Such as "term"; see gather.js.
- * @param {Values} attributesBefore What was known before the event.
- * @returns {Values}
- */
-export function updatedAttributes(trace, seq, meanings, attributesBefore) {
-  const attributesAfter = { ...attributesBefore };
-  for (const meaning of meanings) {
-    const value = readAttribute(trace, trace.node[seq], trace.data[seq], meaning);
-    if (value !== undefined) attributesAfter[meaning] = value;
-  }
-  return attributesAfter;
 }

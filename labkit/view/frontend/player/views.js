@@ -1,5 +1,4 @@
 /* The list of all views. docs/views.md explains how to write one. */
-import { ballotsView } from "../views/ballots.js";
 import { clusterView } from "../views/cluster.js";
 import { historyView } from "../views/history.js";
 import { loadView } from "../views/load.js";
@@ -12,7 +11,6 @@ import { tableView } from "../views/table.js";
 /** @import { View } from "../types.d.ts" */
 
 const views = [
-  ballotsView,
   clusterView,
   historyView,
   loadView,
