@@ -193,7 +193,7 @@ class Cluster(FaultInjection, display.Displayable):
         self,
         seconds: float | None = None,
         *,
-        until: Callable[[Cluster], bool] | None = None,
+        until: Callable[[Cluster], object] | None = None,
         limit: float = 60.0,
     ) -> bool | None:
         """Run for some virtual time, or until a condition holds.

@@ -38,7 +38,7 @@ def incomplete_write(find: Find) -> Cluster:
             super().start()
             self.change(find("Gate")(NEW_VERSION, NEW_GATE), "dora")
 
-    servers = dict.fromkeys(SERVERS, server) | {"n1": Updated}
+    servers = {id: Updated if id == "n1" else server for id in SERVERS}
     phones = dict.fromkeys(("ann", "bob"), _with_owner(find("Sure"), find))
     cluster = Cluster(nodes=servers | phones, latency=LATENCY)
     _place(cluster, "ann", SERVERS[::-1])

@@ -27,7 +27,7 @@ PACKETS = 2  # in one attempt: with more, pressing every button would win
 
 def _bank(find: Find, server: str) -> Cluster:
     """Return the bank at the moment when its leader sends out Ann's payment."""
-    nodes = dict.fromkeys(SERVERS, find(server)) | {"router": find("Router")}
+    nodes = {id: find(server) for id in SERVERS} | {"router": find("Router")}
     cluster = Cluster(nodes=nodes, latency=LATENCY)
     cluster.client("Ann").invoke("n1", find("Order")(f"{AMOUNT} to Bob"), timeout=None)
     cluster.run(LATENCY)
