@@ -17,6 +17,7 @@ from labkit.course.notebook.challenge_game import Game
 from labkit.course.notebook.challenge_view import ChallengeView
 from labkit.course.program.unit_code import finder
 from labkit.display import Card, markup
+from labkit.engine.data.tracebacks import describe_failure
 from labkit.errors import LabkitError
 from labkit.view import Replay
 from labkit.view.fallback import NOTICE, Fallback
@@ -76,6 +77,8 @@ def preview_of(challenge: Challenge, find: Callable[[str], Any] | None) -> Repla
     """
     attempt = Attempt(challenge, find=find)
     attempt.preview()
+    if error := next(attempt.cluster.trace.select("error"), None):
+        challenge.refuse(f"in its preview, {error.node} raised {describe_failure(error.data)}")
     if attempt.achievement is not None:
         challenge.refuse(
             f"its preview gives the first goal away (“{attempt.achievement}”); stop it earlier, or "

@@ -77,6 +77,11 @@ def test_no_stock_unit_is_large() -> None:
         (PREVIEW, "drop_one", "gives the first goal away"),
         (PREVIEW, "lambda attempt: None", "no time passes"),
         (PREVIEW, "lambda attempt: 1 / 0", "`preview` raised ZeroDivisionError"),
+        (
+            "attempt.run",
+            "setattr(attempt.cluster.nodes['n2'], 'step', None) or attempt.run",
+            "n2 raised TypeError",
+        ),
         ('"counting"', '"other"', "no challenge 'counting'"),
     ],
 )
