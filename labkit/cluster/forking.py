@@ -54,7 +54,7 @@ class Replayable(Protocol):
     started: bool
 
     def start(self) -> None: ...  # noqa: D102
-    def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None: ...  # noqa: D102
+    def advance(self, to: float, stop: Callable[[], object] | None = None) -> None: ...  # noqa: D102
     def do(self, fault: Fault) -> None: ...  # noqa: D102
     def inject(self, faults: Iterable[Fault]) -> None: ...  # noqa: D102
     def follow(self, schedule: Timetable) -> None: ...  # noqa: D102

@@ -231,7 +231,7 @@ class Cluster(FaultInjection, display.Displayable):
         finally:
             self._print_errors()
 
-    def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
+    def advance(self, to: float, stop: Callable[[], object] | None = None) -> None:
         """Run up to a virtual time. Unlike `run`, this does not print the nodes' errors.
 
         Args:

@@ -231,7 +231,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         """Whether all steps at the present time have been taken."""
         return not self.heap or self.heap[0][:2] >= (self.now, _END_ENTRY_NUMBER)
 
-    def advance(self, until: float, steps: int, stop: Callable[[], bool] | None = None) -> int:
+    def advance(self, until: float, steps: int, stop: Callable[[], object] | None = None) -> int:
         """Take all steps that are due up to a time.
 
         Args:
@@ -275,7 +275,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             )
         return self.steps_taken - steps_before
 
-    def _run_batches(self, max_steps: int, stop: Callable[[], bool] | None) -> str | None:
+    def _run_batches(self, max_steps: int, stop: Callable[[], object] | None) -> str | None:
         """Run to the end or until `stop()`. Return None, or a description of an exceeded budget."""
         run_batch = self._run_batch if stop is None else partial(self._run_batch_until, stop)
         steps = 0
@@ -329,7 +329,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             return batch_size - remaining_steps - 1  # The end marker is not a step.
         return batch_size
 
-    def _run_batch_until(self, stop: Callable[[], bool], batch_size: int) -> int:
+    def _run_batch_until(self, stop: Callable[[], object], batch_size: int) -> int:
         """Like `_run_batch`, but also stop as soon as `stop()` is true."""
         heap = self.heap
         pop = heappop
