@@ -66,7 +66,10 @@ _PREDICTION_STYLE = """
 [data-playing] .stage :is(.skip,.choice){display:block!important}
 [data-playing] :is(.labkit-outcome,.reset){display:none}
 [data-playing] .labkit-hold>:not(iframe){visibility:hidden}
-:fullscreen .labkit-prediction .stage:has(.run){zoom:.8}
+:fullscreen:not([data-playing]) .labkit-prediction .stage:has(.run){zoom:.8}
+:fullscreen[data-playing] .stage>.said{flex-basis:100%;display:flex;gap:16px;align-items:baseline;
+  font-size:16px}
+:fullscreen[data-playing] .stage>.said>:not(.choice,.skip){display:none!important}
 .jp-Cell:has(+ .jp-Cell .labkit-repeated) .labkit-predict{display:none}
 :is(.jp-Cell,:fullscreen) .labkit-repeated{display:block!important}
 """

@@ -129,7 +129,7 @@ class Replay:
         verdict: A checker's verdict on this trace's history. From it, the view "history" shows
             the linearization points, or the operation that cannot be linearized.
         layout: "full", "compact" (a small picture, for a report that states the verdict itself) or
-            "minimal" (no controls but Play).
+            "minimal" (no controls but Play and Full screen).
         **focus: The options of `labkit.view.director.Focus`, such as `title`, `watch` and `draw`.
 
     Attributes:

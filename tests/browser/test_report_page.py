@@ -11,9 +11,14 @@ from labkit.explore.counterexamples.counterexample_view import counterexample_ht
 NOTEBOOK = """<!DOCTYPE html>
 <div class="jp-WindowedPanel-outer" style="height:600px;overflow:auto">
   <div style="height:580px"></div>
-  <div class="jp-CodeCell"><div class="jp-InputPrompt">{prompt}</div>{report}</div>
+  <div class="jp-Cell jp-CodeCell">
+    <div class="jp-InputPrompt">{prompt}</div><div class="jp-OutputArea">{report}</div>
+  </div>
+  {later_cells}
 </div>
 """
+AFTER_SHIFT_ENTER = '<div class="jp-Cell jp-mod-active"></div>'
+AFTER_RUN_ALL = f'<div class="jp-Cell"></div>{AFTER_SHIFT_ENTER}'
 
 
 class Fragile(Node):
@@ -48,9 +53,19 @@ def test_the_frame_grows_and_shrinks_with_the_views_and_keeps_the_theme(page: Pa
     expect(player.locator(".labkit-view")).to_have_css("color-scheme", "dark")
 
 
-@pytest.mark.parametrize(("prompt", "scrolls"), [("[*]:", True), ("[3]:", False)])
-def test_a_new_report_scrolls_into_view_and_a_saved_one_does_not(page, report, prompt, scrolls):
-    page.set_content(NOTEBOOK.format(prompt=prompt, report=report))
+@pytest.mark.parametrize(
+    ("prompt", "later_cells", "scrolls"),
+    [
+        pytest.param("[*]:", AFTER_SHIFT_ENTER, True, id="new"),
+        pytest.param("[3]:", AFTER_SHIFT_ENTER, False, id="saved"),
+        pytest.param("[*]:", AFTER_RUN_ALL, False, id="run all"),
+    ],
+)
+def test_only_an_awaited_report_scrolls_into_view(page, report, prompt, later_cells, scrolls):
+    page.set_content(NOTEBOOK.format(prompt=prompt, report="", later_cells=later_cells))
+    page.locator(".jp-OutputArea").evaluate(
+        "(area, html) => area.append(new Range().createContextualFragment(html))", report
+    )
     distance = page.locator(".jp-WindowedPanel-outer").evaluate("element => element.scrollTop")
     assert (distance > 0) is scrolls
 

@@ -142,7 +142,7 @@ def test_in_a_live_view_the_link_is_code(live_page: Page):
 def test_the_question_mark_shows_all_keys_and_escape_closes_them(live_page: Page):
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("?")
-    expect(live_page.locator(".lk-popover kbd")).to_have_count(21)
+    expect(live_page.locator(".lk-popover kbd")).to_have_count(22)
     live_page.keyboard.press("Escape")
     expect(live_page.locator(".lk-popover")).to_have_count(0)
     expect(live_page.locator(".lk-timeline")).to_be_focused()

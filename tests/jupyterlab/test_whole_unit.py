@@ -35,9 +35,9 @@ def click_output(cell: Locator) -> str | None:
         expect(widget.get_by_role("button").first).to_be_visible()
         expect(widget).to_be_in_viewport(ratio=1)
         return click_widget(cell)
-    if cell.locator(".said").count():
-        expect(cell.locator(".said").first).to_be_in_viewport()
-        cell.locator(".said").first.click()
+    if cell.locator(".labkit-result").count():
+        expect(cell.locator(".labkit-result").first).to_be_in_viewport()
+        cell.locator(".labkit-result").first.click()
         return "step"
     return None
 

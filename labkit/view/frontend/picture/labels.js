@@ -196,7 +196,9 @@ function messageSpot(flight, { centres, radius }, reducedMotion) {
  */
 function findPlace(spot, { width, height }, { size, centres, radius }, obstacles, lastDetour) {
   const stage = { left: 2, top: 2, right: size.width - 2, bottom: size.height - 2 };
-  const reach = boxAround(spot, 2 * (width + MAX_DETOUR), 2 * (height + MAX_DETOUR));
+  // However large a node is, a label can pass above or below it.
+  const maxRise = Math.max(MAX_DETOUR, radius + NODE_CLEARANCE + height);
+  const reach = boxAround(spot, 2 * (width + MAX_DETOUR), 2 * (height + maxRise));
   const nearObstacles = obstacles.filter((obstacle) => overlap(obstacle, reach));
   const nearCentres = [...centres.values()].filter((centre) =>
     distanceToBox(centre, reach) < radius
@@ -206,8 +208,9 @@ function findPlace(spot, { width, height }, { size, centres, radius }, obstacles
   const steadyDetours = lastDetour ? [shortened(lastDetour), lastDetour] : [];
   // A wide label can move further sideways before its message is no longer next to it.
   const stretch = 1 + width / (2 * MAX_DETOUR);
+  const lift = maxRise / MAX_DETOUR;
   for (const detour of [...steadyDetours, ...DETOURS]) {
-    const centre = { x: spot.x + stretch * detour.x, y: spot.y + detour.y };
+    const centre = { x: spot.x + stretch * detour.x, y: spot.y + lift * detour.y };
     const box = movedInto(boxAround(centre, width, height), stage);
     if (nearCentres.some((node) => distanceToBox(node, box) < radius + NODE_CLEARANCE)) continue;
     if (nearObstacles.some((obstacle) => overlap(box, obstacle, LABEL_CLEARANCE))) continue;
