@@ -104,8 +104,9 @@ class Memory(Node):
         self._memory = outcome.memory
         self._publish_memory()
         if outcome.completed:
-            del self._requested_steps[sender]
-            reply = Done(None) if outcome.result is None else Value(tuples_to_lists(outcome.result))
+            step = self._requested_steps.pop(sender)
+            has_value = step.op == "read" or outcome.result is not None
+            reply = Value(tuples_to_lists(outcome.result)) if has_value else Done(None)
             self.send(sender, reply)
 
         if action is None:

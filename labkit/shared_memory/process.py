@@ -95,11 +95,11 @@ class Response(Message):
 
 
 class Value(Response):
-    """The reply to a step that returned a value."""
+    """The reply to a read, or to another step that returned a value."""
 
 
 class Done(Response):
-    """The reply to a step that returned None."""
+    """The reply to any other step."""
 
 
 # The message class for each operation. Other operations are sent as a plain `Access`.

@@ -90,7 +90,38 @@ def test_the_still_of_a_marked_step_ends_there():
     assert "Ball 3" not in still.svg
 
 
-@pytest.mark.parametrize("make", [rally, lambda: rally(5.0), lambda: Replay(eventful_run())])
+def test_a_lane_without_a_label_shows_when_its_records_change():
+    def draw(node, state):
+        return [Records([f"last = {n}" for n in state["hits"][-1:]], stacked=True)]
+
+    assert "last = 1" in texts(rally(watch=lambda *_: "", draw=draw).still())
+
+
+def violated(label: str) -> Replay:
+    trace = rally().subject
+    trace.mark(len(trace) - 1, label, "violation")
+    return Replay(trace)
+
+
+def test_a_long_violation_is_shortened():
+    assert len(violated("too long " * 10_000).still().svg) < 15_000
+
+
+@pytest.mark.parametrize("token", [-1e6, 1e6, 10**400], ids=["negative", "large", "huge"])
+def test_a_token_outside_the_ring_does_not_break_its_picture(token):
+    class Owner(Node):
+        def start(self):
+            self.ring_size = 8
+            self.tokens = [1, token]
+
+    cluster = Cluster(Owner, size=1)
+    cluster.run(0.1)
+    assert len(Replay(cluster, views=["ring"]).still().svg) < 5000
+
+
+@pytest.mark.parametrize(
+    "make", [rally, lambda: rally(5.0), lambda: Replay(eventful_run()), lambda: violated("W" * 200)]
+)
 def test_no_text_of_a_still_is_covered_or_cut(make):
     root = ElementTree.fromstring(make().still().svg)
     page = Box(0, 0, int(root.get("width")), int(root.get("height")))

@@ -88,7 +88,7 @@ def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
             earlier,
             list(journeys),
         ]
-    chosen: set[object] = set()
+    chosen: set[int | None] = set()
     for ids in classes:
         if len(chosen.union(ids)) <= MAX_ARROWS:
             chosen.update(ids)

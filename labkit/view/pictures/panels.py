@@ -49,7 +49,8 @@ class Panel:
         ]
         elements = [element for versions in versions_by_position for element in versions]
         queues = [element for element in elements if element["kind"] == "queue"]
-        self._queue_room = max([1, *(queue.get("slots", queue["count"]) for queue in queues)])
+        lengths: list[int] = [queue.get("slots") or queue["count"] for queue in queues]
+        self._queue_room = max([1, *lengths])
         self.width = max([MIN_WIDTH, *map(_content_width, elements)]) + 2 * PADDING
         self.height = 0.0
         self._cards: dict[int, Box] = {}  # by the element's position

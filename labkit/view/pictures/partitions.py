@@ -12,6 +12,7 @@ from labkit.view.pictures import svg
 from labkit.view.pictures.svg import Box
 
 MARGIN = 7  # between a node and the outline of its side
+MAX_OUTLINED_SIDES = 12  # every pair of them is searched for a gap
 GAP_STEP_DEGREES = 10  # between the directions in which a gap between two sides is looked for
 
 
@@ -20,7 +21,8 @@ def partition_shapes(groups: list[list[str]], nodes: dict[str, Box], *, has_lett
     sides = [[nodes[id] for id in group if id in nodes] for group in groups]
     sides = [side for side in sides if side]
     clearance = max(box.height for box in nodes.values()) + MARGIN
-    if any(_gap(first, second) < clearance for first, second in combinations(sides, 2)):
+    gaps = (_gap(first, second) for first, second in combinations(sides, 2))
+    if len(sides) > MAX_OUTLINED_SIDES or any(gap < clearance for gap in gaps):
         return _intermingled_shapes(sides, has_letters)
     return "".join(_outline(side) for side in sides)
 
@@ -31,7 +33,7 @@ def _intermingled_shapes(sides: list[list[Box]], has_letters: bool) -> str:
     for side, letter in zip(sides, cycle(ascii_uppercase)):
         for box in side:
             letters[box] += letter
-    largest_side = max(sides, key=len)
+    largest_side = set(max(sides, key=len))
     shapes = [_outline([box]) for box in letters if box not in largest_side]
     if has_letters:
         shapes += [

@@ -25,6 +25,7 @@ KEY_INSET = 17
 NAME_OUTSET = 22
 MAX_NAMED_TOKENS = 24
 MAX_KEYS = 80  # of each node; more dots would merge
+MAX_POSITION = 2**512  # of the longest usual hash; far larger numbers overflow a float
 ROW_HEIGHT = 30
 BAR_WIDTH = 150
 
@@ -81,7 +82,7 @@ class Ring:
         for index, (end, node) in enumerate(tokens):
             start = tokens[index - 1][0] if index else tokens[-1][0] - self._size
             # SVG places a long arc badly if its ends are rounded, so it is drawn in quarters.
-            pieces = max(1, math.ceil(4 * (end - start) / self._size))
+            pieces = max(1, math.ceil(4 * min(1, (end - start) / self._size)))
             positions = [start + (end - start) * piece / pieces for piece in range(pieces + 1)]
             places = [self._place(position, radius) for position in positions]
             paths[node] += "M" + curve.join(f"{x:z.1f} {y:z.1f}" for x, y in places)
@@ -158,9 +159,9 @@ def _tokens(holdings: dict[str, Holding]) -> list[tuple[float, str]]:
 
 
 def _numbers(node: SceneNode | None, meaning: str, usual_name: str) -> list[float]:
-    """Return the numbers in an attribute: itself, its items, or the values of its keys."""
+    """Return the positions in an attribute: itself, its items, or the values of its keys."""
     value: Any = node.attributes.get(node.drawn.get(meaning, usual_name)) if node else None
     if isinstance(value, dict):
         value = list(value.values())
     items = value if isinstance(value, list) else [value]
-    return [item for item in items if is_number(item)]
+    return [item for item in items if is_number(item) and 0 <= item <= MAX_POSITION]

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from itertools import accumulate, pairwise
 
 from labkit.view.director import short
+from labkit.view.director.drawing_rows import ElementData
 from labkit.view.layout import Place
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Appearance, Beat, Footage, Instant, Journey, Track, Value
@@ -53,6 +54,7 @@ class SpaceTime:
         self._taken: list[Box] = []  # by texts and signs
         last_frame = Shot(footage.end, footage.end)
         self._panels = {id: Panel(footage, id, last_frame) for id in lanes}
+        self._states = {id: _lane_states(footage, id) for id in lanes}
         self._endings = {id: footage.appearances[id].at(footage.end) for id in lanes}
 
         lane_height = min(MAX_LANE_HEIGHT, max(MIN_LANE_HEIGHT, PREFERRED_HEIGHT / len(lanes)))
@@ -112,7 +114,7 @@ class SpaceTime:
     def _lane(self, id: str) -> str:
         y = self._y[id]
         shapes = svg.text(short(id), (self._left - GAP, y), size=NAME_SIZE, bold=True, anchor="end")
-        for left, state, right in self._spans(self._footage.appearances[id]):
+        for left, state, right in self._spans(self._states[id]):
             band = Box(left, y - BAND_HEIGHT / 2, right - 1, y + BAND_HEIGHT / 2)
             if state.is_running:
                 shapes += svg.rectangle(band, rx=3, fill=_band_colour(state))
@@ -123,7 +125,7 @@ class SpaceTime:
     def _state_labels(self, id: str) -> str:
         """Write each state into its band, as early as there is room."""
         shapes = ""
-        for left, state, right in self._spans(self._footage.appearances[id]):
+        for left, state, right in self._spans(self._states[id]):
             for words in filter(None, (_words(state), state.status)):
                 width = svg.text_width(words, LABEL_SIZE) + 6
                 xs = range(round(left + width / 2), round(right - width / 2), 3)
@@ -174,9 +176,16 @@ class SpaceTime:
             if beat.kind == "loss" and journey.is_lost and journey.send.id in beat.messages:
                 _, (x, y) = self._ends(journey)
                 return x + BADGE_SIZE, y
-        is_about_network = beat.kind == "fault" and len(beat.nodes) > 1
-        ys = [self._y[node] for node in beat.nodes if node in self._y and not is_about_network]
-        return self._x(beat.instant.time), ys[0] if ys else min(self._y.values()) - TOP
+        time = beat.instant.time
+        lanes = [node for node in beat.nodes if node in self._y]
+        if beat.kind == "fault" and len(beat.nodes) > 1:
+            # A fault that stops or starts none of its nodes is one of the network.
+            lanes = [id for id in lanes if self._stops_or_starts(id, time)]
+        return self._x(time), self._y[lanes[0]] if lanes else min(self._y.values()) - TOP
+
+    def _stops_or_starts(self, id: str, time: float) -> bool:
+        before = self._states[id].at(Instant(math.nextafter(time, 0)))
+        return before.is_running != self._states[id].at(Instant(time)).is_running
 
     def _ends(self, journey: Journey) -> tuple[Place, Place]:
         """Return the ends of an arrow. One that does not arrive stops short of its lane."""
@@ -253,11 +262,38 @@ class SpaceTime:
     def _axis(self) -> str:
         y = self._bottom
         remark = "time → (not to scale)"
+        if any(journey.end > self._footage.end for journey in self._journeys):
+            remark += "; dashed: in flight"
         if len(self._journeys) < len(self._footage.journeys):
             remark += "; other messages are left out"
         shapes = svg.lines([((self._left, y), (self._right, y))], stroke="line")
         shapes += svg.note(remark, (self._left, y + 11), anchor="start")
         return shapes + svg.note(f"{self._x.times[-1]:.3f} s", (self._right, y + 11), anchor="end")
+
+
+def _lane_states(footage: Footage, id: str) -> Track[Appearance]:
+    """Return what a lane shows. A node that never has a status shows each new record instead."""
+    appearances = footage.appearances[id]
+    if any(state.is_running and state.details for state in appearances.values):
+        return appearances
+    elements = footage.elements[id]
+    states = Track(appearances.values[0])
+    records: list[str] = []
+    news = ""
+    for instant in sorted(appearances.instants + elements.instants):
+        earlier_records = records
+        records = _untitled_records(elements.at(instant))
+        if records != earlier_records:
+            news = ", ".join(record for record in records if record not in earlier_records)
+        state = appearances.at(instant)
+        states.set(instant, state._replace(status=news) if state.is_running else state)
+    return states
+
+
+def _untitled_records(elements: list[ElementData]) -> list[str]:
+    """Return the stacked records that can be understood without a title, such as "x = 1"."""
+    stacks = [element for element in elements if "stacked" in element and "title" not in element]
+    return [item.get("text", "") for stack in stacks for item in stack["items"]]
 
 
 def _band_colour(state: Appearance) -> str:

@@ -34,13 +34,8 @@ MESSAGE_HEIGHT = 20
 DOT_RADIUS = 5
 MIN_ZOOM = 0.88  # the picture grows in height rather than make its text smaller than this
 LOSS_SECONDS = 1.2  # for which a lost message stays
-RESTING_SHARES = (
-    0.5,
-    0.3,
-    0.7,
-    0.1,
-    0.9,
-)  # of its way, where a message rests if its place is taken
+# Where on its way a message rests if its place is taken.
+RESTING_SHARES = (0.5, 0.3, 0.7, 0.1, 0.9)
 WAITING_SHARE = 0.6  # of its way, where a message that is held back waits
 RELEASE_SECONDS = 0.4  # for the rest of its way
 POINTER_LENGTH = 11  # of the arrow that shows the direction of a message at rest
@@ -208,6 +203,8 @@ class Stage:
             words, colour = self._footage.label(journey)
             start, end = self._route(journey, _message_box("").grown(2))
             end = self._uncovered_end(start, svg.between(start, end, journey.reach))
+            if self._passes_behind_a_node(journey, start, end):
+                continue
             places = [svg.between(start, end, share) for share in RESTING_SHARES]
             tip = Box.at(end, POINTER_LENGTH, POINTER_LENGTH)
             box = svg.claim(places, _message_box(words).width, MESSAGE_HEIGHT, [*taken, tip])
@@ -220,6 +217,13 @@ class Stage:
             else:
                 arrows += svg.arrow(start, end, colour or "muted")
         return arrows + labels
+
+    def _passes_behind_a_node(self, journey: Journey, start: Place, end: Place) -> bool:
+        """Return whether an arrow would seem to come from a node that has no part in it."""
+        ends = (journey.source, journey.target)
+        others = [box for id, box in self._plan.nodes.items() if id not in ends]
+        places = (svg.between(start, end, percent / 100) for percent in range(0, 100, 2))
+        return any(box.overlaps(Box.at(place, 0, 0)) for place in places for box in others)
 
     def _uncovered_end(self, start: Place, end: Place) -> Place:
         """Shorten an arrow until no panel hides its head."""
@@ -246,7 +250,8 @@ class Stage:
         if journey.end > shot.end:
             until = math.inf
             places = [last_place, *(svg.between(*route, share) for share in RESTING_SHARES)]
-            if free_box := svg.claim(places, box.width, box.height, taken):
+            room = box.grown(POINTER_LENGTH / 2) if words else box
+            if free_box := svg.claim(places, room.width, room.height, taken):
                 last_place = halting_place = free_box.centre
                 pointer = _pointer(route, box, colour) if words else ""
                 shape = visible(pointer, halt) + shape

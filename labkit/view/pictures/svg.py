@@ -15,6 +15,7 @@ from typing import NamedTuple
 from markupsafe import escape
 
 from labkit.display import COLOURS
+from labkit.engine.trace.descriptions import brief
 from labkit.view.layout import Place
 from labkit.view.pictures.picture import Picture
 
@@ -38,6 +39,9 @@ BASELINE_RATIO = 0.35  # from the middle of a line down to its baseline, relativ
 BADGE_SIZE = 18
 CHIP_HEIGHT = 18
 CHIP_PADDING = 5
+# A program's text can have any length. These numbers of characters are about 5 and 20 lines.
+MAX_PARAGRAPH_LENGTH = 500
+MAX_ALT_LENGTH = 2000
 _FORBIDDEN_IN_XML = re.compile("[\x00-\x1f\ud800-\udfff\ufffe\uffff]")
 
 # The player's colours, on a light and on a dark page.
@@ -240,10 +244,18 @@ def wrap(words: str, width: float, size: int = FONT_SIZE, *, bold: bool = False)
     return rows
 
 
+def _fitted(row: str, width: float, size: int, bold: bool) -> str:
+    """Shorten a line that has no space at which to break it."""
+    while len(row) > 1 and text_width(row, size, bold=bold) > width:
+        row = f"{row[:-2]}…"
+    return row
+
+
 def paragraph(words: str, left: float, width: float, size: int, *, bold: bool = False) -> Drawing:
-    """Write a text in as many lines as it needs."""
+    """Write a text in several lines, and shorten a very long one."""
     line_height = size + 5
-    rows = wrap(words, width, size, bold=bold)
+    rows = wrap(brief(words, MAX_PARAGRAPH_LENGTH), width, size, bold=bold)
+    rows = [_fitted(row, width, size, bold) for row in rows]
     shapes = [
         text(row, (left, (index + 0.5) * line_height), size=size, bold=bold, anchor="start")
         for index, row in enumerate(rows)
@@ -306,6 +318,7 @@ def card(drawing: Drawing, width: int, alt: str, css: str = "") -> Picture:
     The light colours are plain attributes, which every renderer reads. The dark ones replace them
     where the browser says that the page is dark.
     """
+    alt = brief(alt, MAX_ALT_LENGTH)
     margin = 14
     height = round(drawing.height) + 2 * margin
     shapes = rectangle(Box(0, 0, width, height), rx=12, fill="page")

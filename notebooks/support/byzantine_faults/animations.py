@@ -163,9 +163,9 @@ def tendermint(cluster: Cluster) -> Replay:
 
     def tag(flight: SendRecord) -> Tag | None:
         # Forwarded copies are too many to label, and so are the proposals on the slow links.
-        is_from_proposer = flight.name == "Proposal" and flight.sender in ("n1", "n1'")
+        is_original = flight.name == "Proposal" and flight.time == 0
         arrives = flight.due is not None and flight.due <= cluster.now
-        return tag_order(flight) if is_from_proposer and arrives else None
+        return tag_order(flight) if is_original and arrives else None
 
     def caption_decision(step: NarratedStep) -> str | None:
         value = step.changed["decision"]

@@ -116,7 +116,7 @@ def outage(cluster: Cluster, title: str) -> Replay:
     )
     says = {
         "pause": caption_pause,
-        "retries": "A request times out (✕), and is retried (◆).",
+        "retries": "A request times out, and is retried.",
         "refused_retries": "The budget is used up: a retry is refused.",
         "late_replies": "Its reply is too late: that work was wasted.",
         "served": caption_success,
