@@ -14,11 +14,10 @@ from labkit.node import Node
 if TYPE_CHECKING:
     import networkx as nx
 
-# The keys of a node class's attribute `drawn`. Each names something that a view can display.
+# The keys of a node class's attribute `drawn`. Each names something that views or captions read.
 DRAWN = (
     "label", "badge", "role", "term", "vote", "log", "commit", "discarded", "applied", "promised",
-    "accepted", "value", "tried", "chosen", "part", "waiting", "active",
-    "tokens", "keys", "space",
+    "accepted", "value", "chosen", "part", "waiting", "active", "tokens", "keys", "space",
 )  # fmt: skip
 
 Edges = list[list[str]]  # pairs of node ids

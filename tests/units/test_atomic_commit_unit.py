@@ -76,6 +76,7 @@ def test_problem_2_a_majority_sees_the_same_under_both_decisions(rental, commits
         (0, [NEXT, ("crash", "agency")], "The hotel never voted yes"),
         (0, [NEXT, NEXT, NEXT, ("crash", "agency")], "sent its decision, so both"),
         (1, [NEXT, NEXT, NEXT, ("partition", "hotel")], "It waits, and does not guess"),
+        (1, [("partition", "agency")], "The airline never voted yes"),
         (1, [NEXT, ("crash", "airline")], "The airline has crashed"),
         (2, [NEXT, NEXT, ("partition", "hotel")], "Neither company received PreCommit"),
         (2, [NEXT, NEXT, NEXT, ("crash", "agency")], "so both committed"),

@@ -53,6 +53,7 @@ def test_fencing_only_writes_loses_an_order_in_two_orders_of_arrival():
         (0, [("pause", "w1")], "You left w1 paused"),
         (0, [("delay", "w1 Fetch storage", 0.7)], "both orders are on it"),
         (1, [("pause", "w1"), NEXT, NEXT, NEXT, ("resume", "w1")], "w1 noticed that its lease"),
+        (1, [NEXT, ("delay", "w1 Store storage", 2.0)], "Your delay is so long"),
         (1, [NEXT, ("delay", "w1 Store storage", 0.4)], "it was never confirmed"),
     ],
 )

@@ -3,6 +3,8 @@
 import pytest
 
 from labkit import Cluster
+from labkit.authoring import Attempt
+from labkit.course.notebook.challenges import find_challenge
 from tests.harness.plays import NEXT, play
 from tests.harness.units import rejection, rematch, solved
 
@@ -99,3 +101,14 @@ class Faithful(Faithful):
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     assert not rematch("paxos", "keep a promise", NARROW_FIX).still_works
     assert "and then" in rejection("paxos", "keep a promise", NARROW_FIX)
+
+
+def test_an_unwritten_proposer_is_blamed_for_the_lost_challenge():
+    names = solved("paxos")
+
+    class Unwritten(names["Caller"]):
+        async def propose(self, n, wish): ...
+
+    attempt = Attempt(find_challenge("two signs"), find=(names | {"Asking": Unwritten}).get)
+    attempt.finish()
+    assert "your propose" in attempt.loss.reason

@@ -96,6 +96,7 @@ MOVE = [("press", "Move the basket"), NEXT]
     ("goal", "moves", "reason"),
     [
         (0, [*MOVE, NEXT, *MOVE], "No transfer arrived while the other"),
+        (0, [*MOVE, ("delay", "n1 Basket n2", 2.0), NEXT, NEXT, *MOVE], "Your delay is so long"),
         (0, [*MOVE, ("delay", "n1 Basket n2", 0.5)], "n2 had the basket when a copy of move 1"),
         (1, [*MOVE, NEXT, ("drop", "n2 Thanks n1")], "n2 had the basket when a copy of move 1"),
         (1, [*MOVE, NEXT, ("drop", "n2 Thanks n1"), *MOVE], "it remembers move 2"),

@@ -32,7 +32,9 @@ def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
     console.log(...Object.keys(CONVENTIONAL_NAMES));
     """
     frontend_keys = run_with_frontend(script, tmp_path).split()
-    assert set(DRAWN) == {"label", "badge", "part", *frontend_keys}
+    picture_keys = {"label", "badge", "part", "role", "term"}
+    caption_keys = {"vote", "promised", "accepted", "value", "chosen"}
+    assert set(DRAWN) == {*picture_keys, *caption_keys, *frontend_keys}
 
 
 def test_drawn_is_saved_with_the_trace(tmp_path):

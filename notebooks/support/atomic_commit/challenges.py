@@ -130,6 +130,8 @@ def split_decision(cluster: Cluster) -> str | None:
 
 
 def _prompt(cluster: Cluster) -> str | None:
+    if cluster.is_idle:
+        return None  # No fault can change the outcome any more.
     if cluster.now < LATENCY:
         return "The agency asks the airline for its vote, and will then ask the hotel."
     *_, send = cluster.trace.select("send")
@@ -270,7 +272,7 @@ CHALLENGES = (
                 ),
             ),
             _goal(
-                "Three-phase commit never blocks. Make one company commit, and the other abort.",
+                "Three-phase commit: make one running company commit, and the other abort.",
                 "three-phase",
                 reached=split_decision,
                 hint="Let both votes reach the agency, and keep PreCommit from one company.",

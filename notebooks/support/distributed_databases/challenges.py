@@ -60,7 +60,10 @@ def order_reversed(cluster: Cluster, error_b: int) -> str | None:
 
 def _why_in_order(cluster: Cluster, error_a: int, error_b: int) -> str:
     if not _has_swapped(cluster):
-        return "Ann is still waiting for a confirmation."
+        return (
+            "Ann gets no confirmation from a group that runs this notebook's timestamp method. "
+            "Get that to work, and then run this cell again."
+        )
     lead = error_a - error_b
     if lead > 0:
         cause = f"Clock a is {lead} ms ahead of clock b, which is not enough."

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster, on
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, Past
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, Past, messages_in_flight
+from labkit.authoring.attempt import Move
 from labkit.protocols.lease_lock import LEASE, Add, Added, Fetch, Fetched, LockServer, Store, Worker
 from labkit.view.director import (
     Countdown,
@@ -118,14 +119,13 @@ def _is_settled(cluster: Cluster) -> bool:
     return writes <= arrivals and confirmation_count == len(_confirmed(cluster))
 
 
-def _explain_list(cluster: Cluster) -> str:
-    past = Past.of(cluster.trace)
-    for write in past.received("storage", "Store"):
-        if not past.sent("storage", "Stored", to=write.sender):
-            return (
-                f"The storage server refused {write.sender}'s write under lease {write['token']}."
-            )
+def _explain_list(cluster: Cluster, moves: Sequence[Move]) -> str:
+    delayed_ids = [move.args[0] for move in moves if move.verb == "delay"]
+    for message in messages_in_flight(cluster):
+        if message.id in delayed_ids and not _is_settled(cluster):
+            return f"Your delay is so long that {message.sender}'s message has still not arrived."
 
+    past = Past.of(cluster.trace)
     orders = cluster.nodes["storage"].value
     missing = [customer for customer in WORKERS if customer not in orders]
     if not missing:
@@ -143,8 +143,8 @@ def _explain_list(cluster: Cluster) -> str:
     return f"{reason} You left {join_names(paused)} paused." if paused else reason
 
 
-def _why_no_order_is_lost(cluster: Cluster) -> Loss:
-    return Loss(_explain_list(cluster), rewind_to=START_TIME)
+def _why_no_order_is_lost(cluster: Cluster, moves: Sequence[Move]) -> Loss:
+    return Loss(_explain_list(cluster, moves), rewind_to=START_TIME)
 
 
 def _pause_the_holder(attempt: Attempt) -> None:

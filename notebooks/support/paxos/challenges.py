@@ -23,6 +23,11 @@ from .animations import (
 PROPOSERS = ("ann", "bob")
 LATENCY = 0.01
 SPEED = 0.015  # a reply takes under a second on screen, so the next move never has to wait long
+# With a correct proposer, every order of the requests either wins or contains a known mistake.
+FAULTY_PROPOSER = (
+    "Ann and Bob run your propose, which does not work yet. Pass the check of the task above, and "
+    "then run this cell again."
+)
 
 
 def _island(acceptor: type[Node], proposer: type[Node]) -> Cluster:
@@ -146,13 +151,6 @@ def _mistakes(past: Past) -> Iterator[Loss]:
         )
         yield Loss(reason, rewind_to=overtaken[-1].time)
 
-    for proposer in PROPOSERS:
-        accepted = _acceptances(past, proposer)
-        refusals = [step for step in _deliveries(past, proposer, "Accept") if step not in accepted]
-        if len(refusals) >= QUORUM:
-            reason = f"{_clerks(refusals)} refused {proposer.title()}, who gets no majority."
-            yield Loss(reason, rewind_to=refusals[QUORUM - 1].time)
-
 
 def _early_replies(past: Past) -> Iterator[Loss]:
     """Yield a loss if Bob's second reply was sent before Ann had a majority."""
@@ -185,7 +183,7 @@ def _goal(text: str, *rules: Callable[[Past], Iterator[Loss]], **details: Any) -
         text,
         turn=_prompt,
         is_lost=lambda cluster: cluster.is_idle and first_loss(cluster) is not None,
-        why_lost=lambda cluster: first_loss(cluster) or "No two signs contradict each other.",
+        why_lost=lambda cluster: first_loss(cluster) or FAULTY_PROPOSER,
         **details,
     )
 

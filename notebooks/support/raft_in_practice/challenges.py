@@ -76,7 +76,7 @@ def _tag(flight: SendRecord) -> Tag | None:
     if flight.name == "Put":
         return Tag(f"price {flight.message['value']}", colour="tint1")
     prices = _prices(flight.message.get("entries", []))
-    if len(prices) == 1:
+    if len(prices) == 1:  # A label on the backlog for n3 would give the answer away.
         return Tag(str(prices[0]), colour="tint1")
     return None
 

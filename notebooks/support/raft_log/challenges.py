@@ -112,8 +112,8 @@ def _describe_overwrite(cluster: Cluster) -> str | None:
     for id, node in cluster.nodes.items():
         if node.overwritten and all(other.log == node.log for other in cluster.nodes.values()):
             return (
-                f"{id} heard from the leader of term {node.term} before it could win an election, "
-                f"and gave up {join_names(node.overwritten)}. No saved name was lost."
+                f"{id} heard from a newer leader before it could win an election, and gave up "
+                f"{join_names(node.overwritten)}. No saved name was lost."
             )
     return None
 

@@ -6,7 +6,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
+from labkit.authoring import (
+    Action,
+    Attempt,
+    Challenge,
+    Goal,
+    Loss,
+    Parameter,
+    Past,
+    messages_in_flight,
+)
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 from .opening import OPENING
@@ -120,6 +129,8 @@ def _explain_single_owner(cluster: Cluster) -> str:
     past = Past.of(cluster.trace)
     if not past.sent(kind="Basket"):
         return "The basket has never left n1."
+    if any(message.name == "Basket" for message in messages_in_flight(cluster)):
+        return "Your delay is so long that a copy of the basket has still not arrived."
     for step in reversed(list(past.steps())):
         if step.message is None or step.message.kind != "Basket" or step.changed:
             continue

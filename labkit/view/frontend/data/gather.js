@@ -9,18 +9,10 @@
  * @type {Record<string, string[]>}
  */
 export const CONVENTIONAL_NAMES = {
-  role: ["role"],
-  term: ["term", "current_term", "currentTerm", "epoch"],
-  vote: ["voted_for", "votedFor", "vote"],
   log: ["log", "entries"],
   commit: ["commit_index", "commitIndex", "commit", "committed"],
   discarded: ["discarded"],
   applied: ["last_applied", "lastApplied", "applied"],
-  promised: ["promised", "promised_n", "max_promised"],
-  accepted: ["accepted_n", "accepted_number", "accepted_ballot"],
-  value: ["accepted_value"],
-  tried: ["tried", "proposal_number", "ballot"],
-  chosen: ["chosen", "decided", "learned"],
   waiting: ["waiting", "queue", "backlog", "inbox"],
   active: ["active", "in_service", "serving", "running"],
   tokens: ["tokens", "token", "positions", "position"],
