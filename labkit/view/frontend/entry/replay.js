@@ -131,6 +131,8 @@ class RecordedTree extends RunTree {
 
   /** Play from the start, and tell the host when the run has ended. */
   playForHost() {
+    this.player.hidesFuture = true; // The names of the chapters would give the answer away.
+    this.player.furthestTime = 0;
     this._isEndAwaited = true;
     this.player.seek(0, 0);
     this.player.play();

@@ -83,6 +83,8 @@ export class Player extends Playback {
   constructor(root, trace, options = {}) {
     super(trace, options.port ?? null, options.speed ?? null);
     this.paceFactor = options.paceFactor ?? 1;
+    /** Whether the timeline leaves out the chapters that the cursor has yet to reach. */
+    this.hidesFuture = Boolean(this.port);
     this.root = root;
     this.session = options.session ?? null;
     this.runNumber = options.run ?? 0;
@@ -636,7 +638,7 @@ export class Player extends Playback {
     }
     this.timeline.draw(time, {
       now: this.trace.now,
-      revealedUntil: this.port ? Math.max(this.furthestTime, this.time) : Infinity,
+      revealedUntil: this.hidesFuture ? Math.max(this.furthestTime, this.time) : Infinity,
       isOpenEnded: Boolean(this.port) && this.furthestTime < (film.outcome?.from ?? Infinity),
     });
     this.timeline.drawBookmarks(this.bookmarks.inCurrentRun);
