@@ -14,6 +14,9 @@ def test_the_answer_waits_for_the_end_of_the_run_or_a_click(page, tmp_path, skip
     file = tmp_path / "prediction.html"
     file.write_text(f"<style>{STYLE}</style>{prediction.folded().html}", encoding="utf-8")
     page.emulate_media(reduced_motion="reduce")
+    if skips:
+        # The run stands still, or it could end before the click.
+        page.add_init_script("if (parent !== window) window.requestAnimationFrame = () => 1")
     page.goto(file.as_uri())
     expect(page.locator(".labkit-replay")).to_be_hidden()
 
