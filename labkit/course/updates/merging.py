@@ -1,7 +1,8 @@
 """A three-way merge of a student's notebook with the course's new version of it.
 
 Whatever the student has written stays in the notebook. Code never gets conflict markers: if two
-changes cannot be combined, the student's cell stays as it is, and a note shows the course's.
+changes cannot be combined, the student's cell stays as it is, and a note shows the course's. For
+a cell that comes with a picture, such as a unit's opening, it is the other way round.
 """
 
 from collections import Counter
@@ -23,6 +24,7 @@ _WOULD_HIDE_ANSWER = (
     "only shown. Take what you need from it, and then delete this note:"
 )
 _TEXT_REPLACED = "The text above is the course's new version. This was yours:"
+_CODE_REPLACED = "The cell above is the course's new version. This was yours:"
 _FIRST_MINOR_VERSION_WITH_IDS = 5
 
 
@@ -123,6 +125,8 @@ class _Merger:
             return [merged]
         if students["cell_type"] == courses["cell_type"] == "markdown":
             return [courses, self._note(_TEXT_REPLACED), _without_id(students)]
+        if has_own_output:
+            return [courses, self._note(f"{_CODE_REPLACED}\n\n{_quoted(students)}")]
         change = _quoted_diff(original, courses) if self._knows_original else _quoted(courses)
         return [kept, self._note(f"{_BOTH_CHANGED}\n\n{change}")]
 

@@ -123,6 +123,22 @@ def test_an_update_brings_a_new_picture_and_sees_no_work_in_the_old_one(
     assert bool(report.backup) == has_work
 
 
+def test_an_update_replaces_a_conflicting_opening_and_quotes_the_students_code(
+    unit: Unit, tmp_path: Path
+) -> None:
+    folder = tmp_path / "work"
+    apply_update(folder, handout.build(use_course(unit.root)))
+    file = folder / "notebooks" / unit.notebook.name
+    run_opening(file)
+    replace_in(file, "challenge(", "my_experiment(")
+
+    replace_in(unit.solved, "counting", "adding")
+    apply_update(folder, handout.build(edit_challenge(unit, '"counting"', '"adding"')))
+    _, opening, note, _ = nbformat.read(file, as_version=4).cells
+    assert opening.source == 'challenge("adding")' and opening_of(file)
+    assert 'my_experiment("counting")' in note.source
+
+
 def test_the_start_page_keeps_the_pictures_of_a_unit_that_was_run(unit: Unit, tmp_path) -> None:
     apply_update(tmp_path / "work", handout.build(use_course(unit.root)))
     run_opening(use_course(tmp_path / "work").unit("pings").notebook)
