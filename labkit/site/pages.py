@@ -121,14 +121,18 @@ class Page:
             return
         if _cell_calls("step", cell):
             # The output of a task holds its hints and its solution, so the page only links to it.
-            link = f'<a href="{self._workbench_url}">Solve this task in your browser</a>'
-            yield _raw_block(f'<p class="task">{link}</p>')
+            yield self._workbench_link("Solve this task in your browser")
             return
 
         if not cell.metadata.get("jupyter", {}).get("source_hidden"):
             yield _fenced_block("ipython3", cell.source)
         if output := self._output_block(cell):
             yield output
+        if _cell_calls("challenge", cell):
+            yield self._workbench_link("Make your own moves in your browser")
+
+    def _workbench_link(self, text: str) -> str:
+        return _raw_block(f'<p class="task"><a href="{self._workbench_url}">{text}</a></p>')
 
     def _output_block(self, cell: Any) -> str:
         if len(cell.outputs) == 1:

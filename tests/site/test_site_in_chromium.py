@@ -97,9 +97,10 @@ def test_a_unit_hides_each_answer_until_a_prediction_and_its_replays_share_a_pla
         question.get_by_text("You predicted “a minute”. The answer is “no time is enough”.")
     ).to_be_visible()
     expect(page.locator("#cell-opening")).to_contain_text("Challenge:")
+    expect(page.get_by_role("link", name="Make your own moves")).to_be_visible()
     replay = page.frame_locator("#cell-lossy iframe")
     replay.locator(".lk-play").click()
-    expect(replay.locator(".lk-words")).to_contain_text("hears the rumour")
+    expect(replay.locator(".lk-words")).to_contain_text("hears it from")
     assert len([path for path, _ in host.sent if "player" in path]) == 1
     assert "reference code" not in page.content()
     assert len(list(host.folder.glob("_media/*.html"))) > 2
