@@ -204,14 +204,15 @@ def _show_progress(folder: Path) -> None:
         start_page.show_progress(use_course(folder))
 
 
-def _prepare_workspaces(folder: Path) -> Path:
-    """Return the folder for JupyterLab's layouts, the first of which has no sidebar."""
+def _prepare_workspaces(folder: Path) -> Path | None:
+    """Return the folder for JupyterLab's layouts, or None if it cannot be written."""
     from jupyterlab_server.workspaces_handler import WorkspacesManager
 
     workspaces = folder / _WORKSPACES
-    if not workspaces.exists():
-        WorkspacesManager(str(workspaces)).save("default", json.dumps(_FIRST_WORKSPACE))
-    return workspaces
+    with suppress(OSError):
+        if not workspaces.exists():
+            WorkspacesManager(str(workspaces)).save("default", json.dumps(_FIRST_WORKSPACE))
+    return workspaces if os.access(workspaces, os.W_OK) else None
 
 
 def _set_startup_file() -> None:
@@ -238,8 +239,8 @@ def _open_lab(folder: Path, options: tuple[str, ...]) -> None:
         "ServerApp.log_level": "WARN",
         "ServerApp.allow_root": True,  # a container usually runs as root
     }
-    with suppress(OSError):  # A read-only folder gets the user's usual layout.
-        defaults["LabApp.workspaces_dir"] = _prepare_workspaces(folder)
+    if workspaces := _prepare_workspaces(folder):
+        defaults["LabApp.workspaces_dir"] = workspaces
     overridden_settings = {option.partition("=")[0].removeprefix("--") for option in options}
     arguments = [
         f"--{name}={value}" for name, value in defaults.items() if name not in overridden_settings

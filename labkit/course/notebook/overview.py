@@ -56,7 +56,7 @@ class EntryProgress:
         counts: The counts of "tasks", "predictions" or "points". The first decides whether
             the entry is complete.
         updated: The Unix time of the latest work on it, or 0 if there has been none.
-        won_goals: The goals that the learner has won in its challenges, in that order.
+        won_goals: The goals that the learner has won in its challenges, the earliest first.
         opening: The pictures of a unit's opening, if it has one.
     """
 
@@ -233,14 +233,13 @@ def link_after(lab: Lab) -> tuple[str, str] | None:
     position = entries.index(course.lab(lab.name))
     for entry in entries[position + 1 :]:
         if notebook := _read(entry.notebook):
-            return EntryProgress(entry, _title(entry, notebook), counts={}).label, _url(
-                entry, Path.cwd()
-            )
+            status = EntryProgress(entry=entry, title=_title(entry, notebook), counts={})
+            return status.label, _url(entry, Path.cwd())
     return None
 
 
 def reset_progress(what: int | str) -> None:
-    """Delete the recorded answers, passed tasks and points of a unit, a lab or the course.
+    """Delete the won goals, answers, passed tasks and points of a unit, a lab or the course.
 
     Notebooks are not changed.
 

@@ -10,6 +10,7 @@ from html import unescape
 from pathlib import Path
 from types import SimpleNamespace
 
+import nbformat
 import pytest
 
 from labkit import on
@@ -133,6 +134,23 @@ def test_the_start_page_stores_the_progress_without_running_the_courses_code(
     replace_in(course.lab("first").solved, "largest number", "greatest number")
     assert START not in labkit("start", copy.root, "--no-lab").output
     assert "greatest number" in (copy.root / START).read_text("utf-8")
+
+
+def test_the_start_page_keeps_the_learners_cells_and_follows_new_points(course: Course) -> None:
+    folder = course.root / "work"
+    labkit("start", folder, "--no-lab")
+    page = nbformat.read(folder / START, as_version=4)
+    page.cells.insert(1, nbformat.v4.new_code_cell("my_notes = 1"))
+    nbformat.write(page, folder / START)
+    copy = use_course(folder)
+    progress.save(PartScore(1, name="first", key="quiet"))
+    show_progress(copy)
+
+    replace_in(course.file, "\nreleased = false", "\npoints = 20")
+    labkit("start", folder, "--no-lab")
+    show_progress(use_course(folder))
+    text = (folder / START).read_text("utf-8")
+    assert "my_notes = 1" in text and "9 of 20 points" in text
 
 
 def test_overview_links_to_every_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
