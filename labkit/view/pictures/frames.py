@@ -21,7 +21,7 @@ FRAME_WIDTH = 640
 FRAME_HEIGHT = 250
 # With its title and caption, an opening fits below a unit's introduction on a laptop's screen.
 OPENING_WIDTH = 900
-OPENING_STAGE_HEIGHT = 240
+OPENING_STAGE_HEIGHT = 228
 TITLE_SIZE = 20
 CAPTION_SIZE = 15
 # An opening is stored in its notebook. These levels of `Shot.detail` are tried until it fits.
@@ -59,7 +59,7 @@ def opening(footage: Footage) -> Picture:
         shot = Shot(footage.start, footage.end, clock, detail)
         stage = subject(footage, shot, (OPENING_WIDTH, OPENING_STAGE_HEIGHT))
         captions = _readable_captions(footage, shot)
-        drawing = svg.stack([title, stage, _subtitles(captions)], gap=8)
+        drawing = svg.stack([title, stage, _subtitles(captions)], gap=4)
         alt = " ".join([footage.title, *(beat.sentence for _, beat, _ in captions)])
         picture = svg.card(drawing, OPENING_WIDTH, alt, KEYFRAMES)
         if len(picture.svg.encode()) <= MAX_OPENING_BYTES:
