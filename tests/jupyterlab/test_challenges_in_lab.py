@@ -83,7 +83,7 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     view = ChallengePage(page)
     view.move(view.button("Goal 3"), "Enter")
     view.move(tab_to(page, view.button("2")), "Enter")
-    expect(view.box.get_by_text("Votes needed is now 2: the cluster starts again.")).to_be_visible()
+    expect(view.box.get_by_text("Votes needed: 2. The cluster starts again.")).to_be_visible()
     view.move(tab_to(page, view.button("Goal 1"), backwards=True), "Enter")
 
     tab_to(page, view.button("Partition")).press("Enter")

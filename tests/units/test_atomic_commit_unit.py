@@ -75,6 +75,9 @@ def test_problem_2_a_majority_sees_the_same_under_both_decisions(rental, commits
     [
         (0, [NEXT, ("crash", "agency")], "The hotel never voted yes"),
         (0, [NEXT, NEXT, NEXT, ("crash", "agency")], "sent its decision, so both"),
+        (0, [("crash", "agency")], "The hotel never voted yes"),
+        (0, [NEXT, NEXT, ("crash", "hotel")], "The hotel has crashed"),
+        (1, [NEXT, ("partition", "airline")], "The airline has voted yes, and knows no decision"),
         (1, [NEXT, NEXT, NEXT, ("partition", "hotel")], "It waits, and does not guess"),
         (1, [("partition", "agency")], "The airline never voted yes"),
         (1, [NEXT, ("crash", "airline")], "The airline has crashed"),

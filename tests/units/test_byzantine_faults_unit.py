@@ -58,6 +58,10 @@ def at_once(*labels):
     ("moves", "reason"),
     [
         (presses("n1: attack", "n2: attack", "n3: attack"), "only 2 of the 3"),
+        (
+            at_once("n1: attack", "n1: retreat", "n2: retreat", "n3: retreat", "n4: retreat"),
+            "n2, n3 and n4 voted “retreat”",
+        ),
         (at_once(*BOTH_VOTES), "only 1 of the 3"),
         (at_once(*EVEN_SPLIT, "n3: attack", "n4: attack"), "“attack” first"),
     ],

@@ -146,6 +146,7 @@ def test_problem_2_the_middle_of_the_interval_reverses_two_writes():
     [
         ("rewrite history", 30, 0, "30 ms ahead of clock b, which is not enough"),
         ("rewrite history", -30, 20, "looks even later"),
+        ("fool TrueTime", 100, 0, "100 ms ahead of clock b, which is not enough"),
         ("fool TrueTime", 100, -50, "150 ms ahead of clock b, which is not enough"),
         ("fool TrueTime", 100, 100, "The two clocks agree"),
     ],

@@ -5,7 +5,7 @@ from statistics import mean
 
 import pytest
 
-from tests.harness.plays import play
+from tests.harness.plays import NEXT, play
 from tests.harness.units import rejection
 
 ROWS = [(0, 1, 2), (3, 4, 5), (6, 7, 8)]
@@ -45,9 +45,16 @@ def crashes(*ids):
     [
         (0, crashes("n1", "n2", "n3"), "n3 had the last copy of chunk 1"),
         (0, crashes("master"), "nobody orders new copies"),
+        (0, [], "n4 and n5 are still running"),
+        (1, [("crash", "n1"), NEXT, ("crash", "n2")], "still on n3 and n4."),
         (1, crashes("n1", "n2"), "still on n3."),
         (1, crashes("master", "n2", "n3"), "still on n1."),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("files", "last server standing", goal, moves).loss.reason
+
+
+def test_continuing_after_each_crash_wins_even_when_nothing_is_left_to_repair():
+    moves = [move for crash in crashes("n5", "n3", "n1", "n2") for move in (crash, NEXT)]
+    assert play("files", "last server standing", 0, moves).achievement

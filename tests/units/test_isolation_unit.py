@@ -93,6 +93,7 @@ BOB = [("press", "Bob's next step"), NEXT]
         (1, ANN, "he counts 9 € there. His sum will be at most 20"),
         (1, 3 * BOB, "Bob got to the bicycle before Ann"),
         (2, BOB + ANN + BOB, "Bob locked the holiday first"),
+        (2, ANN + BOB + 3 * ANN + BOB, "Ann locked the holiday first"),
         (2, 4 * ANN + 2 * BOB, "Ann locked the holiday first"),
     ],
 )
@@ -105,3 +106,7 @@ def test_two_reads_before_either_write_lose_a_euro():
     for request in ("ann Read", "bob Read", "ann Euros", "bob Euros"):
         moves += [("deliver", f"{request} bank"), ("finish",)]
     assert "Lost: 1 €" in play("isolation", "the piggy bank", 0, moves).status
+
+
+def test_the_prompt_says_who_is_blocked():
+    assert "Bob is waiting" in play("isolation", "miscount the savings", 2, ANN + BOB).prompt

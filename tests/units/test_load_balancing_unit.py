@@ -22,6 +22,9 @@ def test_problem_1_one_fast_server_halves_the_response_time(servers, work, expec
     [
         (0, [("set", "load", 6)], "1.5 a second, and can do 0.67"),
         (0, [("set", "load", 1)], "can carry more"),
+        (0, [("set", "load", 3)], "0.75 a second, and can do 0.67"),
+        (1, [("set", "policy", "least connections")], "at 5 a second, but"),
+        (1, [("set", "policy", "least connections"), ("set", "load", 7)], "together cannot do 7"),
         (1, [("set", "policy", "random")], "s4 gets a quarter"),
         (1, [("set", "policy", "least connections"), ("set", "load", 8)], "together cannot do 8"),
     ],

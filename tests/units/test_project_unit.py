@@ -4,7 +4,7 @@ import nbformat
 import pytest
 
 from labkit import Cluster
-from tests.harness.plays import play
+from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved
 
@@ -82,9 +82,10 @@ def test_kafkas_first_fix_commits_different_records_after_three_failovers():
 @pytest.mark.parametrize(
     ("goal", "moves", "reason"),
     [
-        (0, [("crash", "b1")], "high watermark now covers them"),
+        (0, [], "high watermark now covers them"),
+        (0, [("crash", "b1")], "last message still arrived"),
+        (0, [("crash", "b2")], "No other broker has taken over"),
         (0, [("restart", "b2")], "b1 was there to send them again"),
-        (0, [("crash", "b1"), ("crash", "b2")], "b1 is down. b2 is down."),
         (0, [("crash", "controller")], "the system model rules out"),
     ],
 )
@@ -100,3 +101,16 @@ def test_never_truncating_stops_the_recorded_attack():
 def test_without_replication_a_failover_loses_an_order():
     attempt = play("project", "two brokers", 0, [("run", 0.1), ("crash", "b1")])
     assert "b2 leads without the tea" in attempt.status
+
+
+def test_the_follower_can_be_restarted_at_the_pause_after_its_crash():
+    moves = [("crash", "b2"), NEXT, ("restart", "b2"), ("crash", "b1")]
+    assert play("project", "lose the figs", 0, moves).achievement
+
+
+def test_an_attempt_with_both_brokers_down_waits_and_can_still_be_won():
+    attempt = play("project", "lose the figs", 0, [("crash", "b1"), ("crash", "b2")])
+    assert attempt.is_waiting
+    attempt.restart("b2")
+    attempt.finish()
+    assert attempt.achievement

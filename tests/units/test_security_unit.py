@@ -56,6 +56,7 @@ def test_the_search_defeats_a_server_that_lacks_a_defence(code, expected):
             ["As n1: leader mallory", "As n1: 9000 to Mallory"],
             "its leader was mallory",
         ),
+        ("rob the bank", ["As mallory: leader mallory", "As mallory: 9000 to Mallory"], "was n1"),
         ("rob the bank", ["As n1: 9000 to Mallory"] * 2, "still obeys n1"),
         ("overpay Bob", ["Send it with 950", "Send it as number 2"], "the tag did not fit"),
         (
@@ -103,3 +104,8 @@ class Guarded(Authenticating):
 """
     assert not rematch("security", "reject replays", code).still_works
     assert "after a restart" in rejection("security", "reject replays", code)
+
+
+def test_the_prompt_says_that_a_packet_was_rejected():
+    attempt = play("security", "overpay Bob", 0, [NEXT, *presses("Send it with 950")])
+    assert "has rejected" in attempt.prompt

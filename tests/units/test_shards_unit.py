@@ -96,6 +96,9 @@ MOVE = [("press", "Move the basket"), NEXT]
     ("goal", "moves", "reason"),
     [
         (0, [*MOVE, NEXT, *MOVE], "No transfer arrived while the other"),
+        (0, [*MOVE, ("drop", "n1 Basket n2"), NEXT, NEXT, *MOVE], "No transfer arrived"),
+        (0, [*MOVE, NEXT, ("drop", "n2 Thanks n1")], "so it ignored the copy"),
+        (1, [*MOVE, ("delay", "n1 Basket n2", 0.5)], "so it ignored the copy"),
         (0, [*MOVE, ("delay", "n1 Basket n2", 2.0), NEXT, NEXT, *MOVE], "Your delay is so long"),
         (0, [*MOVE, ("delay", "n1 Basket n2", 0.5)], "n2 had the basket when a copy of move 1"),
         (1, [*MOVE, NEXT, ("drop", "n2 Thanks n1")], "n2 had the basket when a copy of move 1"),
@@ -109,3 +112,8 @@ def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
 def test_the_fifth_server_makes_baskets_move_between_old_servers():
     attempt = play("shards", "a fifth server", 0, [("press", "Add the fifth server")])
     assert attempt.status.startswith("6 of 8 baskets have moved, 4 of them")
+
+
+def test_the_picture_pauses_at_the_retry_after_lost_thanks():
+    moves = [*MOVE, NEXT, ("drop", "n2 Thanks n1"), NEXT, ("delay", "n1 Basket n2", 0.5), *MOVE]
+    assert play("shards", "there and back", 0, moves).achievement

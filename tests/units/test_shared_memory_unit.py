@@ -65,6 +65,8 @@ def steps(schedule):
         ("lose a coin", 0, steps("11"), "p1 wrote 1 before"),
         ("lose a coin", 1, steps("01010101"), "x went 0 → 1 → 2,"),
         ("lose a coin", 1, steps("001100"), "x went 0 → 1 → 2 → 3,"),
+        ("lose a coin", 1, steps("0000"), "no till holds an older value"),
+        ("past the sign", 0, steps("111"), "p1 has left"),
         ("past the sign", 0, steps("001"), "p1 waits: its busy.read() returned True"),
         ("past the sign", 0, steps("0111"), "p1 has left"),
     ],

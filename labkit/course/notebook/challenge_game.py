@@ -236,7 +236,7 @@ class Game:
         """Change a parameter that cannot be applied to a running cluster."""
         self._begin_own(self.attempt.values_at(time) | {name: value})
         parameter = self.challenge.parameter(name)
-        self.notice = f"{parameter.label} is now {parameter.text(value)}: the cluster starts again."
+        self.notice = f"{parameter.label}: {parameter.text(value)}. The cluster starts again."
         self._count_move()
 
     def step(self, limit: float) -> bool:
@@ -359,6 +359,9 @@ class Game:
         elif stop.kind == "impossible":
             self.explanation = self.attempt.goal.impossible
         elif self.attempt.loss is not None:
+            self.notice = ""
+            if self.attempt.parameters and not self._attempt_count:
+                self._has_uncounted_moves = True  # The default settings are one of the choices.
             self._count_attempt()
             if self.attempt.loss.is_bad_luck:
                 self._luck = self.attempt.luck + 1

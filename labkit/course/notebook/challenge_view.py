@@ -236,7 +236,7 @@ class ChallengeView(LiveView):
         if move.verb == "set":
             name, value = move.args
             parameter = self._game.challenge.parameter(name)
-            label = f"{parameter.label} is now {parameter.text(value)}."
+            label = f"{parameter.label}: {parameter.text(value)}."
         elif move.verb == "press":
             (label,) = move.args
         else:

@@ -39,7 +39,7 @@ DECISIONS = ("committed", "aborted")
 # The picture pauses when one of these messages is sent.
 PROMPTS = {
     "Yes": "The {sender} has voted yes. Its vote is on the way to the agency.",
-    "PreCommit": "The agency has both votes, and is telling the {receiver} so.",
+    "PreCommit": "The agency got both votes, and has sent PreCommit to the {receiver}.",
     "DoCommit": "The agency has decided to commit, and has sent its decision.",
     "Abort": "A vote is missing, so the agency has sent its decision to abort.",
 }
@@ -132,7 +132,7 @@ def split_decision(cluster: Cluster) -> str | None:
 def _prompt(cluster: Cluster) -> str | None:
     if cluster.is_idle:
         return None  # No fault can change the outcome any more.
-    if cluster.now < LATENCY:
+    if cluster.now < LATENCY and cluster.up("agency"):
         return "The agency asks the airline for its vote, and will then ask the hotel."
     *_, send = cluster.trace.select("send")
     template = PROMPTS.get(type(send.data).__name__)

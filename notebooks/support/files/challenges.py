@@ -94,8 +94,14 @@ def _holders(cluster: Cluster, handle: int) -> list[str]:
     return [id for id in _running_servers(cluster) if handle in cluster.nodes[id].chunks]
 
 
-def _fewest_copies(cluster: Cluster) -> int:
-    return min(len(_holders(cluster, handle)) for handle in TEXTS)
+def _is_repaired(cluster: Cluster) -> bool:
+    """Return whether the master has noticed every crash, and knows of enough copies."""
+    running = set(_running_servers(cluster))
+    copy_count = min(Master.COPIES, len(running))
+    return all(
+        running.issuperset(servers) and len(servers) >= copy_count
+        for servers in cluster.nodes["master"].replicas.values()
+    )
 
 
 def _ask_for_crash(cluster: Cluster) -> str | None:
@@ -103,9 +109,9 @@ def _ask_for_crash(cluster: Cluster) -> str | None:
     server_count = len(_running_servers(cluster))
     if not cluster.up("master"):
         return f"The master is down, and {server_count} chunk servers are left."
-    if _fewest_copies(cluster) < min(Master.COPIES, server_count):
+    if not _is_repaired(cluster):
         return None
-    return f"{server_count} chunk servers are running. Click one to crash it."
+    return f"{server_count} chunk servers are running, and no repair is under way."
 
 
 def _is_file_doomed(cluster: Cluster) -> bool:
@@ -117,7 +123,7 @@ def _is_file_doomed(cluster: Cluster) -> bool:
 def _explain_lost_file(cluster: Cluster, moves: Sequence[Move]) -> str:
     if lost := _lost_chunks(cluster):
         (victim,) = moves[-1].args
-        return f"{victim} had the last copy of chunk {lost[0]}. No new copy had been made yet."
+        return f"{victim} had the last copy of chunk {lost[0]}. The others were not yet replaced."
     if _is_file_doomed(cluster):
         return "No running server has every chunk, and without the master nobody orders new copies."
     return f"No chunk is lost, but {join_names(_running_servers(cluster))} are still running."
@@ -130,15 +136,14 @@ def _has_used_two_crashes(cluster: Cluster) -> bool:
 def _explain_survival(cluster: Cluster) -> str:
     rarest = min(TEXTS, key=lambda handle: len(_holders(cluster, handle)))
     holders = join_names(_holders(cluster, rarest))
-    return f"No chunk has fewer copies than chunk {rarest}, and that is still on {holders}."
+    return f"Every chunk has survived. Even the rarest, chunk {rarest}, is still on {holders}."
 
 
 def _wait_for_each_repair(attempt: Attempt) -> None:
     attempt.say("After each crash, wait until the lost copies have been replaced.")
     for server in SERVERS[:-1]:
         attempt.crash(server)
-        if attempt.prompt is None:
-            attempt.next_turn()
+        attempt.next_turn()
 
 
 def _crash_two_neighbours(attempt: Attempt) -> None:

@@ -103,6 +103,16 @@ def savings(locking: str) -> Cluster:
     return cluster
 
 
+def _is_waiting(cluster: Cluster, client: str) -> bool:
+    sent_count = len(list(cluster.trace.select("send", node=client)))
+    return bool(sent_count > cluster.nodes[client].finished_steps)
+
+
+def _has_finished(cluster: Cluster, client: str) -> bool:
+    transaction = cluster.nodes[client]
+    return bool(transaction.finished_steps == len(transaction.plan))
+
+
 def _step_button(client: str) -> Action:
     """Return the button that sends a transaction's next request."""
 
@@ -113,9 +123,7 @@ def _step_button(client: str) -> Action:
         cluster.send(client, bank, request)
 
     def is_ready(cluster: Cluster) -> bool:
-        transaction = cluster.nodes[client]
-        sent_count = len(list(cluster.trace.select("send", node=client)))
-        return sent_count == transaction.finished_steps < len(transaction.plan)
+        return not _is_waiting(cluster, client) and not _has_finished(cluster, client)
 
     return Action(f"{client.title()}'s next step", send_request, enabled=is_ready)
 
@@ -140,7 +148,14 @@ def too_much(cluster: Cluster) -> str | None:
 
 
 def _prompt(cluster: Cluster) -> str | None:
-    return "Who takes the next step, Ann or Bob?" if cluster.is_idle else None
+    if not cluster.is_idle:
+        return None
+    for client in AMOUNTS:
+        if _is_waiting(cluster, client):
+            return f"{client.title()} is waiting for a lock. Only its holder can take a step."
+        if _has_finished(cluster, client):
+            return f"{client.title()} has finished. Only the other can take a step."
+    return "Who takes the next step, Ann or Bob?"
 
 
 def _find_wrong_order(cluster: Cluster, first_users: Mapping[str, str]) -> Loss | None:

@@ -86,7 +86,7 @@ def has_kept_up(cluster: Cluster) -> bool:
 
 def status(cluster: Cluster) -> str:
     """Say how far the trial has got."""
-    return f"{cluster.now:.0f} of {TRIAL_SECONDS} s have passed."
+    return f"{min(cluster.now, TRIAL_SECONDS):.0f} of {TRIAL_SECONDS} s have passed."
 
 
 def _ask_for_settings(cluster: Cluster) -> str | None:
@@ -103,7 +103,7 @@ def _explain_trial(cluster: Cluster, load: int, policy: str) -> str:
     if has_kept_up(cluster):
         return f"Nobody was turned away at {load} a second, but the shop can carry more."
     refusal = next(event for event in cluster.trace.select("send") if isinstance(event.data, Busy))
-    overflow = f"The queue of {refusal.node} overflowed after {refusal.time:.0f} s."
+    overflow = f"The queue of {refusal.node} has overflowed."
     if policy == "least connections":
         return f"{overflow} All four servers together cannot do {load} orders a second."
     return f"{overflow} s4 gets a quarter of the orders, {load / 4:g} a second, and can do 0.67."

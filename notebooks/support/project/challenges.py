@@ -118,7 +118,8 @@ def _ask_for_fault(cluster: Cluster, moves: Sequence[Move]) -> str | None:
     """Pause at the start and after each fault, since the next one may be due at the same moment."""
     last_time = moves[-1].time if moves else cluster.history[-1].completed
     if cluster.now != last_time:
-        return None
+        # Whoever continues after crashing the follower needs a pause in which to restart it.
+        return None if cluster.up("b2") else "b2 stays down unless you restart it."
     situation = " ".join(_describe_broker(cluster, id) for id in BROKERS)
     return f"{situation} Inject a fault now, or let time pass."
 
@@ -138,6 +139,8 @@ def _obstacle(cluster: Cluster) -> str | None:
     lengths = [len(event.data["log"]) for event in changes if "log" in event.data]
     if lengths != sorted(lengths):
         return "b2 dropped the figs, but b1 was there to send them again."
+    if not cluster.up("b1"):
+        return "b1's last message still arrived. So b2 knows that the figs are committed."
     return "b2 has heard that the figs are committed, so its high watermark now covers them."
 
 

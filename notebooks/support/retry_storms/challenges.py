@@ -204,7 +204,7 @@ def _is_shift_over(cluster: Cluster) -> bool:
     return cluster.now >= ALARM_TIME + SHIFT_SECONDS
 
 
-def _explain_outage(cluster: Cluster, admitted: int, retries: int) -> Loss:
+def _explain_outage(cluster: Cluster, moves: Sequence[Move], admitted: int, retries: int) -> Loss:
     queue = cluster.nodes["server"].queue
     if queue >= CAPACITY:
         attempts = admitted * (1 + retries)
@@ -214,6 +214,8 @@ def _explain_outage(cluster: Cluster, admitted: int, retries: int) -> Loss:
             f"{1 + retries} = {attempts} a second, and the server does {CAPACITY}: "
             f"the queue {trend}."
         )
+        if not _can_purge(cluster, moves):
+            reason = f"You emptied the queue, but it filled again. {reason}"
     elif admitted < NORMAL_RATE:
         reason = (
             f"The queue is down to {queue}, but you admit {admitted} of {NORMAL_RATE} customers."

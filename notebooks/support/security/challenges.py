@@ -68,6 +68,8 @@ def _ask_for_packet(cluster: Cluster) -> str | None:
         return None
     if _packets_left(cluster) == PACKETS:
         return f"Ann's payment has passed through your router. What do you send to {VICTIM}?"
+    if any(event.data.get("rejected") for event in cluster.trace.select("state", node=VICTIM)):
+        return f"{VICTIM} has rejected a packet. You have one left."
     return "You have one packet left."
 
 

@@ -108,9 +108,15 @@ def two_owners(cluster: Cluster) -> str | None:
     return "Both own the basket. A server that had passed it on took an old transfer for a new one."
 
 
+def _is_basket_in_flight(cluster: Cluster) -> bool:
+    return any(message.name == "Basket" for message in messages_in_flight(cluster))
+
+
 def _prompt(cluster: Cluster) -> str | None:
     """Describe the situation whenever the basket is sent, or has got a new owner."""
     if owners := _owners(cluster):
+        if _is_basket_in_flight(cluster):
+            return f"{owners[0]} owns the basket, and another copy is under way."
         return f"{owners[0]} owns the basket."
     transfers = [send for send in cluster.trace.select("send") if isinstance(send.data, Basket)]
     latest = transfers[-1]
@@ -129,7 +135,7 @@ def _explain_single_owner(cluster: Cluster) -> str:
     past = Past.of(cluster.trace)
     if not past.sent(kind="Basket"):
         return "The basket has never left n1."
-    if any(message.name == "Basket" for message in messages_in_flight(cluster)):
+    if _is_basket_in_flight(cluster):
         return "Your delay is so long that a copy of the basket has still not arrived."
     for step in reversed(list(past.steps())):
         if step.message is None or step.message.kind != "Basket" or step.changed:

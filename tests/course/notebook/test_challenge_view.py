@@ -137,7 +137,7 @@ def test_a_parameter_is_applied_at_the_cursor_and_follows_it_back():
     browser.run_to(3.0)
     assert counts(browser.cluster) == [11, 11]
     chapters = [caption.get("chapter") for caption in browser.latest["events"]["story"]["captions"]]
-    assert ["{}", "Step is now 10."] in chapters
+    assert ["{}", "Step: 10."] in chapters
 
     choices = {reading.time: reading.choices for reading in browser.game.readings}
     assert (choices[1.5], choices[2.0]) == ([0, 0], [0, 2])
@@ -149,7 +149,7 @@ def test_a_parameter_that_restarts_the_cluster_says_so_and_survives_starting_aga
     browser.move("set", "size", 2)
     restarted = browser.latest["attempt"]
     assert (restarted["shared"], len(restarted["header"]["nodes"])) == (0, 5)
-    assert restarted["notes"]["notice"] == "Nodes is now 5: the cluster starts again."
+    assert restarted["notes"]["notice"] == "Nodes: 5. The cluster starts again."
     browser.send("solution")
     browser.send("again")
     assert len(browser.cluster.ids) == 5
@@ -240,6 +240,19 @@ def test_an_impossible_goal_is_explained_after_three_attempts_in_which_something
         assert "Counts only grow" not in json.dumps(browser.latest)
         browser.send("again")
     assert browser.latest["attempt"]["notes"]["explanation"] == "Counts only grow."
+
+
+def test_losing_with_the_default_settings_counts_as_an_attempt():
+    browser = Browser()
+    browser.send("goal", index=1)
+    browser.run_to(100.0)
+    browser.send("arrived")
+    browser.send("again")
+    for _ in range(2):
+        assert not browser.game.explanation
+        browser.move("crash", "n2")
+        browser.send("again")
+    assert browser.game.explanation == "Counts only grow."
 
 
 def test_an_impossible_goal_is_explained_after_many_moves():

@@ -289,7 +289,9 @@ function describeMoves({ controls, parameters }, { enabled }, player) {
   if (enabled.includes(true)) {
     sentences.push(sentences.length ? "Or press a button below." : "Press a button below.");
   }
-  if (!sentences.length && parameters.length) sentences.push("Choose a setting below.");
+  if (!controls.length && parameters.length) {
+    sentences.push(sentences.length ? "Or choose a setting." : "Choose a setting below.");
+  }
   return sentences.join(" ");
 }
 
