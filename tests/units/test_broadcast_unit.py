@@ -130,10 +130,12 @@ TICKET = "one ticket, two owners"
         ("the flat battery", 0, [("crash", "cleo")], "Every running phone shows"),
         (TICKET, 0, [("crash", "ann")], "heard from both others"),
         (TICKET, 0, [("crash", "cleo"), ("crash", "bob")], "two phones must keep running"),
-        (TICKET, 1, [("delay", "bob Stamped ann", 4.0)], "got “for Ann” in time"),
-        (TICKET, 1, [("crash", "cleo")], "Ann and Bob got"),
-        (TICKET, 2, [("delay", "ann Stamped bob", 4.0)], "got “for Ann” in time"),
+        (TICKET, 1, [("delay", "bob Stamped ann", 4.0)], "there before the timeout"),
+        (TICKET, 1, [("crash", "cleo")], "Ann and Bob delivered “for Ann”"),
+        (TICKET, 2, [("delay", "ann Stamped bob", 4.0)], "however late it is"),
         (TICKET, 2, [("crash", "cleo")], "They wait"),
+        (TICKET, 0, [], "No phone had crashed"),
+        (TICKET, 1, [], "That claim wins the tie"),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):

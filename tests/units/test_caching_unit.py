@@ -144,6 +144,7 @@ CHANGE = ("press", "Change the price to €12")
 RAISE = ("press", "Dora raises the price")
 FILL_TOKYO = [("press", "Bob reads"), NEXT, NEXT]
 DROP_INVALIDATION = [*FILL_TOKYO, RAISE, NEXT, ("drop", "store Invalidate tokyo")]
+DELAY_INVALIDATION = [*FILL_TOKYO, RAISE, NEXT, ("delay", "store Invalidate tokyo", 6.0)]
 
 
 @pytest.mark.parametrize(
@@ -154,11 +155,16 @@ DROP_INVALIDATION = [*FILL_TOKYO, RAISE, NEXT, ("drop", "store Invalidate tokyo"
         (LEASES, 0, [RAISE], "No cache ever kept"),
         (LEASES, 0, [*FILL_TOKYO, RAISE], "tokyo, which gave up"),
         (LEASES, 1, DROP_INVALIDATION, "ran out before"),
-        (LEASES, 1, [RAISE, ("drop", "Dora Raise store")], "no confirmation"),
+        (LEASES, 1, [RAISE, ("drop", "Dora Raise store")], "never reached"),
         (LEASES, 2, DROP_INVALIDATION, "ran out before"),
         (LEASES, 2, [*FILL_TOKYO, ("restart", "tokyo"), RAISE], "lost in a crash"),
         (LEASES, 3, DROP_INVALIDATION, "ran out before"),
         (LEASES, 3, [*FILL_TOKYO, ("restart", "store"), RAISE], "tokyo, which gave up"),
+        (LEASES, 0, DELAY_INVALIDATION, "outlived the write"),
+        (LEASES, 0, [RAISE, ("run", 0.5), ("drop", "store Price Dora")], "no confirmation"),
+        (LEASES, 1, [*FILL_TOKYO, NEXT, RAISE], "ran out before"),
+        (LEASES, 2, [("restart", "store"), *FILL_TOKYO, RAISE], "tokyo, which gave up"),
+        (LEASES, 3, [*FILL_TOKYO, ("crash", "store"), RAISE], "never reached a running store"),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
@@ -170,3 +176,17 @@ def test_a_flag_in_the_cache_stops_only_the_replayed_attack():
     code = GUARDED.format(miss="self.mark = 1", forget="self.mark = 0", accept="self.mark")
     assert rematch("caching", "guard the cache", code).kind == "stopped"
     assert "is confirmed, and then" in rejection("caching", "guard the cache", code)
+
+
+def test_a_lease_that_is_delayed_twice_still_wins():
+    read = ("press", "Bob reads")
+    delay = ("delay", "store Fetched tokyo", 6.0)
+    assert play(
+        "caching", LEASES, 1, [read, NEXT, delay, delay, NEXT, RAISE, NEXT, read]
+    ).achievement
+
+
+def test_the_deciding_read_is_not_interrupted_by_an_earlier_prompt():
+    attempt = play("caching", LEASES, 0, [*DELAY_INVALIDATION, NEXT, ("press", "Bob reads")])
+    assert attempt.achievement
+    assert "Who reads now?" in attempt.turns[-1].prompt

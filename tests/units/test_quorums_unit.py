@@ -102,13 +102,15 @@ def delays(message, *servers):
     ("name", "goal", "moves", "reason"),
     [
         ("the wrong gate", 0, delays("dora Gate", "n5"), "has read from n1, and shows gate 40"),
-        ("the wrong gate", 0, delays("dora Gate", "n1", "n2", "n3"), "got there before"),
+        ("the wrong gate", 0, delays("dora Gate", "n1", "n2", "n3"), "her announcement too"),
         ("back to gate 12", 0, delays("ann Read", "n5"), "She must see 40 first"),
         ("back to gate 12", 0, delays("ann Read", "n4", "n5"), "Bob's phone has read from n1"),
-        (FORGETS, 0, [NEXT, ("restart", "n1")], "One reply with the new gate"),
+        (FORGETS, 0, [NEXT, ("restart", "n1")], "It got that from n2"),
         (FORGETS, 0, [NEXT, ("restart", "n1"), ("restart", "n2")], "only one server"),
         (FORGETS, 1, [*delays("dora Gate", "n1", "n2"), NEXT, ("restart", "n3")], "shows gate 40"),
         (FORGETS, 1, [("crash", "bob")], "no phone"),
+        (FORGETS, 0, [*delays("dora Gate", "n1", "n2"), ("restart", "n3")], "got that from n3"),
+        (FORGETS, 1, [("crash", "n1")], "has read from n2, n3 and n4"),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):

@@ -189,6 +189,10 @@ DELAY_SIX = [NEXT, ("delay", "n2 Known n3", 8.0)]
         (WAIT, 2, DELAY_SIX, "All three proposals have been sent"),
         (WAIT, 3, DELAY_SIX, "n1, n2 and n3 will attack at 5"),
         (WAIT, 3, [("delay", "n1 Known n3", 1.0)], "in time"),
+        (WAIT, 0, [NEXT, NEXT, ("delay", "n3 Known n1", 8.0)], "in time"),
+        (WAIT, 2, [("delay", "n1 Known n2", 8.0)], "All three proposals have been sent"),
+        (WAIT, 3, [NEXT, ("delay", "n2 Known n1", 8.0)], "in time"),
+        (WAIT, 3, [NEXT, NEXT, ("delay", "n3 Known n2", 8.0)], "in time"),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):

@@ -95,6 +95,7 @@ DROP_ALL = [("drop", f"n1 Rumour {id}") for id in ("n2", "n3", "n4")]
         (RUMOUR, 1, [("crash", "n1"), NEXT, ("restart", "n1")], "n1 starts it again"),
         (RUMOUR, 2, [DROP_DIRECT, NEXT, ("drop", "n2 Rumour n3")], "from n4"),
         (RUMOUR, 2, DROP_ALL, "a third message"),
+        (RUMOUR, 2, [DROP_DIRECT, ("drop", "n1 Rumour n2")], "from n4"),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
@@ -114,3 +115,7 @@ def test_gilberts_formula_gives_the_stated_shares_of_failures():
         dying_out = [comb(k - 1, j - 1) * reach[j] * 0.6 ** (j * (k - j)) for j in range(1, k)]
         reach[k] = 1 - sum(dying_out)
     assert [round(100 * (1 - reach[size])) for size in (5, 10)] == [51, 10]
+
+
+def test_a_villager_can_be_made_to_forget_after_everyone_has_heard():
+    assert play("welcome", RUMOUR, 1, [("finish",), ("restart", "n3")]).achievement

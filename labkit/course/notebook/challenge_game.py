@@ -158,7 +158,8 @@ class Game:
         typical = self._rehearse(typical_play)
         traces = [typical.cluster.trace]
         if typical.actions:
-            traces.append(self._rehearse(_press_every_button).cluster.trace)
+            # This run comes first, so that the clients are drawn in the order of their buttons.
+            traces.insert(0, self._rehearse(_press_every_button).cluster.trace)
         return Rehearsal(traces=traces, starts_by_itself=_is_safe_to_start(typical))
 
     def _rehearse(self, play: Callable[[Attempt], object]) -> Attempt:

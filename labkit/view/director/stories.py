@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import traceback
 import warnings
 from bisect import bisect_left
@@ -103,7 +102,7 @@ class Director:
             self._read_step(step)
         for loss in self._reader.losses.until(self._trace.now):
             self._read_step(loss)
-        self._caption_marks(before=math.inf)
+        self._caption_marks(before=None)
 
         tail = self._pacing.tail(max(self._trace.now, self._run.time))
         start = min(max(0, have - RESENT_CAPTIONS), len(self._pacing.captions))
@@ -142,7 +141,7 @@ class Director:
         return {} if self._trace.edges else frames_by_name(self._trace.nodes)
 
     def _read_step(self, step: NarratedStep) -> None:
-        self._caption_marks(before=step.time)
+        self._caption_marks(before=step)
         self._run.time = step.time
         self._narrators.check_types(step)
         self._ranking.read(step)
@@ -194,14 +193,18 @@ class Director:
                 warnings.warn(problem, CaptionWarning, stacklevel=1)
             return None
 
-    def _caption_marks(self, before: float) -> None:
-        """Add a caption for each new violation or other mark before a virtual time."""
+    def _caption_marks(self, before: NarratedStep | None) -> None:
+        """Add a caption for each new violation or other mark before a step, or for all."""
         marks = self._trace.marks
-        while self._marks_read < len(marks) and marks[self._marks_read]["time"] < before:
+        while self._marks_read < len(marks):
             mark = marks[self._marks_read]
+            if before is not None and not _precedes(mark, before):
+                break
             self._marks_read += 1
             if mark["time"] < max(self._run.time, self._focus.start):
                 continue  # the story has already passed that time
+            if mark["kind"] == "move":
+                self._shown_sentences.clear()  # A move that is repeated gets its answer again.
             words = ("{}", mark["label"])
             caption = Caption(
                 words,
@@ -340,6 +343,13 @@ class Director:
         )
         for caption in captions:
             self._pacing.add(caption, occasion)
+
+
+def _precedes(mark: dict[str, Any], step: NarratedStep) -> bool:
+    """A mark follows the steps of its instant, except that a move precedes those that it causes."""
+    if mark["kind"] == "move" and mark["time"] == step.time:
+        return mark["seq"] < step.seq
+    return mark["time"] < step.time
 
 
 def _rows_from(seq: int, rows: list[list[Any]]) -> list[list[Any]]:

@@ -84,6 +84,10 @@ def _prompt(cluster: Cluster) -> str | None:
     return None
 
 
+def _prompt_until_a_crash(cluster: Cluster) -> str | None:
+    return _prompt(cluster) if len(cluster.nodes) == len(PHONES) else None
+
+
 def _deliverers(cluster: Cluster) -> list[str]:
     return [id for id, phone in cluster.nodes.items() if phone.shown]
 
@@ -95,10 +99,11 @@ def _cannot_block(cluster: Cluster) -> bool:
 def _why_not_blocked(cluster: Cluster) -> Loss:
     if not _deliverers(cluster):
         return Loss("Exactly two phones must keep running.", rewind_to=START)
-    reason = (
-        f"{_deliverers(cluster)[0].title()}'s phone heard from both others, and delivered. A "
-        "message that has been sent arrives, even if its sender crashes."
-    )
+    reason = f"{_deliverers(cluster)[0].title()}'s phone heard from both others, and delivered."
+    if len(cluster.nodes) == len(PHONES):
+        reason += " No phone had crashed by then."
+    else:
+        reason += " A message that has been sent arrives, even if its sender crashes."
     return Loss(reason, rewind_to=START)
 
 
@@ -106,7 +111,7 @@ def _all_have_delivered(cluster: Cluster) -> bool:
     return len(cluster.nodes) < 2 or len(_deliverers(cluster)) == len(cluster.nodes)
 
 
-def _why_one_owner(cluster: Cluster) -> Loss:
+def _why_one_owner(cluster: Cluster, timeout: str) -> Loss:
     deliverers = _deliverers(cluster)
     if len(cluster.nodes) < 2:
         reason = "It takes two running phones to disagree."
@@ -115,7 +120,13 @@ def _why_one_owner(cluster: Cluster) -> Loss:
     else:
         names = join_names([id.title() for id in deliverers])
         claim = cluster.nodes[deliverers[0]].shown[0]
-        reason = f"{names} got “{claim}” in time, and no running phone put the other claim first."
+        reason = f"{names} delivered “{claim}” first."
+        if timeout == NO_TIMEOUT:
+            reason += " Without a timeout, a phone waits for a claim, however late it is."
+        elif claim == CLAIMS["ann"]:
+            reason += " That claim wins the tie, and was there before the timeout."
+        else:
+            reason += " No running phone gave the ticket to Ann."
     return Loss(reason, rewind_to=START)
 
 
@@ -165,7 +176,7 @@ CHALLENGES = (
                 solution=_crash_the_bystander,
                 settings={"timeout": NO_TIMEOUT},
                 forbids=("delay",),
-                turn=_prompt,
+                turn=_prompt_until_a_crash,
                 is_lost=_cannot_block,
                 why_lost=_why_not_blocked,
             ),

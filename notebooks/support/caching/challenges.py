@@ -34,6 +34,7 @@ SPEED = 0.4
 WRITE = "Dora raises the price"
 CALLBACK_TIMEOUT = 2.0
 CLIENT_TIMEOUT = 9.0  # outlasts a lease and two round trips
+HORIZON = 4 * LEASE  # lets a lease that was delayed twice arrive and run out
 
 
 class CallbackStore(LeaseStore):
@@ -129,8 +130,8 @@ def _holders_of_old_price(cluster: Cluster) -> list[str]:
 
 def _prompt(cluster: Cluster) -> str | None:
     has_readers = not all(_is_idle(cluster, client) for client in CITIES)
-    if not has_readers and any(write.reply for write in _writes(cluster)):
-        return "Dora's new price is confirmed. Who reads now?"
+    if any(write.reply for write in _writes(cluster)):
+        return None if has_readers else "Dora's new price is confirmed. Who reads now?"
     for message in reversed(messages_in_flight(cluster)):
         if message.name in STORE_MESSAGES:
             return f"The store sends {message.receiver} {STORE_MESSAGES[message.name]}."
@@ -141,8 +142,17 @@ def _prompt(cluster: Cluster) -> str | None:
     return "Neither cache has a copy. Let somebody read or write."
 
 
+def _is_request_lost(cluster: Cluster) -> bool:
+    """Return whether Dora has sent a request that will never reach the store."""
+    is_in_flight = any(message.sender == "Dora" for message in messages_in_flight(cluster))
+    has_arrived = any(event.peer == "Dora" for event in cluster.trace.select("deliver"))
+    return bool(_writes(cluster)) and not is_in_flight and not has_arrived
+
+
 def _is_hopeless(cluster: Cluster) -> bool:
     """Return whether Dora's write has failed, or has left no old price that a read could get."""
+    if _is_request_lost(cluster):
+        return True
     writes = _writes(cluster)
     if not writes or any(call.outcome == "pending" for call in cluster.history):
         return False
@@ -154,9 +164,15 @@ def _is_hopeless(cluster: Cluster) -> bool:
 
 def _why_fresh(cluster: Cluster) -> Loss:
     writes = _writes(cluster)
-    if not writes or not writes[0].reply:
-        return Loss("Dora has had no confirmation of a new price.", rewind_to=0.0)
-    return Loss(_fate_of_old_copy(cluster, confirmed_at=writes[0].completed), rewind_to=0.0)
+    if not writes:
+        reason = "Dora never raised the price, so no read could be stale."
+    elif _is_request_lost(cluster):
+        reason = "Dora's request never reached a running store, so the price has not changed."
+    elif not writes[0].reply:
+        reason = "Dora has had no confirmation of a new price."
+    else:
+        reason = _fate_of_old_copy(cluster, confirmed_at=writes[0].completed)
+    return Loss(reason, rewind_to=0.0)
 
 
 def _fate_of_old_copy(cluster: Cluster, confirmed_at: float) -> str:
@@ -174,11 +190,11 @@ def _fate_of_old_copy(cluster: Cluster, confirmed_at: float) -> str:
     last = with_copy[-1]
     if last.cause == "boot" or last.after["price"] == FIRST_PRICE:  # restarted, or still down
         return f"The copy in {last.node} was lost in a crash."
+    if last.time > confirmed_at:
+        return f"The copy in {last.node} outlived the write, but no new read reached it in time."
     if last.message is not None:
         return f"The store reached {last.node}, which gave up its old copy."
-    if last.time <= confirmed_at:
-        return f"The lease in {last.node} ran out before Dora's write was confirmed."
-    return f"The copy in {last.node} outlived the write, but expired before a read returned it."
+    return f"The lease in {last.node} ran out before Dora's write was confirmed."
 
 
 def _last_replies(cluster: Cluster) -> str:
@@ -298,7 +314,7 @@ CHALLENGES = (
         ),
         status=_last_replies,
         speed=SPEED,
-        horizon=CLIENT_TIMEOUT + 1,
+        horizon=HORIZON,
         delay=LEASE,
     ),
 )

@@ -41,6 +41,18 @@ def _bob_has_a_gate(cluster: Cluster) -> bool:
     return _gate_at(cluster, "bob") is not None
 
 
+def _explain_bobs_quorum(cluster: Cluster) -> str:
+    """Describe Bob's read, and name the first server that told him of the new gate."""
+    reason = _describe_read(cluster, "bob")
+    if not _bob_has_a_gate(cluster):
+        return reason
+    messages = {event.id: event.data for event in cluster.trace.select("send")}
+    for arrival in cluster.trace.select("deliver", node="bob"):
+        if arrival.peer in SERVERS and messages[arrival.id].number == NEW_GATE:
+            return f"{reason} It got that from {arrival.peer}, and one such reply is enough."
+    return reason
+
+
 def _prompt(cluster: Cluster) -> str | None:
     """Describe the latest phase, from its start until the first of its messages arrives."""
     sends = list(cluster.trace.select("send"))
@@ -49,7 +61,7 @@ def _prompt(cluster: Cluster) -> str | None:
     name = str(sends[-1].node).title()
     if type(sends[-1].data).__name__ == "Read":
         return f"{name}'s phone asks all five servers."
-    if sends[-1].peer in SERVERS:
+    if sends[-1].peer in SERVERS and name != "Bob":  # Nobody reads after his write-back.
         return f"{name}'s phone writes to all five servers."
     return None
 
@@ -93,6 +105,8 @@ def _why_not_misled(cluster: Cluster) -> Loss:
     reason = _describe_read(cluster, "bob")
     if _bob_has_a_gate(cluster):
         reason += " Dora's write got there before his question."
+    if any(event.time > DELAY for event in cluster.trace.select("send", node="dora")):
+        reason += " She waits for three servers, so you delayed her announcement too."
     return Loss(reason, rewind_to=START)
 
 
@@ -124,7 +138,7 @@ def _why_not_back(cluster: Cluster) -> Loss:
     if _gate_at(cluster, "ann") != NEW_GATE:
         return Loss(f"{_describe_read(cluster, 'ann')} She must see 40 first.", rewind_to=START)
     bobs_sends = (event.time for event in cluster.trace.select("send", node="bob"))
-    return Loss(_describe_read(cluster, "bob"), rewind_to=next(bobs_sends, START))
+    return Loss(_explain_bobs_quorum(cluster), rewind_to=next(bobs_sends, START))
 
 
 def _show_n1_only_to_ann(attempt: Attempt) -> None:
@@ -151,10 +165,7 @@ def _is_over(cluster: Cluster) -> bool:
 def _why_remembered(cluster: Cluster) -> Loss:
     if _crashed_too_much(cluster):
         return Loss("You may restart only one server, and no phone.")
-    reason = _describe_read(cluster, "bob")
-    if _bob_has_a_gate(cluster):
-        reason += " One reply with the new gate is enough."
-    return Loss(reason, rewind_to=START)
+    return Loss(_explain_bobs_quorum(cluster), rewind_to=START)
 
 
 def _restart_the_overlap(attempt: Attempt) -> None:

@@ -7,7 +7,6 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
-from labkit.view.director import join_names
 
 from .animations import VALLEY_FOCUS
 from .valley import AMBUSH, CROSSING, DAWN, MAX_CAPTURES, attackers, describe_dawn
@@ -54,9 +53,12 @@ def _why_lost(cluster: Cluster) -> Loss:
         return Loss(f"You may capture only {MAX_CAPTURES} messengers.")
     reached = {str(event.node).title() for event in cluster.trace.select("deliver")}
     if not reached:
-        return Loss(f"{describe_dawn(cluster)}: no messenger got through.", rewind_to=AMBUSH)
-    names = join_names(sorted(reached))
-    return Loss(f"{describe_dawn(cluster)}: a messenger got through to {names}.", rewind_to=AMBUSH)
+        cause = "no messenger got through"
+    elif len(reached) == 1:
+        cause = f"only {reached.pop()} has received a message"
+    else:
+        cause = "each has heard from the other"
+    return Loss(f"{describe_dawn(cluster)}: {cause}.", rewind_to=AMBUSH)
 
 
 def _capture_the_confirmation(attempt: Attempt) -> None:

@@ -109,6 +109,10 @@ def left_out_cheaply(cluster: Cluster) -> str | None:
     return target_is_left_out(cluster) if _drop_count(cluster) <= TOLERATED_DROPS else None
 
 
+def _prompt_while_drops_remain(cluster: Cluster) -> str | None:
+    return _prompt_to_drop(cluster) if _drop_count(cluster) < TOLERATED_DROPS else None
+
+
 def _has_heard_or_costs_too_much(cluster: Cluster) -> bool:
     return _target_has_heard(cluster) or _drop_count(cluster) > TOLERATED_DROPS
 
@@ -116,7 +120,7 @@ def _has_heard_or_costs_too_much(cluster: Cluster) -> bool:
 def _why_not_cheaply(cluster: Cluster) -> Loss:
     if _drop_count(cluster) > TOLERATED_DROPS:
         return Loss("That was a third message, and you may drop only two.", rewind_to=START)
-    return _why_not_left_out(cluster)
+    return Loss(_why_not_left_out(cluster).reason, rewind_to=START)
 
 
 def _leave_one_route(attempt: Attempt) -> None:
@@ -141,6 +145,8 @@ def _prompt_to_crash(cluster: Cluster) -> str | None:
         return "The rumour is on its way. A villager who crashes restarts with an empty memory."
     if _crashed(cluster) and not messages_in_flight(cluster):
         return f"Nobody is talking. Click {join_names(_crashed(cluster))}, and choose Restart."
+    if cluster.is_idle and not any(cluster.trace.select("crash")):
+        return "Everyone has heard the rumour, and nobody is talking any more."
     return None
 
 
@@ -200,7 +206,7 @@ CHALLENGES = (
                     "n4. They share no message, so the village tolerates any two losses."
                 ),
                 forbids=("crash", "restart"),
-                turn=_prompt_to_drop,
+                turn=_prompt_while_drops_remain,
                 is_lost=_has_heard_or_costs_too_much,
                 why_lost=_why_not_cheaply,
             ),

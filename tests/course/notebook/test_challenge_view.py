@@ -10,6 +10,7 @@ from labkit.catalog import CourseError
 from labkit.course import challenge, overview, reset_progress
 from labkit.course.notebook import progress
 from labkit.course.notebook.challenge_game import MOVES_BEFORE_EXPLANATION, Game
+from labkit.course.notebook.challenges import find_challenge
 from labkit.view.director import Focus
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import COUNTING, ONE_CHANCE, counts, drop_one, with_goal
@@ -321,3 +322,16 @@ def test_the_status_includes_the_last_event_of_a_run_that_falls_idle():
     game = Game(replace(COUNTING, speed=1.0))
     game.attempt.crash("n1")
     assert reading_at_the_stop(game).status.startswith("2 in all")
+
+
+def test_each_press_of_a_button_is_captioned_before_its_effect():
+    browser = Browser(find_challenge("a stream of bytes"))
+    for time in (1.0, 2.0):
+        browser.move("press", "Order tea")
+        browser.run_to(time)
+    captions = browser.latest["events"]["story"]["captions"]
+    chapters = [caption["chapter"][-1] for caption in captions if "chapter" in caption]
+    assert [text for text in chapters if "tea" in text] == [
+        "Order tea",
+        "The guest writes “tea”.",
+    ] * 2
