@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from labkit.authoring.parts import Part
+from labkit.cluster import Cluster
 from labkit.engine.trace.trace import Trace
 from labkit.explore.shrinking.shrinker import SHRINKING_BUDGET
 
@@ -22,6 +23,8 @@ class Repair:
         goal: The position of the goal that the repair puts out of reach.
         max_moves: How many moves the repair must withstand, if the task bounds the faults. A
             further move ends the attempt.
+        outcome: Says what has happened in a run that the repair has withstood. It must be true of
+            any program, and at any moment.
 
     Example:
         >>> repair = Repair("pay twice", replaces={"Shop": "Careful"})
@@ -31,6 +34,7 @@ class Repair:
     replaces: Mapping[str, str]
     goal: int = 0
     max_moves: int | None = None
+    outcome: Callable[[Cluster], str] | None = None
 
 
 @dataclass(frozen=True)

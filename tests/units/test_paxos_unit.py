@@ -77,6 +77,8 @@ def deliveries(order):
         (0, "left:alpha left:beta", "Alpha and Beta accepted “left” before Bob asked"),
         (0, "left:alpha ask:alpha", "Alpha has told Bob about “left”"),
         (0, "ask:alpha ask:beta right:beta right:gamma", "Beta and Gamma have accepted Bob's"),
+        (1, "ask:alpha ask:beta", "second reply before Ann's sign"),
+        (1, "left:alpha left:beta", "accepted “left” before Bob asked"),
         (1, "ask:alpha left:alpha ask:beta", "second reply before Ann's sign"),
         (1, "ask:beta left:alpha left:beta ask:alpha", "Alpha has told Bob about “left”"),
     ],

@@ -135,6 +135,8 @@ def crash_during_the_next_sale(attempt):
         ("lose a sale", lambda attempt: attempt.crash("office"), "counted up to seat 1"),
         ("lose a sale", lambda attempt: attempt.crash("backup"), "The backup is down"),
         ("lose a sale", crash_during_the_next_sale, "counted up to seat 2"),
+        ("lose a sale", lambda attempt: attempt.drop(attempt.in_flight()[0]), "still running"),
+        ("one seat, two tickets", Attempt.finish, "No fan bought from the backup"),
         ("one seat, two tickets", lambda attempt: attempt.crash("office"), "The office is down"),
         (
             "one seat, two tickets",
@@ -150,3 +152,19 @@ def test_a_wrong_attempt_is_explained(name, play, reason):
     play(attempt)
     attempt.finish()
     assert reason in attempt.loss.reason
+
+
+def test_the_picture_pauses_at_each_report_of_a_repaired_office():
+    names = solved(UNIT)
+    find = (names | {"Telling": names["Careful"]}).get
+    attempt = Attempt(find_challenge("lose a sale"), find=find)
+    assert "seat 1" in attempt.next_turn()
+    assert "seat 2" in attempt.next_turn()
+
+
+@pytest.mark.parametrize(
+    ("step", "outcome"),
+    [("wait for the backup", "no fan holds a ticket"), ("one seller", "office confirmed seat 1.")],
+)
+def test_a_stopped_attack_is_told_what_happened_instead(step, outcome):
+    assert outcome in rematch(UNIT, step).reason

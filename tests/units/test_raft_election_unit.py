@@ -63,9 +63,12 @@ def test_a_vote_that_stops_only_an_isolated_server_is_rejected():
         ("first to speak", 0, [("crash", "n2")], "Only n1 leads"),
         ("two leaders", 0, [("crash", "n1")], "forgets its role"),
         ("two leaders", 0, [("partition", ["n2"])], "only 1 of the 3 votes"),
+        ("two leaders", 0, [("partition", ["n2", "n3"])], "only 2 of the 3 votes"),
+        ("two leaders", 1, [("partition", ["n1", "n2"])], "lead different terms"),
         ("two leaders", 1, [("partition", ["n1"])], "lead different terms"),
         ("two leaders", 1, [("partition", ["n4", "n5"]), ("crash", "n1")], "No server leads"),
         ("two leaders", 2, [("partition", ["n4", "n5"])], "of the 3 votes"),
+        ("two leaders", 2, [("set", "votes_needed", 4), ("partition", ["n1"])], "different terms"),
         ("two leaders", 2, [("set", "votes_needed", 2), ("partition", ["n1"])], "different terms"),
     ],
 )
@@ -101,3 +104,7 @@ def test_a_split_vote_is_bad_luck_and_the_same_moves_win_after_rewinding(side):
             hold_two_elections(attempt, side)
         assert attempt.achievement
     assert losses
+
+
+def test_a_stopped_attack_is_told_what_happened_instead():
+    assert "n1 stood for election without winning" in rematch(UNIT, "one vote each").reason

@@ -80,6 +80,7 @@ def test_a_follower_commits_only_as_far_as_the_message_reaches():
     ("goal", "moves", "reason"),
     [
         (0, [("crash", "n1")], "crashed before it said “saved”"),
+        (0, [], "every running server has Rosa"),
         (0, [NEXT, ("crash", "n2")], "every running server has Rosa"),
         (0, [NEXT, ("crash", "n1"), ("crash", "n2"), ("crash", "n3")], "Fewer than three"),
     ],
@@ -103,6 +104,23 @@ DIVERGE = [("partition", "n1"), *TYPE_AT_N1, NEXT, ("press", "Type a name at n2"
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
+    assert reason in play("raft-log", "lose a saved name", goal, moves).loss.reason
+
+
+TYPE_AT_N2 = [("press", "Type a name at n2"), NEXT]
+SAVE_NOTHING = [("partition", "n1"), *TYPE_AT_N1, NEXT, ("partition", "n2"), *TYPE_AT_N2]
+
+
+@pytest.mark.parametrize(
+    ("goal", "moves", "reason"),
+    [
+        (0, [*DIVERGE, ("heal",)], "before it could win an election"),
+        (0, [*DIVERGE, *TYPE_AT_N2, ("crash", "n2"), ("heal",)], "was shorter"),
+        (1, [*DIVERGE, *TYPE_AT_N1, ("crash", "n2"), ("heal",)], "ended in an older term"),
+        (1, [*SAVE_NOTHING, ("crash", "n1"), ("heal",)], "while she is still waiting"),
+    ],
+)
+def test_timing_is_blamed_only_where_it_decided(goal, moves, reason):
     assert reason in play("raft-log", "lose a saved name", goal, moves).loss.reason
 
 

@@ -96,3 +96,7 @@ def test_a_wrong_move_on_the_first_order_is_explained(goal, verb, options, reaso
     attempt.finish()
     assert reason in attempt.loss.reason
     assert "the coffee is on its way" in attempt.before_loss().prompt
+
+
+def test_a_stopped_attack_is_told_what_happened_instead():
+    assert "Order 1 reached your shop again" in rematch("remote-calls", "once").reason

@@ -9,7 +9,7 @@ from typing import Any, Literal, NamedTuple
 
 from labkit.authoring.attempt import Attempt, Move
 from labkit.authoring.challenge import Goal
-from labkit.authoring.step_check import StepCheck
+from labkit.authoring.step_check import Repair, StepCheck
 from labkit.check import no_errors
 from labkit.cluster import Cluster
 from labkit.course.notebook import attacks, progress
@@ -91,17 +91,17 @@ class Rematch:
         assert repair is not None
         unit, original = locate_challenge(repair.challenge)
         self.names = join_names(check.writes)
-        self._replacements = repair.replaces
+        self._repair = repair
         self._notebook = dict(notebook)
         self._find_given = finder(unit, notebook)
         self._original = original
         self._goal = original.goals[repair.goal]
-        goal = _against_fix(self._goal, self.names, repair.max_moves)
+        goal = _against_fix(self._goal, self.names, repair)
         self.challenge = replace(original, goals=(goal,))
 
     def find(self, name: str) -> Any:
         """Return the fix if this is the `name` of faulty code, and otherwise the unit's object."""
-        replacement = self._replacements.get(name)
+        replacement = self._repair.replaces.get(name)
         if replacement is not None and replacement in self._notebook:
             return self._notebook[replacement]
         return self._find_given(replacement or name)
@@ -188,6 +188,9 @@ class Rematch:
                 shown_until=end,
             )
         reason = f"Against your {self.names}, the same moves miss the goal."
+        if self._repair.outcome:
+            with quietly():
+                reason = self._repair.outcome(attempt.rewound(end).cluster)
         return Replayed(
             kind="stopped",
             headline="Your attack no longer works",
@@ -197,8 +200,9 @@ class Rematch:
         )
 
 
-def _against_fix(goal: Goal, names: str, max_moves: int | None) -> Goal:
+def _against_fix(goal: Goal, names: str, repair: Repair) -> Goal:
     """Return a goal without its hint and its reasons for a loss, which presume the faulty code."""
+    max_moves = repair.max_moves
 
     @wraps(goal.reached)  # An attempt passes the parameters that the function names.
     def reached(cluster: Cluster, **values: Any) -> str | None:
@@ -213,7 +217,11 @@ def _against_fix(goal: Goal, names: str, max_moves: int | None) -> Goal:
     def why_lost(cluster: Cluster, moves: Sequence[Move]) -> str:
         if has_too_many(moves):
             return f"That was move {len(moves)}, but this task allows an attack only {max_moves}."
-        return _exception_in(cluster) or f"Against your {names}, this attempt misses the goal."
+        if exception := _exception_in(cluster):
+            return exception
+        if repair.outcome:
+            return repair.outcome(cluster)
+        return f"Against your {names}, this attempt misses the goal."
 
     return replace(
         goal,

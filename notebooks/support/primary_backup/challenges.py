@@ -8,7 +8,7 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
-from labkit.view.director import Focus, NarratedStep
+from labkit.view.director import Focus, NarratedStep, join_names
 
 from .animations import draw_seats, label_count, tag_message
 
@@ -69,6 +69,16 @@ def _are_fans_done(cluster: Cluster) -> bool:
     return all(len(fan.seats) == fan.WANTS for fan in fans)
 
 
+def describe_sales(cluster: Cluster) -> str:
+    sentences = []
+    for seller in ("office", "backup"):
+        seats = [sale.data.number for sale in _sent(cluster, seller, "Seat")]
+        noun = "seat" if len(seats) == 1 else "seats"
+        sold = f"{noun} {join_names(seats)}" if seats else "no seat"
+        sentences.append(f"The {seller} confirmed {sold}.")
+    return " ".join(sentences)
+
+
 # --- A lost sale
 
 
@@ -94,10 +104,14 @@ def sale_lost(cluster: Cluster) -> str | None:
 
 
 def backup_is_behind(cluster: Cluster) -> str | None:
-    seat = _unknown_seat(cluster) if cluster.up("backup") else None
-    if seat is None:
+    if not cluster.up("backup"):
         return None
-    is_reported = seat in _leaving_the_office(cluster, "Sold")
+    reports = _leaving_the_office(cluster, "Sold")
+    # A repaired office reports a seat before any ticket for it exists.
+    seat = _unknown_seat(cluster) or max(reports, default=0)
+    if seat <= cluster.nodes["backup"].sold:
+        return None
+    is_reported = seat in reports
     if not cluster.up("office"):
         return "The office is down, but its last report is on its way." if is_reported else None
     if is_reported:
@@ -112,19 +126,25 @@ def no_sale_can_be_lost(cluster: Cluster) -> bool:
     return has_stopped_selling and _unknown_seat(cluster) is None
 
 
-def why_no_sale_is_lost(cluster: Cluster) -> Loss:
+def describe_backup(cluster: Cluster) -> str:
     if not cluster.up("backup"):
         reason = "The backup is down, so nobody can take over. It has to outlive the office."
     elif cluster.up("office"):
         reason = "The office is still running, and remembers every seat that it has sold."
     elif not _tickets(cluster):
         reason = "The office is down, but no fan holds a ticket, so no promise is broken."
+    elif max(seat for seat, _ in _tickets(cluster)) > cluster.nodes["backup"].sold:
+        reason = "The office is down, but its last report is on its way to the backup."
     else:
         reason = (
             f"The office is down, but the backup has counted up to seat "
             f"{cluster.nodes['backup'].sold}, and no fan holds a later one."
         )
-    return Loss(reason, rewind_to=START)
+    return reason
+
+
+def why_no_sale_is_lost(cluster: Cluster) -> Loss:
+    return Loss(describe_backup(cluster), rewind_to=START)
 
 
 def sell_and_burn(attempt: Attempt) -> None:

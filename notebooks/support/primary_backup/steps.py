@@ -19,6 +19,8 @@ from labkit.authoring import (
     cite_stall,
 )
 
+from .challenges import describe_backup, describe_sales
+
 SEATS = 40  # per fan
 FANS = {"ann": "Fan", "bob": "Fan"}
 FIRE_TIME = 1.0  # when the office burns down, in seconds
@@ -235,7 +237,7 @@ STEPS = (
         report_all_sold,
         seeds=range(1, 9),
         shrinking=0,  # without the faults that keep fans from the backup, the reference fails too
-        repairs=Repair("lose a sale", replaces={"Telling": "Careful"}),
+        repairs=Repair("lose a sale", replaces={"Telling": "Careful"}, outcome=describe_backup),
     ),
     StepCheck(
         "one seller",
@@ -250,6 +252,8 @@ STEPS = (
         ),
         report_one_seller,
         seeds=range(1, 9),
-        repairs=Repair("one seat, two tickets", replaces={"Backup": "Firm"}),
+        repairs=Repair(
+            "one seat, two tickets", replaces={"Backup": "Firm"}, outcome=describe_sales
+        ),
     ),
 )

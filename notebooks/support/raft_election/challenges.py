@@ -65,6 +65,14 @@ def why_one_leads(cluster: Cluster) -> Loss:
     return Loss(reason, rewind_to=MORNING_START)
 
 
+def describe_vote(cluster: Cluster) -> str:
+    leaders = _in_role(cluster, "leader")
+    sentences = [f"Only {leaders[0]} leads." if leaders else "No running server leads."]
+    if candidates := _in_role(cluster, "candidate"):
+        sentences.append(f"{join_names(candidates)} stood for election without winning it.")
+    return " ".join(sentences)
+
+
 def everyone_has_decided(cluster: Cluster) -> bool:
     """Return whether every running server leads, or has heard that another does."""
     informed = {event.node for event in cluster.trace.select("deliver")}

@@ -26,6 +26,8 @@ from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety
 from labkit.view.director import join_names
 
+from .challenges import describe_vote
+
 MORNINGS = range(1, 101)
 CALM_MORNINGS = range(1, 61)  # They come first, because their counterexamples are simpler.
 MAJORITY = 3  # of five
@@ -191,7 +193,7 @@ STEPS = (
         ),
         report_elections,
         seeds=MORNINGS,
-        repairs=Repair("first to speak", replaces={"Hasty": "Voter"}),
+        repairs=Repair("first to speak", replaces={"Hasty": "Voter"}, outcome=describe_vote),
     ),
     StepCheck("a bad night", ("night",), check_night),
 )

@@ -33,10 +33,13 @@ class ByLastTerm(Careful):
     def start(self) -> None:
         super().start()
         self.overwritten: list[str] = []  # the names that the last change of the log removed
+        self.was_outdated = False  # whether a voter with the new log would refuse the old one
 
     def store_log(self, log: list[Entry]) -> None:
-        self.overwritten = [entry.command for entry in self.log if entry not in log]
+        old_log = self.log
         super().store_log(log)
+        self.overwritten = [entry.command for entry in old_log if entry not in log]
+        self.was_outdated = not self.may_lead(old_log)
 
     def done(self, entry: Entry) -> Saved:
         super().done(entry)
@@ -110,11 +113,19 @@ def _prompt(cluster: Cluster) -> str | None:
 def _describe_overwrite(cluster: Cluster) -> str | None:
     """Say how the last running server with a diverging log has lost it, if that has happened."""
     for id, node in cluster.nodes.items():
-        if node.overwritten and all(other.log == node.log for other in cluster.nodes.values()):
+        if not node.overwritten or any(other.log != node.log for other in cluster.nodes.values()):
+            continue
+        names = join_names(node.overwritten)
+        if node.was_outdated:
+            flaw = "was shorter" if isinstance(node, ByLength) else "ended in an older term"
             return (
-                f"{id} heard from a newer leader before it could win an election, and gave up "
-                f"{join_names(node.overwritten)}. No saved name was lost."
+                f"{id} gave up {names} for a newer leader's log. Its own {flaw}, so "
+                "no server with that leader's log would have voted for it."
             )
+        return (
+            f"{id} heard from a newer leader before it could win an election, and gave up "
+            f"{names}. No saved name was lost."
+        )
     return None
 
 
@@ -122,7 +133,10 @@ def _why_nothing_is_lost(cluster: Cluster) -> Loss:
     saved = [write.reply.entry for write in cluster.history if write.outcome == "ok"]
     newest_leader = max(leaders(cluster), key=lambda id: cluster.nodes[id].term, default=None)
     if not saved:
-        reason = "Ann was never told “saved”. That takes a name on two of the three servers."
+        reason = (
+            "Ann was never told “saved”. For that, a name must reach two of the three servers "
+            "while she is still waiting."
+        )
     elif overwrite := _describe_overwrite(cluster):
         reason = overwrite
     elif newest_leader is None or cluster.nodes[newest_leader].term < saved[-1].term:

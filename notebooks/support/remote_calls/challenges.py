@@ -92,6 +92,14 @@ def why_paid_once(cluster: Cluster) -> Loss:
     return Loss(reason, rewind_to=first_arrival.time if first_arrival else None)
 
 
+def describe_till(cluster: Cluster) -> str:
+    orders = _arrived_orders(cluster)
+    repeated = next((number for number in orders if orders.count(number) > 1), None)
+    if repeated is None:
+        return "No order reached your shop twice, so it had no copy to detect."
+    return f"Order {repeated} reached your shop again, but Ann did not pay twice."
+
+
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "shop":
         return [Records([PRICE] * state["paid"], title="till", capacity=COFFEES + 1)]

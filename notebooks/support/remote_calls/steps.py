@@ -25,6 +25,8 @@ from labkit.authoring import (
 )
 from labkit.explore import Delays, Duplicates, MessageLoss, SystemModel
 
+from .challenges import describe_till
+
 YEAR_SECONDS = 60.0  # the length of a run, in seconds
 OUTAGE_SECONDS = 12.0  # more than a hundred timeouts
 ORDERS = 100  # the number of coffees that Ann orders
@@ -234,7 +236,7 @@ STEPS = (
         ONCE,
         report_bill,
         seeds=range(ATTACKS),
-        repairs=Repair("pay twice", replaces={"Shop": "Careful"}),
+        repairs=Repair("pay twice", replaces={"Shop": "Careful"}, outcome=describe_till),
     ),
     StepCheck("retry", ("Stubborn",), RETRY, report_retries),
 )
