@@ -4,7 +4,7 @@ docs/write-a-lab.md builds a lab with it step by step. The steps and challenges 
 described in docs/write-a-unit.md.
 """
 
-from labkit.authoring.attempt import Attempt, messages_in_flight
+from labkit.authoring.attempt import Attempt, Move, messages_in_flight
 from labkit.authoring.challenge import Action, Challenge, Goal, Loss, Parameter
 from labkit.authoring.common_rules import (
     cite_traffic,
@@ -87,6 +87,7 @@ __all__ = [
     "MessageLoss",
     "ModelCheckedPart",
     "ModelSetting",
+    "Move",
     "Nemesis",
     "NodeLoss",
     "Parameter",

@@ -34,7 +34,7 @@ from labkit.shared_memory.objects import (
     Safe,
     TestAndSet,
 )
-from labkit.shared_memory.process import CRITICAL, EXITING, REMAINDER, Process
+from labkit.shared_memory.process import CRITICAL, EXITING, MEMORY, REMAINDER, TRYING, Process
 from labkit.shared_memory.programs import Consensus, Lock
 from labkit.shared_memory.properties import (
     AGREEMENT,
@@ -45,15 +45,18 @@ from labkit.shared_memory.properties import (
     WAIT_FREEDOM,
     always,
 )
+from labkit.shared_memory.stepping import stepped_by_hand
 
 __all__ = [
     "AGREEMENT",
     "CRITICAL",
     "EXITING",
+    "MEMORY",
     "MUTUAL_EXCLUSION",
     "NO_DEADLOCK",
     "NO_STARVATION",
     "REMAINDER",
+    "TRYING",
     "VALIDITY",
     "WAIT_FREEDOM",
     "Array",
@@ -74,4 +77,5 @@ __all__ = [
     "play",
     "run_together",
     "search",
+    "stepped_by_hand",
 ]

@@ -108,7 +108,7 @@ class TcpCluster(Cluster):
 
     # --- Running
 
-    def advance(self, to: float, stop: Callable[[], bool] | None = None) -> None:
+    def advance(self, to: float, stop: Callable[[], object] | None = None) -> None:
         """Run until `to` seconds after the start, or until `stop()` is true.
 
         Raises LabkitError after `close`.

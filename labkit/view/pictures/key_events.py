@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
+from collections.abc import Sequence
 from itertools import chain
 
 from labkit.view.cited import cited_steps
@@ -72,7 +73,7 @@ def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
     received = [id for id, journey in journeys.items() if journey.last_step in steps]
     sent = [id for id, journey in journeys.items() if journey.first_step in steps]
     lost = [id for id, journey in journeys.items() if journey.is_lost and id in labelled]
-    classes = [received, lost, sent]
+    classes: list[Sequence[int | None]] = [received, lost, sent]
     effects = received + lost
     for _ in range(CAUSAL_DEPTH):
         senders = [journeys[id].first_step for id in effects]

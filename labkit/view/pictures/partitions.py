@@ -33,7 +33,7 @@ def _intermingled_shapes(sides: list[list[Box]], has_letters: bool) -> str:
     for side, letter in zip(sides, cycle(ascii_uppercase)):
         for box in side:
             letters[box] += letter
-    largest_side = set(max(sides, key=len))
+    largest_side = max((set(side) for side in sides), key=len)
     shapes = [_outline([box]) for box in letters if box not in largest_side]
     if has_letters:
         shapes += [

@@ -6,8 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster, LabkitError, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
-from labkit.authoring.attempt import Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
 from labkit.view.director import (
     Element,
     Focus,

@@ -6,8 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss
-from labkit.authoring.attempt import Move
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Move
 from labkit.shared_memory.picture import tag_access
 from labkit.view.director import Focus, Label
 from notebooks.support.shared_memory.stepping import (

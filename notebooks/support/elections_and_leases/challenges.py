@@ -6,8 +6,16 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster, on
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, Past, messages_in_flight
-from labkit.authoring.attempt import Move
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Goal,
+    Loss,
+    Move,
+    Parameter,
+    Past,
+    messages_in_flight,
+)
 from labkit.protocols.lease_lock import LEASE, Add, Added, Fetch, Fetched, LockServer, Store, Worker
 from labkit.view.director import (
     Countdown,

@@ -7,8 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal
-from labkit.authoring.attempt import Move
+from labkit.authoring import Attempt, Challenge, Goal, Move
 from labkit.protocols.gfs import ChunkServer, Master, split_into_chunks
 from labkit.view.director import (
     Element,

@@ -7,8 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
-from labkit.authoring.attempt import Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
 from labkit.view.director import Element, Focus, Item, Records, join_names
 
 from .animations import caption_log, draw_log, label, tag

@@ -8,8 +8,7 @@ from functools import partial
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter
-from labkit.authoring.attempt import Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move, Parameter
 from labkit.view.director import Focus
 
 from .animations import caption_pause, draw, label, tag

@@ -9,8 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
-from labkit.authoring.attempt import Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
 from labkit.view.director import Focus, Label
 
 from .animations import SERVERS, caption_packet, draw_ledger, tag_packet, total

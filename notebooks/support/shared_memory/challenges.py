@@ -7,11 +7,9 @@ from itertools import pairwise
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter
-from labkit.authoring.attempt import Move
-from labkit.shared_memory import CRITICAL
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Move, Parameter
+from labkit.shared_memory import CRITICAL, MEMORY, TRYING
 from labkit.shared_memory.picture import tag_access
-from labkit.shared_memory.process import MEMORY, TRYING
 from labkit.view.director import Element, Focus, Label
 
 from .animations import phase_label

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from labkit import Cluster, on
+from labkit import Cluster
 from labkit.authoring import Action, Attempt
-from labkit.shared_memory import CRITICAL, REMAINDER, run_together
+from labkit.shared_memory import CRITICAL, MEMORY, run_together, stepped_by_hand
 from labkit.shared_memory.picture import draw_memory
-from labkit.shared_memory.process import MEMORY, Access, Read, Response
 from labkit.view.director import Element, Item, NarratedStep, Records
 
 PROCESSES = ("p0", "p1")
@@ -20,39 +19,7 @@ SHOWN_STEPS = 4  # of each process: as many as a till takes for two coins
 
 def stepped(program: Any, rounds: int = 1) -> Cluster:
     """Return two processes of a program and their memory. No step is taken until it is allowed."""
-
-    class Stepped(program):
-        def start(self) -> None:
-            self.taken_steps: list[tuple[str, str]] = []  # each with its result, if it has one
-            self._held_request: Access | None = None
-            super().start()
-
-        def _labkit_request(self, request: Access) -> None:
-            self._is_reading = isinstance(request, Read)
-            # Leaving the remainder section touches no register, so it is not worth a click.
-            if request.op == REMAINDER:
-                super()._labkit_request(request)
-            else:
-                self._held_request = request
-
-        def note(self, text: str) -> None:
-            """Say nothing, since the label already shows that the process has finished."""
-
-        def can_step(self) -> bool:
-            return self._held_request is not None
-
-        def take_step(self) -> None:
-            super()._labkit_request(self._held_request)
-            self._held_request = None
-
-        @on(Response)
-        def _on_response(self, msg: Response, sender: str) -> None:
-            if self.next not in (REMAINDER, CRITICAL):
-                has_result = self._is_reading or msg.value is not None
-                self.taken_steps.append((self.next, repr(msg.value) if has_result else ""))
-            super()._on_response(msg, sender)
-
-    cluster = run_together(Stepped, len(PROCESSES), rounds=rounds, latency=LATENCY)
+    cluster = run_together(stepped_by_hand(program), len(PROCESSES), rounds=rounds, latency=LATENCY)
     cluster.run(3 * LATENCY)  # enough for a lock's processes to leave their remainder sections
     return cluster
 

@@ -146,8 +146,9 @@ def test_a_host_that_does_not_name_the_file_gets_the_sentence_too(kernel):
 
 
 def test_a_step_names_the_skipped_cell_that_its_task_needs(kernel):
-    sentence = kernel.error_of("from labkit.course import step", 'step("silence")')
-    assert "run the cell that begins with `from labkit import Cluster" in sentence
+    imports = "from labkit import *\nfrom labkit.course import step"
+    sentence = kernel.error_of(imports, 'step("silence")')
+    assert "run the cell that begins with `class AreYouWell" in sentence
 
 
 def test_a_check_names_the_skipped_cell_that_the_answer_needs(course, tmp_path, monkeypatch):
