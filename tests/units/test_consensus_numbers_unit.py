@@ -39,11 +39,11 @@ def test_the_search_catches_consensus_from_registers():
     assert "disagree" in violations("consensus-numbers", "Adding = Smallest")
 
 
-@pytest.mark.parametrize("schedule", ["0101", "0011", "1010"])
-def test_a_wrong_schedule_is_told_what_p1_saw(schedule):
+@pytest.mark.parametrize("schedule", ["0", "10"])
+def test_a_wrong_schedule_ends_at_its_deciding_step(schedule):
     moves = presses(*(f"Step p{number}" for number in schedule))
     attempt = play_challenge("consensus-numbers", "two tracks", 0, moves)
-    assert "p1 gave up its own proposal when proposed[0].read() returned 0" in attempt.loss.reason
+    assert "p0 wrote its 0 before p1 had looked" in attempt.loss.reason
 
 
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():

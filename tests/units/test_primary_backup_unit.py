@@ -164,7 +164,7 @@ def test_the_picture_pauses_at_each_report_of_a_repaired_office():
 
 @pytest.mark.parametrize(
     ("step", "outcome"),
-    [("wait for the backup", "no fan holds a ticket"), ("one seller", "office confirmed seat 1.")],
+    [("wait for the backup", "counted up to seat 4"), ("one seller", "office confirmed seat 1.")],
 )
 def test_a_stopped_attack_is_told_what_happened_instead(step, outcome):
     assert outcome in rematch(UNIT, step).reason

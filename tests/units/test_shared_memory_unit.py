@@ -63,9 +63,9 @@ def steps(schedule):
     [
         ("lose a coin", 0, steps("00"), "p0 wrote 1 before"),
         ("lose a coin", 0, steps("11"), "p1 wrote 1 before"),
-        ("lose a coin", 1, steps("01010101"), "x went 0 → 1 → 2,"),
-        ("lose a coin", 1, steps("001100"), "x went 0 → 1 → 2 → 3,"),
-        ("lose a coin", 1, steps("0000"), "no till holds an older value"),
+        ("lose a coin", 1, steps("0101"), "x went 0 → 1,"),
+        ("lose a coin", 1, steps("0011"), "x went 0 → 1 → 2,"),
+        ("lose a coin", 1, steps("0000"), "no till can now fall two coins behind"),
         ("past the sign", 0, steps("111"), "p1 has left"),
         ("past the sign", 0, steps("001"), "p1 waits: its busy.read() returned True"),
         ("past the sign", 0, steps("0111"), "p1 has left"),

@@ -25,8 +25,8 @@ from labkit.errors import BudgetExceeded, LabkitError
 from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import main_loop
 
-# An attack that fails is judged to the end of its run, but shown for at most this many times as
-# long as it once took to win. That is enough to see what happens instead.
+# An attack that fails is judged to the end of its run. A run that never comes to rest is shown for
+# at most this many times as long as it once took to win: enough to see what happens instead.
 SHOWN_DURATIONS = 2
 # The model answers need under 1,000 steps. A message storm must not keep the cell busy for long.
 MAX_REPLAYED_STEPS = 10_000
@@ -177,9 +177,15 @@ class Rematch:
 
         shown_seconds = SHOWN_DURATIONS * (attack.won_at - attempt.start_time)
         last_move_time = attempt.moves[-1].time if attempt.moves else attempt.start_time
-        end = min(end, last_move_time + shown_seconds)
+        if not attempt.cluster.is_idle:
+            end = min(end, last_move_time + shown_seconds)
+        outcome = ""
+        if self._repair.outcome:
+            with quietly():
+                outcome = self._repair.outcome(attempt.rewound(end).cluster)
         if obstacles:
-            reason = f"{obstacles[0]} What is left of the attack does not reach the goal."
+            rest = outcome or "What is left of the attack does not reach the goal."
+            reason = f"{obstacles[0]} {rest}"
             return Replayed(
                 kind="outdated",
                 headline="Your attack does not fit this code",
@@ -187,10 +193,7 @@ class Rematch:
                 attempt=attempt,
                 shown_until=end,
             )
-        reason = f"Against your {self.names}, the same moves miss the goal."
-        if self._repair.outcome:
-            with quietly():
-                reason = self._repair.outcome(attempt.rewound(end).cluster)
+        reason = outcome or f"Against your {self.names}, the same moves miss the goal."
         return Replayed(
             kind="stopped",
             headline="Your attack no longer works",

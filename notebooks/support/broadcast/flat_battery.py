@@ -95,6 +95,17 @@ def _why_lost(cluster: Cluster) -> Loss:
     return Loss(reason, rewind_to=0.0)
 
 
+def describe_chat(cluster: Cluster) -> str:
+    if not _readers(cluster) or _left_out(cluster):
+        return _why_lost(cluster).reason
+    sentences = ["Every running phone shows the post."]
+    for id in cluster.nodes:
+        arrival = next(cluster.trace.select("deliver", node=id), None)
+        if arrival is not None and id != "ann":
+            sentences.append(f"{id.title()} first heard from {str(arrival.peer).title()}.")
+    return " ".join(sentences)
+
+
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
     return (TEXT, TINTS[TEXT]) if state["shown"] else ("no post", None)
 

@@ -26,6 +26,8 @@ from labkit.authoring import (
     describe_step,
 )
 
+from .flat_battery import describe_chat
+
 PHONES = ("ann", "bob", "cleo", "dan", "eve")
 SLOW_LATENCY = 2.0  # seconds
 SETTLE_TIME = 10 * SLOW_LATENCY  # enough for a post to pass through every phone
@@ -235,7 +237,7 @@ STEPS = (
         report_copies,
         seeds=range(4),
         shrinking=0,
-        repairs=Repair("the flat battery", replaces={"Phone": "Reliable"}),
+        repairs=Repair("the flat battery", replaces={"Phone": "Reliable"}, outcome=describe_chat),
     ),
     StepCheck("confuse Cleo", ("confuse",), check_confusion),
     StepCheck(

@@ -134,6 +134,19 @@ def _explain_unity(cluster: Cluster, moves: Sequence[Move]) -> Loss:
     return Loss(reason, rewind_to=vote_times[SIZE - quorum])
 
 
+def describe_tallies(cluster: Cluster) -> str:
+    tallies = []
+    for order in ORDERS:
+        most_votes = max(len(cluster.nodes[id].votes[order]) for id in LOYAL)
+        tallies.append(f"{most_votes} for “{order}”")
+    decisions = {cluster.nodes[id].decision for id in LOYAL} - {None}
+    ending = f"The only decision is “{decisions.pop()}”." if decisions else "Nobody has decided."
+    return (
+        f"Your quorum is {_quorum(cluster)} of {SIZE} votes, and the highest counts are "
+        f"{join_names(tallies)}. {ending}"
+    )
+
+
 def _tell_each_half_its_own_order(attempt: Attempt) -> None:
     attempt.say("Tell two nodes to attack.")
     attempt.press("n1: attack")

@@ -12,6 +12,8 @@ from typing import Any
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Repair, StepCheck
 
+from .challenges import describe_tallies
+
 Find = Callable[[str], Any]
 LIEUTENANTS = ("ann", "bob")
 
@@ -156,6 +158,6 @@ STEPS = (
         "size a quorum",
         ("quorum",),
         check_quorum_size,
-        repairs=Repair("split the vote", replaces={"majority": "quorum"}),
+        repairs=Repair("split the vote", replaces={"majority": "quorum"}, outcome=describe_tallies),
     ),
 )

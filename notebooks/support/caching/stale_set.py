@@ -99,6 +99,18 @@ def _why_fresh(cluster: Cluster) -> Loss:
     return Loss(reason, rewind_to=START)
 
 
+def describe_cache(cluster: Cluster) -> str:
+    past = Past.of(cluster.trace)
+    arrivals = [
+        f"a copy of €{message['price']}" if message.kind == "Fill" else "the deletion"
+        for message in past.received("cache")
+        if message.kind in ("Fill", "Delete")
+    ]
+    received = ", and then ".join(arrivals) or "neither a copy nor a deletion"
+    content = "is empty" if _copy(cluster) is None else f"holds €{_copy(cluster)}"
+    return f"Your cache received {received}. It {content}."
+
+
 def _read_and_then_write(attempt: Attempt) -> None:
     attempt.finish()
     attempt.press(WRITE)

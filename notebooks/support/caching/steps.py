@@ -24,6 +24,7 @@ from labkit.authoring import (
     requests_answered,
 )
 from notebooks.support.caching.leases import FIRST_PRICE
+from notebooks.support.caching.stale_set import describe_cache
 
 WEB_SERVERS = ("web1", "web2", "web3")
 ROLES = dict.fromkeys(WEB_SERVERS, "Invalidating") | {"cache": "Guarded", "store": "Store"}
@@ -183,6 +184,6 @@ STEPS = (
         lambda trace: "No late fill caused a stale read, and an undisturbed miss filled the cache.",
         seeds=range(len(REPLY_DELAYS)),
         shrinking=0,
-        repairs=Repair("the old price", replaces={"Cache": "Guarded"}),
+        repairs=Repair("the old price", replaces={"Cache": "Guarded"}, outcome=describe_cache),
     ),
 )

@@ -16,9 +16,11 @@ from notebooks.support.shared_memory.stepping import (
     ask_for_step,
     button_of,
     caption_step,
+    describe_process,
     draw_steps,
     follow,
     has_finished,
+    is_between_steps,
     processes,
     stepped,
 )
@@ -42,16 +44,29 @@ def tracks_differ(cluster: Cluster) -> str | None:
     return f"p0 decides on track {first.result}, and p1 on track {second.result}. They disagree."
 
 
+def _must_agree(cluster: Cluster) -> bool:
+    first, second = processes(cluster)
+    has_kept_proposal = has_finished(second) and second.result == second.input
+    return is_between_steps(cluster) and bool(first.taken_steps) and not has_kept_proposal
+
+
 def _explain_agreement(cluster: Cluster, moves: Sequence[Move]) -> Loss:
-    track = cluster.nodes["p0"].result
-    reason = f"Both decide on track {track}."
-    for process in processes(cluster):
-        if process.input != track and process.taken_steps:
-            step, result = process.taken_steps[-1]
-            reason += f" {process.id} gave up its own proposal when {step} returned {result}."
+    reason = "p0 wrote its 0 before p1 had looked. So p1 sees it, and both take the smaller track."
+    if _both_have_decided(cluster):
+        reason = describe_tracks(cluster)
     # Once the smaller proposal is announced, both processes choose it.
     step_times = [move.time for move in moves if button_of("p0") in move.args]
     return Loss(reason, rewind_to=min(step_times, default=None))
+
+
+def describe_tracks(cluster: Cluster) -> str:
+    sentences = []
+    for process in processes(cluster):
+        situation = (
+            f"decides on track {process.result}" if has_finished(process) else "is undecided"
+        )
+        sentences.append(describe_process(process, situation))
+    return " ".join(sentences)
 
 
 def _let_p1_run_alone(attempt: Attempt) -> None:
@@ -80,7 +95,7 @@ CHALLENGES = (
                 hint="p0 always decides on track 0. What must p1 see to decide on track 1?",
                 solution=_let_p1_run_alone,
                 turn=ask_for_step,
-                is_lost=_both_have_decided,
+                is_lost=_must_agree,
                 why_lost=_explain_agreement,
             ),
         ),

@@ -12,6 +12,8 @@ from labkit import LabkitError
 from labkit.authoring import Repair, StepCheck
 from labkit.shared_memory import WAIT_FREEDOM, SearchResult, always, play, search
 
+from .challenges import describe_tracks
+
 MAX_STATES = 5_000
 TRAINS = ("Paris", "Bern", "Vienna")
 
@@ -89,7 +91,7 @@ STEPS = (
         "who was first",
         ("Adding",),
         check_consensus,
-        repairs=Repair("two tracks", replaces={"Smallest": "Adding"}),
+        repairs=Repair("two tracks", replaces={"Smallest": "Adding"}, outcome=describe_tracks),
     ),
     StepCheck("a log without locks", ("Log",), check_log),
 )

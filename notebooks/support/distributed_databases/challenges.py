@@ -74,6 +74,15 @@ def _why_in_order(cluster: Cluster, error_a: int, error_b: int) -> str:
     return f"{_describe_timestamps(cluster)} {cause}"
 
 
+def describe_swap(cluster: Cluster) -> str:
+    if not _has_swapped(cluster):
+        return "Ann is still waiting for a confirmation, so there is no order to reverse yet."
+    request = next(cluster.trace.select("deliver", node="a"))
+    reply = next(cluster.trace.select("send", node="a"))
+    wait_ms = 1000 * (reply.time - request.time)
+    return f"Group a took {wait_ms:.0f} ms to confirm. {_describe_timestamps(cluster)}"
+
+
 def _prompt(cluster: Cluster) -> str | None:
     if cluster.now >= SWAP_TIME:
         return None

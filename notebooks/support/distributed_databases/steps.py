@@ -25,6 +25,7 @@ from labkit.authoring import (
     describe_call,
 )
 
+from .challenges import describe_swap
 from .clocks import EPSILONS, Write
 from .evenings import ELECTION_SECONDS
 from .groups import GROUPS, OFFICES, SERVERS, Book, Prepare
@@ -308,6 +309,8 @@ STEPS = (
         report_waits,
         seeds=range(len(ERROR_FRACTIONS)),
         shrinking=0,
-        repairs=Repair("rewrite history", replaces={"Shard": "OrderedShard"}),
+        repairs=Repair(
+            "rewrite history", replaces={"Shard": "OrderedShard"}, outcome=describe_swap
+        ),
     ),
 )

@@ -155,6 +155,18 @@ def _why_no_order_is_lost(cluster: Cluster, moves: Sequence[Move]) -> Loss:
     return Loss(_explain_list(cluster, moves), rewind_to=START_TIME)
 
 
+def describe_storage(cluster: Cluster) -> str:
+    past = Past.of(cluster.trace)
+    sentences = []
+    for worker in WORKERS.values():
+        writes = [write for write in past.received("storage", "Store") if write.sender == worker]
+        if len(writes) > len(past.sent("storage", "Stored", to=worker)):
+            sentences.append(f"A write from {worker} arrived, and was not acknowledged.")
+    orders = cluster.nodes["storage"].value
+    sentences.append(f"The list has {join_names(orders) if orders else 'no order'}.")
+    return f"{' '.join(sentences)} No confirmed order is missing."
+
+
 def _pause_the_holder(attempt: Attempt) -> None:
     attempt.say("w1 has asked for the list. Pause it until Bob has been served.")
     attempt.pause("w1")

@@ -25,6 +25,8 @@ from labkit.authoring import (
 )
 from labkit.protocols.bully import Bully
 
+from .challenges import describe_storage
+
 FIRST_ELECTION_SECONDS = 0.5  # seconds after which the first election is over
 
 
@@ -211,6 +213,6 @@ STEPS = (
         lambda trace: "No order disappeared, in whichever order the two workers' requests arrived.",
         seeds=range(len(ARRIVALS)),
         shrinking=0,
-        repairs=Repair("the lost order", replaces={"Trusting": "Fenced"}),
+        repairs=Repair("the lost order", replaces={"Trusting": "Fenced"}, outcome=describe_storage),
     ),
 )

@@ -188,6 +188,22 @@ def _goal(text: str, *rules: Callable[[Past], Iterator[Loss]], **details: Any) -
     )
 
 
+def describe_clerks(cluster: Cluster) -> str:
+    past = Past.of(cluster.trace)
+    sentences = []
+    for proposer in PROPOSERS:
+        name = proposer.title()
+        acceptances = _acceptances(past, proposer)
+        refusals = [
+            step for step in _deliveries(past, proposer, "Accept") if step not in acceptances
+        ]
+        if refusals:
+            sentences.append(f"{_clerks(refusals)} did not accept {name}'s proposal.")
+        sign = cluster.nodes[proposer].chosen
+        sentences.append(f"{name}'s sign says “{sign}”." if sign else f"{name} has no sign.")
+    return " ".join(sentences)
+
+
 def _let_both_replies_go_stale(attempt: Attempt) -> None:
     attempt.say("Let Bob ask while there is nothing to report.")
     _deliver(attempt, "bob", "Prepare", "alpha", "beta")

@@ -25,6 +25,8 @@ from labkit.authoring import (
 )
 from labkit.view.director import join_names
 
+from .challenges import describe_clerks
+
 ACCEPTORS = ("alpha", "beta", "gamma")
 PROPOSERS = ("ann", "bob", "cho")
 PROPOSE_CODE = "await self.majority(Accept(n=n, value=value), Accepted)"
@@ -332,6 +334,6 @@ STEPS = (
         ),
         report_promises,
         seeds=range(1, PROMISE_RUNS + 1),
-        repairs=Repair("two signs", replaces={"Reporting": "Faithful"}),
+        repairs=Repair("two signs", replaces={"Reporting": "Faithful"}, outcome=describe_clerks),
     ),
 )

@@ -344,6 +344,19 @@ def failovers(s: Scenario) -> None:
     s.wait(RECOVERY_SECONDS + FAILOVER_SECONDS)
 
 
+def describe_brokers(cluster: Cluster) -> str:
+    sentences = []
+    for id in BROKERS:
+        if not cluster.up(id):
+            sentences.append(f"{id} is down.")
+            continue
+        broker = cluster.nodes[id]
+        role = "leads" if broker.role == "leader" else "does not lead"
+        verb = "has" if any(record.value == "figs" for record in broker.log) else "lacks"
+        sentences.append(f"{id} {role}, and {verb} the figs.")
+    return " ".join(sentences)
+
+
 def report_fix(trace: Trace) -> str:
     return "No acknowledged record was lost, the logs agreed, and the brokers always recovered."
 
@@ -366,6 +379,8 @@ STEPS = (
         ),
         report_fix,
         seeds=range(24),
-        repairs=Repair("lose the figs", replaces={"Broker": "FixedBroker"}),
+        repairs=Repair(
+            "lose the figs", replaces={"Broker": "FixedBroker"}, outcome=describe_brokers
+        ),
     ),
 )

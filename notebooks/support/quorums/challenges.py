@@ -44,13 +44,21 @@ def _bob_has_a_gate(cluster: Cluster) -> bool:
 def _explain_bobs_quorum(cluster: Cluster) -> str:
     """Describe Bob's read, and name the first server that told him of the new gate."""
     reason = _describe_read(cluster, "bob")
-    if not _bob_has_a_gate(cluster):
+    if _gate_at(cluster, "bob") != NEW_GATE:
         return reason
     messages = {event.id: event.data for event in cluster.trace.select("send")}
     for arrival in cluster.trace.select("deliver", node="bob"):
         if arrival.peer in SERVERS and messages[arrival.id].number == NEW_GATE:
             return f"{reason} It got that from {arrival.peer}, and one such reply is enough."
     return reason
+
+
+def describe_reads(cluster: Cluster) -> str:
+    if "ann" not in cluster.ids:
+        return _explain_bobs_quorum(cluster)
+    if _gate_at(cluster, "ann") != NEW_GATE:
+        return _describe_read(cluster, "ann")
+    return f"Ann saw gate {NEW_GATE}. {_explain_bobs_quorum(cluster)}"
 
 
 def _prompt(cluster: Cluster) -> str | None:

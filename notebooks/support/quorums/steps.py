@@ -21,6 +21,8 @@ from labkit.authoring import (
     describe_step,
 )
 
+from .challenges import describe_reads
+
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
 PHONES = {"Dora": "phone1", "Ann": "phone2", "Bob": "phone3"}
 CHANGES = 20  # gate changes in one run, before two servers crash
@@ -225,7 +227,7 @@ STEPS = (
         ),
         report_read_quorum,
         seeds=range(1, 9),
-        repairs=Repair("the wrong gate", replaces={"Phone": "Sure"}),
+        repairs=Repair("the wrong gate", replaces={"Phone": "Sure"}, outcome=describe_reads),
     ),
     StepCheck(
         "write back",
@@ -240,6 +242,6 @@ STEPS = (
         ),
         report_write_back,
         seeds=range(1, 9),
-        repairs=Repair("back to gate 12", replaces={"Sure": "Honest"}),
+        repairs=Repair("back to gate 12", replaces={"Sure": "Honest"}, outcome=describe_reads),
     ),
 )

@@ -7,7 +7,7 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss
-from labkit.view.director import Element, Focus, NarratedStep, SendRecord, Tag
+from labkit.view.director import Element, Focus, NarratedStep, SendRecord, Tag, join_names
 
 from .animations import caption_leader, guest_records, label_role, tag_write
 from .whole_logs import Done, Write
@@ -70,6 +70,14 @@ def _find_loss(cluster: Cluster) -> Loss | None:
     else:
         return None
     return Loss(reason, rewind_to=write.invoked + HEAD_START)
+
+
+def describe_rosa(cluster: Cluster) -> str:
+    verb = "has been" if cluster.history[-1].outcome == "ok" else "has not been"
+    holders = [id for id in cluster.nodes if id not in _servers_without_rosa(cluster)]
+    copies = f"Of the running servers, it is on {join_names(holders) if holders else 'none'}."
+    leadership = "" if leaders(cluster) else " No server leads."
+    return f"Ann {verb} told that Rosa's name is saved. {copies}{leadership}"
 
 
 def _prompt(cluster: Cluster) -> str | None:

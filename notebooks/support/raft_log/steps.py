@@ -30,6 +30,7 @@ from labkit.check import ClusterState
 from labkit.explore import Report, Script, SystemModel, explore, invariant
 from labkit.view.director import join_names
 
+from .opening import describe_rosa
 from .whole_logs import AlmostRaft, Write
 
 GUESTS = ("Tom", "Liz", "Rosa", "Joe", "Sue")
@@ -330,7 +331,7 @@ STEPS = (
         ),
         report_replication,
         seeds=range(1, 9),
-        repairs=Repair("uninvite Rosa", replaces={"Quick": "Sure"}),
+        repairs=Repair("uninvite Rosa", replaces={"Quick": "Sure"}, outcome=describe_rosa),
     ),
     StepCheck(
         "who may lead",

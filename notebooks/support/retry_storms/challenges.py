@@ -99,14 +99,24 @@ def _has_recovered(cluster: Cluster, moves: Sequence[Move]) -> bool:
     return cluster.nodes["server"].queue == 0 and not is_down(cluster)
 
 
+def _longest_queue(cluster: Cluster) -> int:
+    changes = cluster.trace.select("state", node="server")
+    return int(max(event.data.get("queue", 0) for event in changes))
+
+
 def _explain_recovery(cluster: Cluster, moves: Sequence[Move]) -> str:
     if not moves:
         return "You never paused the server, and it has kept up."
-    changes = cluster.trace.select("state", node="server")
-    longest_queue = max(event.data.get("queue", 0) for event in changes)
     return (
-        f"The queue grew to {longest_queue}, but replies arrive in time again. "
+        f"The queue grew to {_longest_queue(cluster)}, but replies arrive in time again. "
         f"Retries caused by the pause: {cluster.nodes['apps'].retries}."
+    )
+
+
+def describe_service(cluster: Cluster) -> str:
+    return (
+        f"The queue grew to {_longest_queue(cluster)}, and is now {cluster.nodes['server'].queue}. "
+        f"About {goodput(cluster):.0f} customers a second are answered in time."
     )
 
 

@@ -15,7 +15,14 @@ from typing import Any, NamedTuple
 
 from labkit.authoring import Repair, StepCheck
 
-from .challenges import AFTERMATH_SECONDS, PAUSES, calm_service, is_down, pause_server
+from .challenges import (
+    AFTERMATH_SECONDS,
+    PAUSES,
+    calm_service,
+    describe_service,
+    is_down,
+    pause_server,
+)
 
 PHONES = 100
 SLOT_SECONDS = 0.1  # seconds
@@ -190,6 +197,8 @@ STEPS = (
         "shed load",
         ("next_request",),
         check_shedding,
-        repairs=Repair("start a storm", replaces={"oldest_first": "next_request"}),
+        repairs=Repair(
+            "start a storm", replaces={"oldest_first": "next_request"}, outcome=describe_service
+        ),
     ),
 )

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
-from labkit.view.director import Focus, Label
+from labkit.view.director import Focus, Label, join_names
 
 from .animations import SERVERS, caption_packet, draw_ledger, tag_packet, total
 
@@ -70,6 +70,19 @@ def _ask_for_packet(cluster: Cluster) -> str | None:
     if any(event.data.get("rejected") for event in cluster.trace.select("state", node=VICTIM)):
         return f"{VICTIM} has rejected a packet. You have one left."
     return "You have one packet left."
+
+
+def describe_victim(cluster: Cluster) -> str:
+    victim = cluster.nodes[VICTIM]
+    # The victim's own count of rejections does not survive a restart.
+    changes = cluster.trace.select("state", node=VICTIM)
+    rejection_count = sum(bool(event.data.get("rejected")) for event in changes)
+    noun = "packet" if rejection_count == 1 else "packets"
+    payments = join_names(victim.ledger) if victim.ledger else "nothing"
+    return (
+        f"{VICTIM} has rejected {rejection_count} {noun}. "
+        f"It obeys {victim.leader}, and has paid {payments}."
+    )
 
 
 def _label(node: str, state: Mapping[str, Any]) -> Label:

@@ -25,6 +25,8 @@ from labkit.authoring import (
     describe_step,
 )
 
+from .challenges import describe_victim
+
 KEY = b"the key of the bank's servers"
 OTHER_KEY = b"a key that Mallory has chosen"
 MIN_TAG_LENGTH = 22  # characters: 128 bits in Base64
@@ -238,7 +240,9 @@ STEPS = (
         "authenticate",
         ("make_tag", "is_authentic"),
         check_mac,
-        repairs=Repair("rob the bank", replaces={"Server": "Authenticating"}),
+        repairs=Repair(
+            "rob the bank", replaces={"Server": "Authenticating"}, outcome=describe_victim
+        ),
     ),
     StepCheck(
         "reject replays",
@@ -253,6 +257,8 @@ STEPS = (
         ),
         report_rejections,
         shrinking=0,
-        repairs=Repair("overpay Bob", replaces={"Authenticating": "Guarded"}),
+        repairs=Repair(
+            "overpay Bob", replaces={"Authenticating": "Guarded"}, outcome=describe_victim
+        ),
     ),
 )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from itertools import pairwise
+from itertools import pairwise, permutations
 from typing import Any
 
 from labkit import Cluster
@@ -19,6 +19,7 @@ from .stepping import (
     ask_for_step,
     button_of,
     caption_step,
+    describe_process,
     draw_steps,
     follow,
     has_finished,
@@ -59,6 +60,26 @@ def _race_is_over(cluster: Cluster) -> bool:
     return any(map(has_finished, tills)) and not is_write_due and is_between_steps(cluster)
 
 
+def _can_fall(balance: int, tills: list[tuple[int, int]]) -> bool:
+    """Search all schedules. A till is its number of steps left, and the value that it last read."""
+    for (steps_left, value), other in permutations(tills):
+        if steps_left % 2:  # Its next step is a write.
+            if value + 1 < balance or _can_fall(value + 1, [(steps_left - 1, value), other]):
+                return True
+        elif steps_left and _can_fall(balance, [(steps_left - 1, balance), other]):
+            return True
+    return False
+
+
+def _balance_is_safe(cluster: Cluster, coins: int) -> bool:
+    tills = []
+    for till in processes(cluster):
+        values = [int(result) for _, result in till.taken_steps if result.isdigit()]
+        steps_left = max(0, 2 * coins - len(till.taken_steps))
+        tills.append((steps_left, values[-1] if values else 0))
+    return is_between_steps(cluster) and not _can_fall(cluster.nodes[MEMORY].x, tills)
+
+
 def _explain_kept_coin(cluster: Cluster, moves: Sequence[Move]) -> Loss:
     writer = next(cluster.trace.select("send")).node
     reason = f"{writer} wrote 1 before the other till had read x, so its coin is safe."
@@ -67,7 +88,7 @@ def _explain_kept_coin(cluster: Cluster, moves: Sequence[Move]) -> Loss:
 
 def _explain_rising_balance(cluster: Cluster) -> Loss:
     balances = " → ".join(map(str, _balances(cluster)))
-    reason = f"x went {balances}, and no till holds an older value that it could still write."
+    reason = f"x went {balances}, and no till can now fall two coins behind it before writing."
     return Loss(reason, rewind_to=0.0)
 
 
@@ -112,7 +133,7 @@ LOSE_A_COIN = Challenge(
             solution=_let_one_till_wait,
             settings={"coins": 2},
             turn=ask_for_step,
-            is_lost=_race_is_over,
+            is_lost=_balance_is_safe,
             why_lost=_explain_rising_balance,
         ),
     ),
@@ -171,6 +192,16 @@ def _explain_exclusion(cluster: Cluster, moves: Sequence[Move]) -> Loss:
     button = button_of(str(entry.node))
     step_times = [move.time for move in moves if button in move.args and move.time < entry.time]
     return Loss(str(_obstacle(cluster)), rewind_to=max(step_times, default=None))
+
+
+def describe_door(cluster: Cluster) -> str:
+    situations = {TRYING: "is still outside", CRITICAL: "is inside"}
+    if all(map(has_finished, processes(cluster))):
+        return "Both processes have finished, and were never inside together."
+    return " ".join(
+        describe_process(process, situations.get(process.phase, "is out again"))
+        for process in processes(cluster)
+    )
 
 
 def _look_together(attempt: Attempt) -> None:

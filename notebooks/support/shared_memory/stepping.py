@@ -72,6 +72,13 @@ def _describe_step(step: str, result: str) -> str:
     return f"{step} → {result}" if result else step
 
 
+def describe_process(process: Any, situation: str) -> str:
+    """Return a sentence about a process's situation and its last step, if it has taken one."""
+    if not process.taken_steps:
+        return f"{process.id} {situation}."
+    return f"{process.id} {situation} after {_describe_step(*process.taken_steps[-1])}."
+
+
 def draw_steps(node: str, state: Mapping[str, Any]) -> list[Element]:
     """Draw the shared objects at the memory, and a process's steps up to its next one."""
     if node == MEMORY:

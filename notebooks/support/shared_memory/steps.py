@@ -19,6 +19,8 @@ from labkit.shared_memory import (
     search,
 )
 
+from .challenges import describe_door
+
 COINS = 3  # for each till
 MAX_STATES = 20_000
 
@@ -109,6 +111,6 @@ STEPS = (
         "after you",
         ("Yielding",),
         check_lock,
-        repairs=Repair("past the sign", replaces={"Sign": "Yielding"}),
+        repairs=Repair("past the sign", replaces={"Sign": "Yielding"}, outcome=describe_door),
     ),
 )

@@ -9,7 +9,7 @@ from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
 
 from .animations import VALLEY_FOCUS
-from .valley import AMBUSH, CROSSING, DAWN, MAX_CAPTURES, attackers, describe_dawn
+from .valley import AMBUSH, CROSSING, DAWN, MAX_CAPTURES, attackers, describe_dawn, messengers
 
 
 def night(find: Callable[[str], Any]) -> Cluster:
@@ -59,6 +59,13 @@ def _why_lost(cluster: Cluster) -> Loss:
     else:
         cause = "each has heard from the other"
     return Loss(f"{describe_dawn(cluster)}: {cause}.", rewind_to=AMBUSH)
+
+
+def describe_night(cluster: Cluster) -> str:
+    arrival_count = sum(sent.delivered is not None for sent in messengers(cluster))
+    ending = describe_dawn(cluster) if cluster.now >= DAWN else "It is not dawn yet"
+    fates = f"you captured {_capture_count(cluster)}, and {arrival_count} got through"
+    return f"Of the messengers, {fates}. {ending}."
 
 
 def _capture_the_confirmation(attempt: Attempt) -> None:

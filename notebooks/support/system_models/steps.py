@@ -12,6 +12,7 @@ from labkit import Cluster, LabkitError, Trace
 from labkit.authoring import Past, Repair, StepCheck
 from labkit.view.director import join_names
 
+from .ambush import describe_night
 from .animations import HOUR_COLOURS, deciders, describe_decisions, have_all_decided
 from .valley import AMBUSH, MAX_CAPTURES, Valley, attackers, describe_dawn, messengers
 
@@ -114,6 +115,7 @@ STEPS = (
             "attack alone",
             replaces={"Ann": "CleverAnn", "Bob": "CleverBob"},
             max_moves=MAX_CAPTURES,
+            outcome=describe_night,
         ),
     ),
     StepCheck("one crash too many", ("sabotage",), check_sabotage),

@@ -78,6 +78,19 @@ def _why_not_left_out(cluster: Cluster) -> Loss:
     return Loss(f"The village is not done yet, so {TARGET} may still be told.", rewind_to=START)
 
 
+def describe_village(cluster: Cluster) -> str:
+    if uninformed := _uninformed(cluster):
+        state = "has fallen silent" if cluster.is_idle else "is not done yet"
+        return f"The rumour has not reached {join_names(uninformed)}, and the village {state}."
+    arrival = next(cluster.trace.select("deliver", node=TARGET), None)
+    if arrival is None:
+        return f"{TARGET} claims to know the rumour, although no message has reached it."
+    sends = cluster.trace.select("send", node=arrival.peer)
+    tries = [send.id for send in sends if send.peer == TARGET]
+    number = tries.index(arrival.id) + 1
+    return f"Everyone knows the rumour. {arrival.peer} got through to {TARGET} on try {number}."
+
+
 def _drop_one_to_target(attempt: Attempt) -> None:
     attempt.drop(next(sent for sent in attempt.in_flight() if sent.receiver == TARGET))
 

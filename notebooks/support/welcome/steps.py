@@ -24,6 +24,8 @@ from labkit.authoring import (
 )
 from labkit.view.director import join_names
 
+from .challenges import describe_village
+
 ONE_HOUR = 3600.0  # seconds: longer than any reasonable timeout
 SETTLE_TIME = 10.0  # seconds in which a connected village must fall silent
 SILENCE = 3.0  # the last seconds of that time, in which no message may be sent
@@ -195,7 +197,9 @@ STEPS = (
         ),
         report_spread,
         seeds=range(1, 13),
-        repairs=Repair("stop the rumour", replaces={"Villager": "Chatterbox"}),
+        repairs=Repair(
+            "stop the rumour", replaces={"Villager": "Chatterbox"}, outcome=describe_village
+        ),
     ),
     StepCheck("patience", ("Ada",), check_timeout),
     StepCheck(

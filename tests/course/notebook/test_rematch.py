@@ -64,7 +64,9 @@ def game_against(code: str) -> RematchGame:
 
 @pytest.mark.parametrize(("unit", "step"), REPAIRS)
 def test_the_solution_breaks_the_faulty_code_but_not_the_model_answer(unit, step):
-    assert rematch(unit, step).kind in ("stopped", "outdated")
+    replayed = rematch(unit, step)
+    assert replayed.kind in ("stopped", "outdated")
+    assert steps.find_step(step).repairs.outcome(replayed.attempt.cluster).endswith(".")
     replacements = steps.find_step(step).repairs.replaces
     no_fix = "\n".join(f"{fix} = {faulty}" for faulty, fix in replacements.items())
     assert rematch(unit, step, no_fix).kind == "works"
@@ -191,3 +193,11 @@ def test_an_attack_stays_within_the_faults_that_the_task_assumes(captures, headi
         game.attempt.run(until=lambda _: game.attempt.in_flight())
         game.attempt.drop(game.attempt.in_flight()[0])
     assert watch(game).heading == heading
+
+
+@pytest.mark.parametrize(
+    ("unit", "words"),
+    [("broadcast", "Dan first heard from Bob"), ("distributed-databases", "took 200 ms")],
+)
+def test_a_fix_that_takes_its_time_is_shown_to_the_end(unit, words):
+    assert words in rematch(unit, dict(REPAIRS)[unit]).reason
