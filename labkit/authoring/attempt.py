@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from labkit.authoring.challenge import Challenge, Goal, Loss, Parameter
 from labkit.cluster import Cluster
-from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, controls_for
+from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, NODE_ACTIONS, controls_for
 from labkit.engine.data.tracebacks import program_stack
 from labkit.engine.faults.message_faults import in_flight
 from labkit.engine.runtime.process import Process
@@ -183,6 +183,9 @@ class Attempt:
         cluster = self._guarded("cluster", build, **arguments)
         if not isinstance(cluster, Cluster):
             self.challenge.refuse(f"`cluster` must return a Cluster, not {cluster!r}")
+
+        for id in self.goal.spares:
+            cluster.check_id(id)
 
         self.cluster = cluster
         self.initial_values = dict(self.values)
@@ -609,6 +612,8 @@ class Attempt:
         controls = controls_for(move.verb) if move.verb in FAULTS else [move.verb]
         if not any(control in self.controls for control in controls):
             challenge.refuse(f"it does not offer the control {controls[0]!r}")
+        if move.verb in NODE_ACTIONS and move.args[0] in self.goal.spares:
+            challenge.refuse(f"this goal spares {move.args[0]}")
         for option in move.options:
             if option not in _OFFERED_OPTIONS.get(move.verb, ()):
                 challenge.refuse(f"its control {move.verb!r} has no setting {option!r}")

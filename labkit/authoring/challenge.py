@@ -56,6 +56,7 @@ class Goal:
             attempts, and `solution` is then the closest attempt.
         settings: The parameters that this goal fixes, with their values.
         forbids: The challenge's controls, and the labels of its actions, that it does not offer.
+        spares: The ids of the nodes that it does not let the learner crash, pause, and so on.
         turn: Returns a prompt if the learner may have to act now, and otherwise None. The picture
             pauses whenever a new prompt appears. It is called like `reached`, but only after the
             last step of an instant. A prompt is ignored while no move is possible.
@@ -80,6 +81,7 @@ class Goal:
     impossible: str = ""
     settings: Mapping[str, Any] = field(default_factory=dict)
     forbids: Sequence[str] = ()
+    spares: Sequence[str] = ()
     turn: Callable[..., str | None] | None = None
     is_lost: Callable[..., bool] | None = None
     why_lost: Callable[..., Loss | str] | None = None

@@ -60,7 +60,7 @@ class RealTime:
         self.loop = loop or VirtualLoop()  # type: ignore[abstract]
         self.loop.is_simulated = False
         self.flush: list[Callable[[], None]] = []
-        self.until: Callable[[], bool] | None = None
+        self.until: Callable[[], object] | None = None
         self.on_failure: Callable[[BaseException], None] = lambda error: None
         self._origin = 0.0  # the real loop's time at which this clock would have shown 0
         self._halted_at: float | None = 0.0  # None while the clock runs
@@ -99,7 +99,7 @@ class RealTime:
         if self._on_halt is not None and not self._on_halt.done():
             self._on_halt.set_result(None)
 
-    async def run(self, to: float, until: Callable[[], bool] | None = None) -> None:
+    async def run(self, to: float, until: Callable[[], object] | None = None) -> None:
         """Run the clock up to the time `to`, or until `until()` is true, and then halt it."""
         self.go()
         self._time_limit = to

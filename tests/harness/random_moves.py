@@ -23,7 +23,7 @@ def attack(attempt: Attempt, rng: Random, *, moves: int, seconds: float) -> None
 def offered_moves(attempt: Attempt, rng: Random) -> list[list[Callable[[], None]]]:
     """The moves that are possible now, in one list for each kind."""
     challenge = attempt.challenge
-    ids = list(attempt.cluster.ids)
+    ids = [id for id in attempt.cluster.ids if id not in attempt.goal.spares]
     messages = attempt.in_flight()
     side = rng.sample(ids, rng.randint(1, max(1, len(ids) - 1)))
     seconds = challenge.delay * rng.choice((0.1, 1, 1, 5))

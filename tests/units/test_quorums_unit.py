@@ -108,7 +108,6 @@ def delays(message, *servers):
         (FORGETS, 0, [NEXT, ("restart", "n1")], "It got that from n2"),
         (FORGETS, 0, [NEXT, ("restart", "n1"), ("restart", "n2")], "only one server"),
         (FORGETS, 1, [*delays("dora Gate", "n1", "n2"), NEXT, ("restart", "n3")], "shows gate 40"),
-        (FORGETS, 1, [("crash", "bob")], "no phone"),
         (FORGETS, 0, [*delays("dora Gate", "n1", "n2"), ("restart", "n3")], "got that from n3"),
         (FORGETS, 1, [("crash", "n1")], "has read from n2, n3 and n4"),
     ],

@@ -182,6 +182,7 @@ class ChallengeView(LiveView):
             "goal_count": len(attempt.challenge.goals),
             "is_rematch": self._game.is_rematch,
             "controls": attempt.controls,
+            "spared": list(attempt.goal.spares),
             "actions": attempt.actions,
             "parameters": [_described(parameter) for parameter in attempt.parameters],
             "delay": attempt.challenge.delay,

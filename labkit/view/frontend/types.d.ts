@@ -888,6 +888,8 @@ export interface Reading {
 export interface ChallengeOffer {
   /** The names of the faults, and the labels of the actions. */
   controls: Action[];
+  /** The nodes that have no controls. */
+  spared: string[];
   actions: string[];
   /** The virtual seconds that the control "delay" suggests. */
   delay: number;

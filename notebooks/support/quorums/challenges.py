@@ -163,7 +163,7 @@ def _show_n1_only_to_ann(attempt: Attempt) -> None:
 
 def _crashed_too_much(cluster: Cluster) -> bool:
     victims = {event.node for event in cluster.trace.select("crash")}
-    return len(victims) > 1 or not victims <= set(SERVERS)
+    return len(victims) > 1
 
 
 def _is_over(cluster: Cluster) -> bool:
@@ -172,7 +172,7 @@ def _is_over(cluster: Cluster) -> bool:
 
 def _why_remembered(cluster: Cluster) -> Loss:
     if _crashed_too_much(cluster):
-        return Loss("You may restart only one server, and no phone.")
+        return Loss("You may restart only one server.")
     return Loss(_explain_bobs_quorum(cluster), rewind_to=START)
 
 
@@ -239,6 +239,7 @@ CHALLENGES = (
                 hint="Two quorums may share just one server. What does it know after a restart?",
                 solution=_restart_the_overlap,
                 settings={"has_disks": False},
+                spares=("dora", "bob"),
                 turn=_prompt,
                 is_lost=_is_over,
                 why_lost=_why_remembered,
@@ -253,6 +254,7 @@ CHALLENGES = (
                     "includes one of them. You can keep Bob waiting, but you cannot mislead him."
                 ),
                 settings={"has_disks": True},
+                spares=("dora", "bob"),
                 turn=_prompt,
                 is_lost=_is_over,
                 why_lost=_why_remembered,

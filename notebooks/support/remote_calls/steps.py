@@ -194,10 +194,10 @@ def report_retries(trace: Trace) -> str:
     if executions < 2:
         return summary
 
-    first_execution = next(
+    execution_steps = [
         step for step in past.steps("shop") if step.message and step.message["number"] == number
-    )
-    trace.mark(first_execution.first, f"order {number}")
+    ]
+    trace.mark(execution_steps[1].first, f"Order {number} arrives a second time", "bookmark")
 
     replies = [coffee for coffee in past.sent("shop") if coffee["number"] == number]
     lost_count = sum(reply.dropped == "loss" for reply in replies)

@@ -90,7 +90,7 @@ def check_sabotage(find: Find) -> tuple[str, Trace]:
     assert len(crashes) == MAX_CRASHES, (
         f"They disagree with fewer than {MAX_CRASHES} crashes. Have you changed `Flooding`?"
     )
-    cluster.trace.mark(crashes[-1].seq, "The second crash", "bookmark")
+    cluster.trace.mark(crashes[-1].seq, "After this crash, the survivors disagree", "bookmark")
     return f"You have split them: {decisions} {_describe_spread(cluster)}", cluster.trace
 
 

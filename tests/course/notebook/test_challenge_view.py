@@ -11,6 +11,7 @@ from labkit.course import challenge, overview, reset_progress
 from labkit.course.notebook import progress
 from labkit.course.notebook.challenge_game import MOVES_BEFORE_EXPLANATION, Game
 from labkit.course.notebook.challenges import find_challenge
+from labkit.errors import LabkitError
 from labkit.view.director import Focus
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import COUNTING, ONE_CHANCE, counts, drop_one, with_goal
@@ -191,6 +192,13 @@ def test_after_a_loss_only_rewinding_allows_another_move():
 def test_forbidden_moves_are_not_offered():
     offer = Browser(with_goal(forbids=("crash", "drop", "Ping n2"))).offer
     assert (offer["controls"], offer["actions"]) == (["restart", "partition"], [])
+
+
+def test_a_spared_node_cannot_be_crashed():
+    challenge = with_goal(spares=("n1",))
+    assert Browser(challenge).offer["spared"] == ["n1"]
+    with pytest.raises(LabkitError, match="this goal spares n1"):
+        Game(challenge).attempt.crash("n1")
 
 
 def test_the_picture_starts_by_itself_only_if_it_pauses_before_the_first_move_is_due():

@@ -232,10 +232,13 @@ export class ChallengePlayer extends Player {
 
   /**
    * Where links can be cut but messages cannot be touched, a click on a message means its link.
+   * A node that the goal spares has no menu.
    * @param {Selection | null} selected
    * @returns {Selection | null}
    */
   _targetOf(selected) {
+    const spared = this.challenge.offer?.spared ?? [];
+    if (selected?.type === "node" && spared.includes(selected.id)) return null;
     const meansLink = this.offers("link") && !this.areMessagesTargets;
     if (selected?.type !== "message" || !meansLink) return selected;
     return { type: "link", id: `${this.trace.node[selected.id]}>${this.trace.peer[selected.id]}` };
