@@ -35,13 +35,21 @@ def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
 def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
     game = Game(COUNTING)
     view = show_without_jupyter(page, game)
-    view.press("Show me")
-    page.wait_for_function(
-        """root => root.querySelector(".lk-situation-text").textContent === "One ping is enough."
-          && root.querySelector(".lk-clock").textContent === "1.100 s"
-          && root.querySelector(".lk-flights").spots.length === 2""",
-        arg=view.box.locator(".lk-challenge").element_handle(),
+    # The remark passes by itself, so the page looks for it in every frame from before the click.
+    view.box.locator(".lk-challenge").evaluate(
+        """root => {
+          const look = () => {
+            window.hasWaited ||=
+              root.querySelector(".lk-situation-text").textContent === "One ping is enough."
+              && root.querySelector(".lk-clock").textContent === "1.100 s"
+              && root.querySelector(".lk-flights").spots.length === 2;
+            requestAnimationFrame(look);
+          };
+          look();
+        }"""
     )
+    view.press("Show me")
+    page.wait_for_function("window.hasWaited")
     view.hurry()
     view.expect_stop("Shown to you")
     expect(view.button("Try it yourself")).to_be_visible()

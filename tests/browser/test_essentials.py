@@ -6,6 +6,7 @@ from itertools import pairwise
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
+from tests.browser.conftest import open_widget
 from tests.browser.test_live_page import sent_messages
 from tests.view.runs import eventful_run
 
@@ -21,12 +22,14 @@ def test_a_saved_page_opens_at_the_violation_and_plays(page: Page, tmp_path):
     expect(page.locator(".lk-fault-row")).to_be_hidden()
 
 
-def test_play_advances_the_cluster_and_shows_the_leader(empty_page: Page):
-    empty_page.select_option(".lk-pace", "8")
-    empty_page.click(".lk-play")
-    expect(empty_page.locator(".lk-node.lk-leader")).to_have_count(1)
-    expect(empty_page.locator(".lk-pill-leader")).to_contain_text("leads term 1")
-    asked = sent_messages(empty_page, "advance")
+def test_play_advances_the_cluster_and_shows_the_leader(page: Page):
+    # The run ends before its partition, so the first leader stays however late the test looks.
+    end = 0.85
+    open_widget(page, eventful_run() | {"now": end}, speed=1)
+    page.click(".lk-play")
+    expect(page.locator(".lk-node.lk-leader")).to_have_count(1)
+    expect(page.locator(".lk-pill-leader")).to_contain_text("leads term 1")
+    asked = [request for request in sent_messages(page, "advance") if request["to"] < end]
     assert len(asked) >= 2
     assert all(later["to"] > earlier["to"] for earlier, later in pairwise(asked))
 

@@ -1,9 +1,9 @@
 /*
  * A table with a row for each node and a column for each item of a sequence, such as log entries.
- * It shows as many columns around the cursor as fit, with buttons to page to the
- * others. Its cells are updated in place.
+ * It shows as many columns around the cursor as fit, with buttons to page to the others. Its cells
+ * are updated in place.
  */
-import { classes, html, setAttribute, setChildren, setText } from "../base/dom.js";
+import { classes, html, setAttribute, setText } from "../base/dom.js";
 import { clamp } from "../base/numbers.js";
 
 /** @import { Direction } from "../types.d.ts" */
@@ -23,7 +23,7 @@ const CURSOR_ANCHOR = 0.75;
 
 /**
  * @typedef {object} Cell
- * @property {string} text In a column heading, each line after the first is set in small type.
+ * @property {string} text
  * @property {string} [sign] A symbol before the text.
  * @property {string} [kind] CSS classes, whose names begin with "lk-is-".
  * @property {string} [title] The tooltip.
@@ -55,8 +55,8 @@ export class Grid {
    * @param {string} options.corner The text of the top left cell.
    * @param {number} options.columnWidth In pixels.
    * @param {(id: string) => void} options.onrow A node's name was clicked.
-   * @param {(row: number, column: number) => void} options.onpick A cell was clicked. The row of
-   *   the headings is -1, and columns are counted from the first one shown.
+   * @param {(row: number, column: number) => void} options.onpick A cell was clicked. Columns
+   *   are counted from the first one shown.
    * @param {() => void} options.onpage The reader has paged, so the table must be drawn again.
    */
   constructor({ label, corner, columnWidth, onrow, onpick, onpage }) {
@@ -124,17 +124,17 @@ export class Grid {
 
   /**
    * @param {Row[]} rows
-   * @param {Cell[]} headings One for each visible column.
+   * @param {string[]} headings One for each visible column.
    * @param {(row: number, column: number) => Cell | null} cellAt
    * @param {{before?: string, after?: string}} [omitted] The texts of the paging buttons, such as
-   *   "3 earlier terms". A button without a text is hidden.
+   *   "3 earlier entries". A button without a text is hidden.
    */
   draw(rows, headings, cellAt, { before = "", after = "" } = {}) {
     this._setDimensions(rows.length, headings.length);
     this.table.classList.toggle("lk-dense", rows.length > MAX_SPACIOUS_ROWS);
 
     for (const [column, heading] of headings.entries()) {
-      drawHeading(cellContent(this.headRow, column), heading);
+      setText(cellContent(this.headRow, column).lastChild, heading);
     }
     for (const [rowIndex, row] of rows.entries()) {
       const tableRow = this.body.rows[rowIndex];
@@ -142,8 +142,7 @@ export class Grid {
       for (let column = 0; column < headings.length; column += 1) {
         const content = cellContent(tableRow, column);
         const cell = cellAt(rowIndex, column) ?? { text: "" };
-        decorateCell(content, cell);
-        setText(content.lastChild, cell.text);
+        drawCell(content, cell);
       }
     }
 
@@ -193,7 +192,7 @@ export class Grid {
 }
 
 function createHeadingCell() {
-  const content = html("button", { type: "button", class: "lk-cell" }, html("i"), html("span"));
+  const content = html("div", { class: "lk-cell" }, html("span"));
   return html("th", { scope: "col" }, content);
 }
 
@@ -224,32 +223,12 @@ function drawRowHeader(tableRow, { id, subtitle, kind }) {
 }
 
 /**
- * Set a cell's classes, tooltip and sign, but not its text.
  * @param {HTMLElement} content
  * @param {Cell} cell
  */
-function decorateCell(content, { sign = "", kind, title = "", clickable }) {
+function drawCell(content, { text, sign = "", kind, title = "", clickable }) {
   setAttribute(content, "class", classes("lk-cell", kind, clickable && "lk-goes"));
   setAttribute(content, "title", title);
   setText(content.firstChild, sign);
-}
-
-/**
- * @param {HTMLElement} content
- * @param {Cell} heading
- */
-function drawHeading(content, heading) {
-  const { text, clickable } = heading;
-  decorateCell(content, heading);
-  setAttribute(content, "aria-disabled", !clickable);
-  setAttribute(content, "tabindex", clickable ? 0 : -1);
-
-  if (!text.includes("\n")) {
-    setText(content.lastChild, text);
-  } else if (content.dataset.text !== text) {
-    content.dataset.text = text;
-    const [firstLine, ...otherLines] = text.split("\n");
-    const smallLines = otherLines.map((line) => html("small", {}, line));
-    setChildren(content.lastElementChild, html("b", {}, firstLine), smallLines);
-  }
+  setText(content.lastChild, text);
 }

@@ -93,9 +93,6 @@ function runEntries({ runs }) {
 
 /** The runs of a recording. One is stored in full, and the others as differences. */
 class RecordedTree extends RunTree {
-  /** Whether the host waits for the end, to reveal an answer (see prediction.js). */
-  _isEndAwaited = false;
-
   /**
    * @param {HTMLElement} root
    * @param {Recording} recording
@@ -129,11 +126,10 @@ class RecordedTree extends RunTree {
     return trace;
   }
 
-  /** Play from the start, and tell the host when the run has ended. */
+  /** Play from the start, and tell the host when the run has ended (see prediction.js). */
   playForHost() {
-    this.player.hidesFuture = true; // The names of the chapters would give the answer away.
     this.player.furthestTime = 0;
-    this._isEndAwaited = true;
+    this.isEndAwaited = true;
     this.player.seek(0, 0);
     this.player.play();
   }
@@ -145,8 +141,9 @@ class RecordedTree extends RunTree {
 
   /** @override */
   onDrawn() {
-    if (!this._isEndAwaited || !this.player.isOver) return;
-    this._isEndAwaited = false;
+    if (!this.isEndAwaited || !this.player.isOver) return;
+    this.isEndAwaited = false;
+    this.player.refresh();
     window.parent.postMessage({ labkit: "ended" }, "*");
   }
 

@@ -15,6 +15,8 @@ import { clamp } from "../base/numbers.js";
 /** How far a frame's title is from the frame's left edge, and the space around it. In pixels. */
 const TITLE_INDENT = 12;
 const TITLE_PADDING = 4;
+/** A rounder frame would touch the corners of the cards inside it. */
+const FRAME_RADIUS = 8;
 
 /**
  * @typedef {object} DrawnSlot
@@ -133,7 +135,7 @@ export function drawFrame(title, { left, right, top, bottom }) {
   const shape = svg(
     "g",
     { class: "lk-group" },
-    svg("rect", { x: left, y: top, width: right - left, height: bottom - top, rx: 12 }),
+    svg("rect", { x: left, y: top, width: right - left, height: bottom - top, rx: FRAME_RADIUS }),
     svg("rect", { class: "lk-plate", ...plate }),
     svg("text", { x: titleLeft + titleWidth / 2, y: top, dy: "0.35em" }, title),
   );

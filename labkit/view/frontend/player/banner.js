@@ -75,11 +75,12 @@ export class Banner {
   /**
    * Show the violation at the cursor, or else the run's first one.
    * @param {Scene} scene
+   * @param {{isWithheld: boolean}} options
    */
-  draw(scene) {
+  draw(scene, { isWithheld }) {
     const violation = [scene.mark, ...this.trace.marks].find((mark) => mark?.kind === "violation");
     // A small layout has no room for it. The text around the player or the caption has the verdict.
-    this.element.hidden = !violation || this.trace.layout !== "full";
+    this.element.hidden = !violation || isWithheld || this.trace.layout !== "full";
     if (this.element.hidden) return;
 
     const isAtCursor = violation === scene.mark;

@@ -83,8 +83,6 @@ export class Player extends Playback {
   constructor(root, trace, options = {}) {
     super(trace, options.port ?? null, options.speed ?? null);
     this.paceFactor = options.paceFactor ?? 1;
-    /** Whether the timeline leaves out the chapters that the cursor has yet to reach. */
-    this.hidesFuture = Boolean(this.port);
     this.root = root;
     this.session = options.session ?? null;
     this.runNumber = options.run ?? 0;
@@ -145,6 +143,10 @@ export class Player extends Playback {
   /** Whether the reader is looking at a single step. What is shown must then be about that step. */
   get isAtStep() {
     return !this.playing && (this.isSteered || Boolean(this.debugger));
+  }
+
+  get _isEndAwaited() {
+    return Boolean(this.session?.isEndAwaited);
   }
 
   /** Whether it has the switches for single events and for waiting at each caption. */
@@ -552,7 +554,7 @@ export class Player extends Playback {
     this.runs?.draw();
     this.session?.onDrawn();
     this.header.drawSummary(this.scene);
-    this.banner.draw(this.scene);
+    this.banner.draw(this.scene, { isWithheld: this._isEndAwaited });
 
     const needsLegend = this.frame.names.some((name) => VIEWS.get(name).usesLegend);
     this.legend.element.hidden = !needsLegend;
@@ -636,10 +638,11 @@ export class Player extends Playback {
       );
       if (violation) time = violation.from;
     }
+    const hidesFuture = Boolean(this.port) || this._isEndAwaited;
     this.timeline.draw(time, {
       now: this.trace.now,
-      revealedUntil: this.hidesFuture ? Math.max(this.furthestTime, this.time) : Infinity,
-      isOpenEnded: Boolean(this.port) && this.furthestTime < (film.outcome?.from ?? Infinity),
+      revealedUntil: hidesFuture ? Math.max(this.furthestTime, this.time) : Infinity,
+      isOpenEnded: hidesFuture && this.furthestTime < (film.outcome?.from ?? Infinity),
     });
     this.timeline.drawBookmarks(this.bookmarks.inCurrentRun);
   }

@@ -20,6 +20,8 @@ export class RunTree {
   player = null;
   /** @type {Bookmark[]} The bookmarks of all runs. */
   bookmarks = [];
+  /** Whether a prediction waits for the run's end, which nothing may give away until then. */
+  isEndAwaited = false;
   /** @type {Map<number, Trace>} */
   _traces = new Map();
 

@@ -167,7 +167,7 @@ class LogsPanel {
     this._firstIndex = from;
 
     // The reader sees indexes that begin at 1, as in the Raft paper.
-    const headings = Array.from({ length: to - from }, (_, i) => ({ text: String(from + i + 1) }));
+    const headings = Array.from({ length: to - from }, (_, i) => String(from + i + 1));
     this._grid.draw(
       this._logs.map((log) => this._row(log, log.differsFrom !== null)),
       headings,
