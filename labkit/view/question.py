@@ -58,6 +58,7 @@ _PREDICTION_STYLE = """
 .labkit-prediction .stage{display:flex;flex-wrap:wrap;gap:4px 12px;align-items:start}
 .labkit-prediction .stage>:first-child{flex:1 1 180px;min-width:0;max-width:58rem}
 .labkit-prediction .run{flex:4 1 660px;min-width:0}
+.labkit-prediction .run:has(.labkit-live){flex-basis:100%}
 .labkit-prediction .run[open]>summary{display:none}
 .labkit-prediction .explanation{max-width:58rem}
 .labkit-prediction:has(.answers):not(:has(.answers [open])) :is(.run,.explanation){display:none}

@@ -60,7 +60,7 @@ from labkit.view import Replay
 
 cluster = Cluster(Raft, size=3, seed=1)
 cluster.run(1.0)
-film = Replay(cluster, layout="minimal", start=0.5, title="Who leads?")
+film = Replay(cluster, layout="minimal", start=0.97, title="Who leads?")
 predict("Is there a leader?", "yes", "no", answer="yes", show=film)
 """
 
@@ -72,7 +72,7 @@ def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(l
     page.get_by_role("button", name="yes", exact=True).click()
     film = page.frame_locator(".labkit-replay iframe:visible")
     verdict = page.locator(".labkit-widget").get_by_text("Correct: yes.")
-    expect(verdict).to_be_in_viewport(ratio=1, timeout=60_000)  # once the film has played by itself
+    expect(verdict).to_be_in_viewport(ratio=1)  # once the short film has played by itself
     film.get_by_text("Take over from here").click()
 
     live = page.locator(".labkit-live")

@@ -60,6 +60,13 @@ export async function bringIntoView(output) {
   }
 }
 
+/** Let the next output come into view by itself, without those that came before it in its cell. */
+export function forgetEarlierOutputs() {
+  for (const output of document.querySelectorAll("[data-awaited]")) {
+    output.removeAttribute("data-awaited");
+  }
+}
+
 /**
  * Return whether the learner is still at a cell. Ctrl+Enter leaves it selected, Shift+Enter selects
  * the next one, and Run All selects the last.
@@ -95,7 +102,7 @@ function reveal(output, scroller) {
   // What the cell has printed belongs to it, if there is room.
   const area = output.closest(".jp-OutputArea");
   const fitsAll = area.clientHeight + 2 * MARGIN <= view.height;
-  const parts = fitsAll ? [area] : [...area.querySelectorAll("[data-awaited]")];
+  const parts = fitsAll ? [area] : [...area.querySelectorAll("[data-awaited]"), output];
   // A hidden part has no rectangle.
   const boxes = parts.flatMap((part) => [...part.getClientRects()]);
   const bottom = Math.max(...boxes.map((box) => box.bottom));

@@ -3,6 +3,7 @@
  * their button, and puts the live view in a replay's place. Its Python side is
  * labkit/debugger/bridge.py, an anywidget that is never displayed.
  */
+import { forgetEarlierOutputs } from "../base/scrolling.js";
 
 /** @import { BridgeModel, BridgeReply } from "../types.d.ts" */
 
@@ -93,6 +94,7 @@ class Bridge {
       if (error) throw new Error(error);
       const manager = this.model.widget_manager;
       const view = await manager.create_view(await manager.get_model(model));
+      forgetEarlierOutputs();
       // The replay's style sheet hides the recording for as long as the live view is there.
       replay.append(view.el);
       // The live view is laid out in the next frame.
