@@ -159,18 +159,22 @@ def test_a_failing_handler_is_reported_to_the_view_and_the_kernel_survives(runni
 
 
 def test_cells_queued_while_a_cluster_runs_are_all_run(running: Kernel) -> None:
+    # ipykernel 7.1 may lose a request that arrives during a reply. So the first cell waits at the
+    # gate until all others are queued.
+    since = len(running.seen)
+    running.start("cluster = Cluster(Beat, size=2, seed=1)\ncluster.view()\nwork()")
+    running.prints("at work", since)
     cells = [
-        running.start("cluster = Cluster(Beat, size=2, seed=1)\ncluster.view()"),
         running.start("cluster.run(0.3)\nprint('first', round(cluster.now, 3))"),
         running.start(
             "await asyncio.sleep(0.01)\ncluster.run(0.3)\nprint('second', round(cluster.now, 3))"
         ),
         running.start("print('third')"),
     ]
+    running.file("gate")
     for cell in cells:
         running.ended(cell)
     assert [running.printed(cell) for cell in cells] == [
-        "",
         "first 0.3\n",
         "second 0.6\n",
         "third\n",
