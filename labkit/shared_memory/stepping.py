@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from labkit.errors import LabkitError
 from labkit.node import on
 from labkit.shared_memory.process import CRITICAL, REMAINDER, Access, Process, Read, Response
 
@@ -16,7 +17,8 @@ def stepped_by_hand(program: Any) -> type[Process]:
 
     Returns:
         A subclass with the methods `can_step()` and `take_step()`. Its attribute `taken_steps`
-        lists the steps so far, each as a pair of texts: the step and its result.
+        lists the steps so far, each as a pair of texts: the step and its result. The program's
+        notes are discarded.
     """
 
     class Stepped(program):  # type: ignore[misc]
@@ -40,6 +42,8 @@ def stepped_by_hand(program: Any) -> type[Process]:
             return self._held_request is not None
 
         def take_step(self) -> None:
+            if not self.can_step():
+                raise LabkitError(f"{self.id} has no step to take now: ask `can_step()` first")
             super()._labkit_request(self._held_request)
             self._held_request = None
 

@@ -323,7 +323,7 @@ class RematchGame(Game):
             return stop._replace(heading="The run ends in an exception")
         if not self.attempt.has_ended:  # It was cut short, which says nothing about the fix.
             return stop._replace(heading="Too many moves")
-        return stop._replace(kind="held", heading="Your fix held")
+        return stop._replace(kind="held", heading="This attack failed")
 
     def _record_win(self) -> str:
         self._replayed = self._rematch.replay(attacks.save(self.attempt))

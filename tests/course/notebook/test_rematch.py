@@ -185,7 +185,9 @@ def test_the_model_answer_withstands_random_attacks(unit, step):
         assert no_errors(attempt.cluster.trace) is None, attempt.moves
 
 
-@pytest.mark.parametrize(("captures", "heading"), [(2, "Your fix held"), (3, "Too many moves")])
+@pytest.mark.parametrize(
+    ("captures", "heading"), [(2, "This attack failed"), (3, "Too many moves")]
+)
 def test_an_attack_stays_within_the_faults_that_the_task_assumes(captures, heading):
     match = Rematch(steps.find_step("two generals"), solved("system-models", step="two generals"))
     game = RematchGame(match, match.replay_own_attacks())

@@ -216,9 +216,10 @@ export class ChallengePlayer extends Player {
       this.fault("deliver", [this.trace.id[selected.id]]);
       return;
     }
-    if (selected) this.hold();
-    super.select(this._targetOf(selected));
-    if (!selected && this.isHeld && !this.isChoosingPartition) this.play();
+    const target = this._targetOf(selected);
+    if (target) this.hold();
+    super.select(target);
+    if (!target && this.isHeld && !this.isChoosingPartition) this.play();
   }
 
   /**
