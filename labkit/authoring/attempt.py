@@ -338,7 +338,7 @@ class Attempt:
         self.advance(math.inf, lambda: self.is_decided or self.has_ended)
 
     def preview(self) -> None:
-        """Make the moves of the challenge's preview."""
+        """Make the moves of the challenge's preview, or raise LabkitError if it has none."""
         if self.challenge.preview is None:
             self.challenge.refuse(
                 "it has no preview to draw; add one, as in `preview=lambda attempt: attempt.run(2)`"
@@ -365,7 +365,11 @@ class Attempt:
         return copy
 
     def before_loss(self) -> Attempt:
-        """Return a new attempt that stands at the deciding moment of this lost one."""
+        """Return a new attempt that stands at the deciding moment of this lost one.
+
+        Raises:
+            LabkitError: This attempt is not lost.
+        """
         if self.loss is None or self.lost_at is None:
             raise LabkitError("this attempt is not lost")
         time = self.loss.rewind_to
@@ -395,7 +399,9 @@ class Attempt:
         """Whether the cluster is idle, and the learner is asked for a move."""
         if not self.cluster.is_idle:
             return False
-        return self.prompt is not None if self.challenge.goals else self.can_move
+        if self.goal.turn is None:  # Nothing tells whether a move could still help.
+            return self.can_move
+        return self.prompt is not None
 
     @property
     def can_move(self) -> bool:
@@ -409,7 +415,10 @@ class Attempt:
     def _has_target(self, control: str) -> bool:
         if control in MESSAGE_ACTIONS:
             return bool(in_flight(self.cluster.network))
-        return control == "restart" or any(map(self.cluster.up, self.cluster.ids))
+        targets = self.cluster.ids
+        if control in NODE_ACTIONS:
+            targets = [id for id in targets if id not in self.goal.spares]
+        return any(control == "restart" or self.cluster.up(id) for id in targets)
 
     @property
     def own_moves(self) -> list[Move]:

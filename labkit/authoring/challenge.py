@@ -59,9 +59,10 @@ class Goal:
         spares: The ids of the nodes that it does not let the learner crash, pause, and so on.
         turn: Returns a prompt if the learner may have to act now, and otherwise None. The picture
             pauses whenever a new prompt appears. It is called like `reached`, but only after the
-            last step of an instant. A prompt is ignored while no move is possible.
+            last step of an instant. A prompt is ignored while no move is possible. Without a
+            `turn`, an idle cluster waits as long as any move is possible.
         is_lost: Returns whether the attempt has failed. It is called like `turn`. An attempt
-            is also lost at the challenge's horizon, and when the cluster is idle without a prompt.
+            is also lost at the challenge's horizon, and when an idle cluster does not wait.
         why_lost: Returns the `Loss`, or only its reason. It is called like `reached`, but only
             once, when the attempt is lost in any of those ways.
 

@@ -99,9 +99,12 @@ def test_an_action_must_not_run_the_cluster():
         attempt.press("Wait")
 
 
+NEVER_ASKING = replace(COUNTING, goals=(replace(COUNTING.goals[0], turn=lambda _: None),))
+
+
 @pytest.mark.parametrize(
     ("challenge", "crashed", "lost_at"),
-    [(COUNTING, "n3", 6.1), (COUNTING, "n1", 1.52), (ONE_CHANCE, "n3", 2.5)],
+    [(COUNTING, "n3", 6.1), (NEVER_ASKING, "n1", 1.52), (ONE_CHANCE, "n3", 2.5)],
     ids=["horizon", "idle", "hopeless"],
 )
 @pytest.mark.parametrize("stride", [0.07, 100.0])
@@ -140,6 +143,16 @@ def test_an_idle_cluster_waits_only_with_a_prompt_and_a_possible_move(prompt, co
     assert attempt.cluster.now < 1.0 and attempt.cluster.loop.heap
     attempt.run(2 * asking.horizon)
     assert (attempt.is_waiting, attempt.loss is None) == (waits, waits)
+
+
+def test_without_a_turn_an_idle_cluster_waits_until_only_spared_nodes_are_left():
+    goal = Goal("Win.", reached=lambda _: None, hint="", solution=print, spares=("n1",))
+    attempt = Attempt(Challenge("idle", lambda: Cluster(Node, size=2), (goal,), ("crash",)))
+    attempt.finish()
+    assert attempt.is_waiting and attempt.loss is None
+    attempt.crash("n2")
+    attempt.finish()
+    assert not attempt.can_move and attempt.loss is not None
 
 
 @pytest.mark.parametrize(
