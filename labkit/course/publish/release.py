@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.authoring.labs import load
+from labkit.authoring.step_check import Repair
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.course.files.dependencies import order_problems
 from labkit.course.files.generated import (
@@ -23,7 +24,9 @@ from labkit.course.files.generated import (
     update,
 )
 from labkit.course.files.symlinks import refuse_links_in
+from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.notebook.steps import find_step
+from labkit.course.program.definitions import Cell, Definitions
 from labkit.course.program.imports import GRADED_MODULES, imported_modules
 from labkit.course.program.prerequisites import labs_used_by
 from labkit.course.publish.opening_pictures import add_opening_picture
@@ -150,10 +153,32 @@ def _unit_files(unit: Unit, solved: Any, *, redraw: bool) -> dict[Path, str]:
     texts = {}
     if sealed_json:
         for name in json.loads(sealed_json)["steps"]:
-            find_step(name)  # raises if the course has no check for the step
+            check = find_step(name)  # raises if the course has no check for the step
+            if check.repairs is not None:
+                _validate_repair(unit, name, check.repairs)
         texts[unit.folder / "sealed.json"] = sealed_json
     texts[unit.notebook] = _serialize(notebook)
     return texts
+
+
+def _validate_repair(unit: Unit, step_name: str, repair: Repair) -> None:
+    """Raise `CourseError` if a repair names a challenge, a goal or code that does not exist.
+
+    A solved notebook replays no attack, so only learners would meet such a mistake.
+    """
+    where = f"{unit.folder / 'steps.py'}, the repair of the step {step_name!r}"
+    try:
+        _, challenge = locate_challenge(repair.challenge)
+    except CourseError as error:
+        raise CourseError(f"{where}: {error}") from None
+    if not 0 <= repair.goal < len(challenge.goals):
+        raise CourseError(
+            f"{where}: {challenge.name!r} has no goal {repair.goal}. Goals are numbered from 0."
+        )
+    definitions = Definitions([Cell.parse("", code) for code in cells.texts(unit.solved, "code")])
+    for name in [*repair.replaces, *repair.replaces.values()]:
+        if definitions.last(name) is None:
+            raise CourseError(f"{where}: {unit.solved.name} defines no {name}. Correct that name.")
 
 
 def _serialize(notebook: Any) -> str:

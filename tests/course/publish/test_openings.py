@@ -22,6 +22,17 @@ from tests.harness.challenges import COUNTING, drop_one
 
 CHALLENGES = (replace(COUNTING, name="counting", preview={PREVIEW}),)
 """
+STEPS = """\
+from labkit.authoring import Repair, StepCheck
+
+STEPS = (StepCheck("fix", ("fix",), lambda find: "Good.", repairs=Repair({})),)
+"""
+TASK = """\
+def fix():
+    ### BEGIN SOLUTION
+    return 2
+    ### END SOLUTION
+"""
 
 
 @pytest.fixture
@@ -64,6 +75,28 @@ def test_every_stock_unit_opens_on_a_folded_cell_with_a_picture() -> None:
         cell = nbformat.read(unit.notebook, as_version=4).cells[1]
         assert cell.id == OPENING_ID and cell.metadata.jupyter.source_hidden, unit.name
         assert opening_of(unit.notebook), unit.name
+
+
+@pytest.mark.parametrize(
+    ("repair", "problem"),
+    [
+        ('"counting", {"LIMIT": "fix"}', None),
+        ('"cuonting", {"LIMIT": "fix"}', "no challenge 'cuonting'"),
+        ('"counting", {"LIMIT": "fix"}, goal=9', "has no goal 9"),
+        ('"counting", {"LIMT": "fix"}', "defines no LIMT"),
+        ('"counting", {"LIMIT": "fxi"}', "defines no fxi"),
+    ],
+)
+def test_a_repair_with_an_unknown_name_is_refused(
+    unit: Unit, repair: str, problem: str | None
+) -> None:
+    (unit.folder / "steps.py").write_text(STEPS.format(repair))
+    notebook = nbformat.read(unit.solved, as_version=4)
+    notebook.cells += [new_code_cell(TASK), new_code_cell('step("fix")')]
+    nbformat.write(notebook, unit.solved)
+    result = labkit("release")
+    assert (result.exit_code == 0) == (problem is None), result.output
+    assert problem is None or problem in result.output
 
 
 def test_no_stock_unit_is_large() -> None:
