@@ -14,7 +14,8 @@ from labkit.view.widget_recovery import start_widget_recovery
 
 NOTICE = (
     '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">'
-    "This is a saved copy. Run the cell to bring it to life.</p>"
+    "This is a saved copy. Run the cell to bring it to life. If it stays, this page cannot load "
+    "widgets: run <code>labkit doctor</code>.</p>"
 )
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
 _ERROR = ".jupyter-widgets-error-widget"

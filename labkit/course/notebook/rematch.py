@@ -20,8 +20,9 @@ from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.program.unit_code import finder
 from labkit.display import Card
 from labkit.engine.stdlib.quiet import quietly
-from labkit.engine.trace.descriptions import join_names
+from labkit.engine.trace.descriptions import count_of, join_names
 from labkit.errors import BudgetExceeded, LabkitError
+from labkit.explore.counterexamples.counterexample_view import ended
 from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import main_loop
 
@@ -150,7 +151,7 @@ class Rematch:
             with quietly():
                 attempt, obstacles = attacks.repeat(attack, challenge, self.find)
         except LabkitError as error:
-            reason = f"The cause: {error}."
+            reason = ended(f"The cause: {error}")
             if isinstance(error, BudgetExceeded):
                 reason = "Look for an endless loop, or a great many messages or timers."
             return Replayed(
@@ -173,6 +174,11 @@ class Rematch:
                 reason=exception,
                 attempt=attempt,
                 shown_until=end,
+            )
+
+        if attempt.loss is not None and _has_too_many(attempt.own_moves, self._repair):
+            return Replayed(
+                kind="unplayable", headline="Your attack is too long", reason=attempt.loss.reason
             )
 
         shown_seconds = SHOWN_DURATIONS * (attack.won_at - attempt.start_time)
@@ -205,21 +211,18 @@ class Rematch:
 
 def _against_fix(goal: Goal, names: str, repair: Repair) -> Goal:
     """Return a goal without its hint and its reasons for a loss, which presume the faulty code."""
-    max_moves = repair.max_moves
 
     @wraps(goal.reached)  # An attempt passes the parameters that the function names.
     def reached(cluster: Cluster, **values: Any) -> str | None:
         return None if _exception_in(cluster) else goal.reached(cluster, **values)
 
-    def has_too_many(moves: Sequence[Move]) -> bool:
-        return max_moves is not None and len(moves) > max_moves
-
     def is_lost(cluster: Cluster, moves: Sequence[Move]) -> bool:
-        return has_too_many(moves) or _exception_in(cluster) is not None
+        return _has_too_many(moves, repair) or _exception_in(cluster) is not None
 
     def why_lost(cluster: Cluster, moves: Sequence[Move]) -> str:
-        if has_too_many(moves):
-            return f"That was move {len(moves)}, but this task allows an attack only {max_moves}."
+        if _has_too_many(moves, repair):
+            limit = count_of(repair.max_moves or 0, "move")
+            return f"That was move {len(moves)}, but this task allows an attack of only {limit}."
         if exception := _exception_in(cluster):
             return exception
         if repair.outcome:
@@ -234,6 +237,10 @@ def _against_fix(goal: Goal, names: str, repair: Repair) -> Goal:
         is_lost=is_lost,
         why_lost=why_lost,
     )
+
+
+def _has_too_many(moves: Sequence[Move], repair: Repair) -> bool:
+    return repair.max_moves is not None and len(moves) > repair.max_moves
 
 
 def _exception_in(cluster: Cluster) -> str | None:
@@ -252,9 +259,9 @@ def show(rematch: Rematch, replayed: Replayed) -> None:
     try:
         view = ChallengeView(RematchGame(rematch, replayed), loop)
     except LabkitError as error:
-        print(f"There is no live view of this code. The cause: {error}.")
+        print(ended(f"There is no live view of this code. The cause: {error}"))
         return
-    Fallback(view, Card(NOTICE, ""))
+    Fallback(view, Card(f"<p>Here you can attack your fix by hand.</p>{NOTICE}", ""))
 
 
 class RematchGame(Game):

@@ -1,6 +1,7 @@
 """A step that repairs a challenge faces the learner's own attack, and then their further ones."""
 
 import math
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -116,6 +117,14 @@ def test_a_win_that_was_stored_without_its_moves_is_acknowledged():
     progress.save(progress.ReachedGoal(name="pay twice", key=cafe().attempt.goal.text))
     card = judge(UNIT, "once")
     assert passes(card) and "your earlier win were not kept" in card.html
+
+
+def test_an_attack_that_is_too_long_is_not_said_to_fail():
+    win()
+    check = steps.find_step("once")
+    check = replace(check, repairs=replace(check.repairs, max_moves=0))
+    replayed = Rematch(check, solved(UNIT, NO_FIX, step="once")).replay_own_attacks()
+    assert replayed.headline == "Your attack is too long"
 
 
 def test_a_replay_that_runs_away_is_cut_short():
