@@ -127,14 +127,19 @@ def overview(plan: str | None = None) -> Card | None:
 def learners_map(course: Course, folder: Path) -> Card:
     """Draw the current course's map with the learner's progress, and links relative to `folder`."""
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal)
-    # Running a unit replaces its opening picture, which its original still has.
+    notebooks = _original_notebooks(course)
+    return course_map(course, notebooks, folder, records=records, plan=plans.chosen_plan(course))
+
+
+def _original_notebooks(course: Course) -> dict[Unit | Lab, bytes]:
+    """Return the notebooks as they were handed out, with their openings and all their cells."""
     originals = original_files(course.root)
     notebooks = {}
     for entry in course.entries:
         original = originals.get(entry.notebook, entry.notebook)
         if content := _read(original) or _read(entry.notebook):
             notebooks[entry] = content
-    return course_map(course, notebooks, folder, records=records, plan=plans.chosen_plan(course))
+    return notebooks
 
 
 def course_map(
@@ -254,7 +259,7 @@ def reset_progress(what: int | str) -> None:
     records = _load_records(*kinds)
     if what != "all":
         entry = course.lab(what) if isinstance(what, str) else _find_unit(course, what)
-        records = _records_of(entry, _read(entry.notebook), records)
+        records = _records_of(entry, _original_notebooks(course).get(entry, b""), records)
 
     for record in records:
         progress.delete(type(record), record.name, record.key)
