@@ -150,7 +150,7 @@ class Footage:
     """A run as tracks of what can be seen.
 
     Args:
-        data: The result of `Replay.player_data`.
+        data: A replay's document, with its story.
         end: Where the story ends. The default is the violation, the bookmark or the run's end.
 
     Attributes:

@@ -15,9 +15,9 @@ export const CONVENTIONAL_NAMES = {
   applied: ["last_applied", "lastApplied", "applied"],
   waiting: ["waiting", "queue", "backlog", "inbox"],
   active: ["active", "in_service", "serving", "running"],
-  tokens: ["tokens", "token", "positions", "position"],
+  tokens: ["tokens"],
   keys: ["keys"],
-  space: ["ring_size", "space"],
+  space: ["ring_size"],
 };
 
 /**
