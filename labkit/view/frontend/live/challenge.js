@@ -25,6 +25,12 @@ const UNNOTICED_LEAD_SECONDS = 0.5;
 const REMARK_SECONDS = 0.6;
 const REMARK_SECONDS_PER_WORD = 0.3;
 
+// Nobody should wait for a verdict while nothing happens. After some real seconds without a new
+// caption, playback gets faster and faster. No move is missed, since the picture pauses at turns.
+const SECONDS_BEFORE_FAST_FORWARD = 2.5;
+const DOUBLING_SECONDS = 0.5;
+const MAX_FAST_FORWARD = 16;
+
 /**
  * @typedef {object} Request
  * @property {object} message What is sent to the kernel, apart from the moment on screen.
@@ -37,6 +43,8 @@ export class ChallengePlayer extends Player {
   /** How many remarks of "Show me" have been shown, and the real seconds left to read the last. */
   _remarkCount = 0;
   _readingSeconds = 0;
+  /** For how many real seconds the picture has played since the last new caption or pause. */
+  _uneventfulSeconds = 0;
 
   get challenge() {
     return /** @type {ChallengeSession} */ (this.session);
@@ -49,6 +57,16 @@ export class ChallengePlayer extends Player {
   offers(control) {
     if (control === "advanced") return false;
     return this.challenge.offer?.controls.includes(control) ?? false;
+  }
+
+  /**
+   * A cluster to touch keeps its pace, because it has neither turns nor a verdict.
+   * @override
+   */
+  get fastForward() {
+    if (!this.challenge.offer?.goal_count) return 1;
+    const doublings = (this._uneventfulSeconds - SECONDS_BEFORE_FAST_FORWARD) / DOUBLING_SECONDS;
+    return clamp(2 ** doublings, 1, MAX_FAST_FORWARD);
   }
 
   /** The stop at the cursor, or null. */
@@ -145,6 +163,7 @@ export class ChallengePlayer extends Player {
     const begunCount = this._remarks.filter((remark) => remark.time <= this.time).length;
     this._remarkCount = clamp(this._remarkCount, earlierCount, begunCount);
     this._readingSeconds = 0;
+    this._uneventfulSeconds = 0;
     this.isHeld = false;
   }
 
@@ -173,8 +192,11 @@ export class ChallengePlayer extends Player {
    * @param {number} elapsedSeconds
    */
   _advanceToPause(elapsedSeconds) {
-    const { time: previousTime, furthestTime } = this;
+    const { time: previousTime, furthestTime, caption } = this;
     super.advanceCursor(elapsedSeconds);
+    const isEventful = this.isHolding || this.caption?.from !== caption?.from;
+    this._uneventfulSeconds = isEventful ? 0 : this._uneventfulSeconds + elapsedSeconds;
+
     const turn = this.challenge.turnTimes.find((time) => time > previousTime + TIME_EPSILON);
     if (turn !== undefined && turn <= this.time + TIME_EPSILON) {
       this.furthestTime = furthestTime; // The timeline must not tell what follows the turn.
@@ -203,6 +225,7 @@ export class ChallengePlayer extends Player {
   play() {
     this.isHeld = false;
     this.selected = null;
+    this._uneventfulSeconds = 0;
     super.play();
   }
 

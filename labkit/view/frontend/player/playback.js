@@ -98,6 +98,11 @@ export class Playback extends Steps {
     return (this.speed ?? this.film.rate(this.time)) * this.paceFactor;
   }
 
+  /** How many times faster than its pace playback runs, because the reader has nothing to read. */
+  get fastForward() {
+    return 1;
+  }
+
   /** The caption to show. During playback, one that would only flash by is left out. */
   get caption() {
     if (this.playing) return this._captionBeingRead;
@@ -203,7 +208,8 @@ export class Playback extends Steps {
   /** Ask the cluster to run on if its lead over the cursor has become too small. */
   keepClusterAhead() {
     if (!this.playing || !this.drivesCluster) return;
-    const leadSeconds = Math.max(MIN_LEAD_VIRTUAL_SECONDS, MIN_LEAD_REAL_SECONDS * this.rate);
+    const usualLead = Math.max(MIN_LEAD_VIRTUAL_SECONDS, MIN_LEAD_REAL_SECONDS * this.rate);
+    const leadSeconds = usualLead * this.fastForward;
     // With reduced motion the cursor waits at the last caption, until the cluster yields the next.
     const time = this._smoothTime ?? this.time;
     if (this.trace.now - time < leadSeconds) this.port.advance(time + leadSeconds * LEAD_OVERSHOOT);
@@ -232,7 +238,7 @@ export class Playback extends Steps {
       return;
     }
 
-    const speedup = isHurrying ? PENDING_FAULT_SPEEDUP : 1;
+    const speedup = isHurrying ? PENDING_FAULT_SPEEDUP : this.fastForward;
     const previousTime = this._smoothTime ?? this.time;
     let targetTime = this._timeAfter(previousTime, elapsedSeconds * speedup);
     // A lagging cluster sends its events in bursts. Playing at its average rate evens them out.
@@ -240,10 +246,8 @@ export class Playback extends Steps {
     if (this.isLagging) targetTime = Math.min(targetTime, previousTime + clusterProgress);
     const smoothTime = Math.min(targetTime, trace.now);
     this._smoothTime = smoothTime;
-    this._measureLag(
-      this.drivesCluster && targetTime >= trace.now - clusterProgress,
-      elapsedSeconds,
-    );
+    const isStalled = this.drivesCluster && targetTime >= trace.now - clusterProgress;
+    this._measureLag(isStalled && this.fastForward === 1, elapsedSeconds);
 
     const stop = this._nextStop();
     const outcomeTime = this._outcomeTime();
