@@ -86,7 +86,7 @@ def test_the_still_of_a_marked_step_ends_there():
     trace = rally().subject
     trace.mark(next(trace.select("deliver")).seq, "The first hit.", "bookmark")
     still = Replay(trace).still()
-    assert "The first hit. n2 changes “hits”." in still.alt
+    assert "The first hit. n2 now has hits = [1]." in still.alt
     assert "Ball 3" not in still.svg
 
 
@@ -95,6 +95,12 @@ def test_a_lane_without_a_label_shows_when_its_records_change():
         return [Records([f"last = {n}" for n in state["hits"][-1:]], stacked=True)]
 
     assert "last = 1" in texts(rally(watch=lambda *_: "", draw=draw).still())
+
+
+def test_the_still_of_a_marked_step_only_names_a_long_value():
+    trace = rally(5.0).subject
+    trace.mark(list(trace.select("deliver"))[-1].seq, "The last hit.", "bookmark")
+    assert "changes “hits”." in Replay(trace).still().alt
 
 
 def violated(label: str) -> Replay:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit.engine.trace.descriptions import join_names
-from labkit.view.director import say
+from labkit.view.director import say, short
 from labkit.view.director.drawing_rows import describe_nodes
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Beat, Footage
@@ -15,7 +15,7 @@ from labkit.view.pictures.ring import Ring
 from labkit.view.pictures.shot import Shot
 from labkit.view.pictures.spacetime import SpaceTime
 from labkit.view.pictures.svg import BADGE_SIZE, Box, Drawing
-from labkit.view.scene import moment
+from labkit.view.scene import SceneNode, moment
 
 WIDTH = 820
 TEXT_WIDTH = WIDTH - 2 * MARGIN
@@ -26,6 +26,7 @@ TEXT_SIZE = 13
 MAX_LANES = 12  # more do not fit on a page
 MAX_CURVES = 6
 MAX_DESCRIBED_NODES = 8  # a text alternative is heard in one piece
+MAX_VALUE_LENGTH = 60  # about half a line of the outcome
 
 
 def still(footage: Footage) -> Picture:
@@ -84,11 +85,8 @@ def _outcome(footage: Footage) -> list[str]:
     if mark := footage.violation:
         return [f"Violated at {mark['time']:.3f} s: {mark['label']}", *sentences]
     if mark := footage.bookmark:
-        changes = [
-            f"{node.id} changes {join_names([f'“{name}”' for name in sorted(node.changed)])}."
-            for node in moment(footage.data, seq=mark["seq"]).nodes
-            if node.changed
-        ]
+        nodes = moment(footage.data, seq=mark["seq"]).nodes
+        changes = [sentence for node in nodes for sentence in _changes(node)]
         return [str(mark["label"]), *changes]
     if sentences:
         return sentences
@@ -100,6 +98,24 @@ def _outcome(footage: Footage) -> list[str]:
     if climax := max(steps, key=lambda beat: beat.weight, default=None):
         return [f"At {climax.instant.time:.3f} s: {climax.sentence}", last_moment]
     return [last_moment]
+
+
+def _changes(node: SceneNode) -> list[str]:
+    """Say what a step has assigned. An attribute with a long value is only named."""
+    assignments = []
+    long_names = []
+    for name in sorted(node.changed):
+        value = short(node.attributes[name], svg.MAX_PARAGRAPH_LENGTH) or "“”"
+        if len(value) <= MAX_VALUE_LENGTH:
+            assignments.append(f"{name} = {value}")
+        else:
+            long_names.append(f"“{name}”")
+    sentences = []
+    if assignments:
+        sentences.append(f"{node.id} now has {join_names(assignments)}.")
+    if long_names:
+        sentences.append(f"{node.id} changes {join_names(long_names)}.")
+    return sentences
 
 
 def _outcome_box(outcome: list[str], colour: str) -> Drawing:
