@@ -103,6 +103,10 @@ def test_the_still_of_a_marked_step_only_names_a_long_value():
     assert "changes “hits”." in Replay(trace).still().alt
 
 
+def test_an_ordinary_step_does_not_stand_for_a_missing_outcome():
+    assert "n2 returns ball 3. The recording ends here." in rally(outcome=None).still().alt
+
+
 def violated(label: str) -> Replay:
     trace = rally().subject
     trace.mark(len(trace) - 1, label, "violation")

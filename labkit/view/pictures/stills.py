@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit.engine.trace.descriptions import join_names
-from labkit.view.director import say, short
+from labkit.view.director import HEADLINE, say, short
 from labkit.view.director.drawing_rows import describe_nodes
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Beat, Footage
@@ -93,11 +93,11 @@ def _outcome(footage: Footage) -> list[str]:
     last_moment = f"{moment(footage.data).sentence()}."
     if not footage.end.time:
         return ["The run has not started yet.", last_moment]
-    # Without an outcome, the last of the most important events stands for it.
-    steps = [beat for beat in reversed(footage.beats) if beat.kind == "step"]
-    if climax := max(steps, key=lambda beat: beat.weight, default=None):
-        return [f"At {climax.instant.time:.3f} s: {climax.sentence}", last_moment]
-    return [last_moment]
+    # Without an outcome, the last headline stands for it. An ordinary step would mislead.
+    for beat in reversed(footage.beats):
+        if beat.kind == "step" and beat.weight >= HEADLINE:
+            return [f"At {beat.instant.time:.3f} s: {beat.sentence}", last_moment]
+    return ["The recording ends here.", last_moment]
 
 
 def _changes(node: SceneNode) -> list[str]:
