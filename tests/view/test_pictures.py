@@ -107,6 +107,17 @@ def test_an_ordinary_step_does_not_stand_for_a_missing_outcome():
     assert "n2 returns ball 3. The recording ends here." in rally(outcome=None).still().alt
 
 
+def test_a_partition_is_not_marked_on_the_lane_of_a_node_that_crashes_with_it():
+    cluster = Cluster(Node, size=3)
+    cluster.run(0.1)
+    cluster.crash("n2")
+    cluster.partition(["n1", "n2"])
+    cluster.run(0.1)
+    boxes = list(text_boxes(ElementTree.fromstring(Replay(cluster).still().svg)))
+    badge_of_partition = next(box for text, box in boxes if text == "2")
+    assert all(badge_of_partition.bottom < box.top for text, box in boxes if text in cluster.ids)
+
+
 def violated(label: str) -> Replay:
     trace = rally().subject
     trace.mark(len(trace) - 1, label, "violation")

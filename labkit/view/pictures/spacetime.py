@@ -178,9 +178,9 @@ class SpaceTime:
                 return x + BADGE_SIZE, y
         time = beat.instant.time
         lanes = [node for node in beat.nodes if node in self._y]
-        if beat.kind == "fault" and len(beat.nodes) > 1:
-            # A fault that stops or starts none of its nodes is one of the network.
-            lanes = [id for id in lanes if self._stops_or_starts(id, time)]
+        is_shared_fault = beat.kind == "fault" and len(beat.nodes) > 1
+        if is_shared_fault and not all(self._stops_or_starts(id, time) for id in lanes):
+            lanes = []  # it is a fault of the network
         return self._x(time), self._y[lanes[0]] if lanes else min(self._y.values()) - TOP
 
     def _stops_or_starts(self, id: str, time: float) -> bool:
