@@ -118,6 +118,13 @@ def test_a_partition_is_not_marked_on_the_lane_of_a_node_that_crashes_with_it():
     assert all(badge_of_partition.bottom < box.top for text, box in boxes if text in cluster.ids)
 
 
+def test_the_lane_of_a_node_that_has_not_started_says_so():
+    cluster = Cluster(Player, size=2, latency=0.1)
+    cluster.crash("n2")
+    cluster.run(0.2)
+    assert "not started" in texts(Replay(cluster).still())
+
+
 def violated(label: str) -> Replay:
     trace = rally().subject
     trace.mark(len(trace) - 1, label, "violation")

@@ -126,7 +126,8 @@ class SpaceTime:
         """Write each state into its band, as early as there is room."""
         shapes = ""
         for left, state, right in self._spans(self._states[id]):
-            for words in filter(None, (_words(state), state.status)):
+            status = "not started" if state.look == "new" else state.status
+            for words in filter(None, (_words(state), status)):
                 width = svg.text_width(words, LABEL_SIZE) + 6
                 xs = range(round(left + width / 2), round(right - width / 2), 3)
                 places = ((x, self._y[id]) for x in xs)
