@@ -10,6 +10,7 @@ from labkit import Cluster, Message, Node, on
 from labkit.view import Replay
 from labkit.view.director import Item, Queue, Records, Tag
 from labkit.view.pictures import Picture
+from labkit.view.pictures.spacetime import MAX_EQUAL_LABELS
 from labkit.view.pictures.svg import FONT_SIZE, Box, text_width
 from tests.view.runs import big_run, eventful_run
 
@@ -123,6 +124,11 @@ def test_the_lane_of_a_node_that_has_not_started_says_so():
     cluster.crash("n2")
     cluster.run(0.2)
     assert "not started" in texts(Replay(cluster).still())
+
+
+def test_the_same_label_is_not_written_on_every_arrow():
+    still = rally(1.55, messages=lambda _: Tag("ball")).still()
+    assert texts(still).count("ball") == MAX_EQUAL_LABELS
 
 
 def violated(label: str) -> Replay:

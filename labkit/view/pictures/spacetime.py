@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterator
 from itertools import accumulate, pairwise
 
@@ -33,6 +34,7 @@ TAIL_WIDTH = 70  # for the messages that are still on their way in the end
 MIN_BAND_WIDTH = 3
 # Where on its arrow a label is tried, from the middle outwards.
 LABEL_SHARES = sorted((step / 20 for step in range(2, 19)), key=lambda share: abs(share - 0.5))
+MAX_EQUAL_LABELS = 6  # more of them only hide the arrows
 ENDING = "in the end"
 
 
@@ -215,13 +217,16 @@ class SpaceTime:
         self._taken.append(Box(-math.inf, 0, 0, math.inf))
         captioned = {id for beat in self._beats for id in beat.messages}
         labels: dict[tuple[str, float, str], str] = {}
+        counts: Counter[str] = Counter()
         for journey in sorted(self._journeys, key=lambda journey: journey.send.id not in captioned):
             words, colour = self._footage.label(journey)
             words = words or self._footage.name(journey)
             broadcast = (journey.source, journey.start.time, words)
-            if words and not labels.get(broadcast):
+            if words and not labels.get(broadcast) and counts[words] < MAX_EQUAL_LABELS:
                 places = [svg.between(*self._ends(journey), share) for share in LABEL_SHARES]
                 labels[broadcast] = self._label(words, colour, places)
+                if labels[broadcast]:
+                    counts[words] += 1
         return "".join(labels.values())
 
     def _label(
