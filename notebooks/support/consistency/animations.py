@@ -141,7 +141,7 @@ class _Picture:
         return Tag(item.text, colour=item.colour)
 
     def _item(self, key: str, value: str) -> Item:
-        text = f"{key}'s" if self._names_authors else value
+        text = f"{key}'s" if self._names_authors and value != "nothing" else value
         return Item(text, colour=self._tints.get((key, value)))
 
 
