@@ -5,7 +5,8 @@ from dataclasses import replace
 import pytest
 from playwright.sync_api import Page, expect
 
-from labkit.authoring import Action
+from labkit import Cluster, Node
+from labkit.authoring import Action, Challenge, Goal
 from labkit.course.notebook.challenge_game import Game
 from labkit.view.director import Focus, Records
 from tests.course.notebook.test_rematch import LAST_NUMBER, game_against, win
@@ -188,3 +189,23 @@ def test_with_reduced_motion_the_moments_between_captions_are_shown(page: Page, 
     view = show_without_jupyter(page, Game(silent))
     view.play()
     expect(view.box.locator(".lk-status")).not_to_have_text("0 in all, in steps of 1")
+
+
+class Sleeper(Node):
+    async def start(self):
+        await self.sleep(1000.0)
+
+
+@pytest.mark.parametrize("speed", [1.0, None])
+def test_an_uneventful_wait_for_the_verdict_is_fast_forwarded(page: Page, speed: float | None):
+    """Without that, it takes half a minute of the page's clock at either pace."""
+    goal = Goal("Win.", reached=lambda _: None, hint="", solution=lambda attempt: None)
+    horizon = 30.0 if speed else 7.5
+    sleepy = Challenge("sleepy", lambda: Cluster(Sleeper, size=2), (goal,), speed=speed)
+    page.clock.install(time=0)
+    view = show_without_jupyter(page, Game(replace(sleepy, horizon=horizon)))
+    page.clock.pause_at(3600)
+    view.play()
+    for _ in range(100):
+        page.clock.run_for(100)
+    view.expect_stop("Goal missed")
