@@ -129,6 +129,12 @@ def crash_during_the_next_sale(attempt):
     attempt.crash("office")
 
 
+def drop_both_and_crash(attempt):
+    for message in attempt.in_flight():
+        attempt.drop(message)
+    attempt.crash("office")
+
+
 @pytest.mark.parametrize(
     ("name", "play", "reason"),
     [
@@ -136,8 +142,9 @@ def crash_during_the_next_sale(attempt):
         ("lose a sale", lambda attempt: attempt.crash("backup"), "The backup is down"),
         ("lose a sale", crash_during_the_next_sale, "counted up to seat 2"),
         ("lose a sale", lambda attempt: attempt.drop(attempt.in_flight()[0]), "still running"),
+        ("lose a sale", drop_both_and_crash, "no fan holds a ticket from it"),
         ("one seat, two tickets", Attempt.finish, "No fan bought from the backup"),
-        ("one seat, two tickets", lambda attempt: attempt.crash("office"), "The office is down"),
+        ("one seat, two tickets", lambda attempt: attempt.crash("office"), "only the backup sells"),
         (
             "one seat, two tickets",
             lambda attempt: attempt.link("office", "backup", cut=True),
@@ -162,9 +169,21 @@ def test_the_picture_pauses_at_each_report_of_a_repaired_office():
     assert "seat 2" in attempt.next_turn()
 
 
+def test_an_attack_that_splits_a_repaired_office_is_told_of_the_seat_sold_twice():
+    names = solved(UNIT)
+    find = (names | {"Telling": names["Careful"]}).get
+    attempt = Attempt(find_challenge("lose a sale"), find=find)
+    attempt.link("ann", "office", cut=True)
+    attempt.finish()
+    assert "sold twice" in attempt.loss.reason
+
+
 @pytest.mark.parametrize(
     ("step", "outcome"),
-    [("wait for the backup", "counted up to seat 4"), ("one seller", "office confirmed seat 1.")],
+    [
+        ("wait for the backup", "no fan holds a ticket from it"),
+        ("one seller", "office confirmed seat 1."),
+    ],
 )
 def test_a_stopped_attack_is_told_what_happened_instead(step, outcome):
     assert outcome in rematch(UNIT, step).reason

@@ -64,6 +64,20 @@ def _leaving_the_office(cluster: Cluster, name: str) -> list[int]:
     return [flight.message.number for flight in flights if flight.name == name]
 
 
+def _has_ticket_from_office(cluster: Cluster) -> bool:
+    """Return whether a running fan has received a seat from the office, and not the backup."""
+    arrivals = cluster.trace.select("deliver")
+    return any(
+        arrival.peer == "office" and arrival.node in FANS and cluster.up(arrival.node)
+        for arrival in arrivals
+    )
+
+
+def _seat_held_twice(cluster: Cluster) -> int | None:
+    seats = [seat for seat, _ in _tickets(cluster)]
+    return next((seat for seat in seats if seats.count(seat) > 1), None)
+
+
 def _are_fans_done(cluster: Cluster) -> bool:
     fans = [cluster.nodes[fan] for fan in FANS if cluster.up(fan)]
     return all(len(fan.seats) == fan.WANTS for fan in fans)
@@ -131,8 +145,8 @@ def describe_backup(cluster: Cluster) -> str:
         reason = "The backup is down, so nobody can take over. It has to outlive the office."
     elif cluster.up("office"):
         reason = "The office is still running, and remembers every seat that it has sold."
-    elif not _tickets(cluster):
-        reason = "The office is down, but no fan holds a ticket, so no promise is broken."
+    elif not _has_ticket_from_office(cluster):
+        reason = "The office is down, but no fan holds a ticket from it, so no promise is broken."
     elif max(seat for seat, _ in _tickets(cluster)) > cluster.nodes["backup"].sold:
         reason = "The office is down, but its last report is on its way to the backup."
     else:
@@ -140,6 +154,8 @@ def describe_backup(cluster: Cluster) -> str:
             f"The office is down, but the backup has counted up to seat "
             f"{cluster.nodes['backup'].sold}, and no fan holds a later one."
         )
+    if seat := _seat_held_twice(cluster):
+        reason += f" You did get seat {seat} sold twice, which is the goal of the next challenge."
     return reason
 
 
@@ -166,8 +182,7 @@ def drop_and_crash(attempt: Attempt) -> None:
 
 
 def sold_twice(cluster: Cluster) -> str | None:
-    seats = [seat for seat, _ in _tickets(cluster)]
-    seat = next((seat for seat in seats if seats.count(seat) > 1), None)
+    seat = _seat_held_twice(cluster)
     if seat is None:
         return None
     for seller in ("office", "backup"):
@@ -197,7 +212,9 @@ def why_sold_once(cluster: Cluster) -> Loss:
     if "backup" in crashed:
         reason = "The backup is down, and without its acknowledgement the office sells no new seat."
     elif "office" in crashed:
-        reason = "The office is down, and the backup knows of every ticket that it handed out."
+        reason = (
+            "The office is down, so only the backup sells, and it has missed no confirmed seat."
+        )
     elif crashed:
         reason = f"{crashed[0].title()} is down, and nobody else holds a seat twice."
     elif not _sent(cluster, "backup", "Seat"):
