@@ -41,15 +41,31 @@ def _bob_has_a_gate(cluster: Cluster) -> bool:
     return _gate_at(cluster, "bob") is not None
 
 
+def _why_not_forgotten(cluster: Cluster, server: str, reply_seq: int) -> str:
+    """Return a clause about the server that sent Bob the new gate, in the event `reply_seq`."""
+    crashes = [event.seq for event in cluster.trace.select("crash", node=server)]
+    if not crashes:
+        return "and one such reply is enough"
+    earlier_crashes = [seq for seq in crashes if seq < reply_seq]
+    if not earlier_crashes:
+        return "which had replied before it went down"
+    arrivals = cluster.trace.select("deliver", node=server)
+    if any(event.peer == "dora" and earlier_crashes[-1] < event.seq for event in arrivals):
+        return "which restarted before Dora's write arrived, and so had nothing to forget"
+    return "which found it on its disk after the restart"
+
+
 def _explain_bobs_quorum(cluster: Cluster) -> str:
     """Describe Bob's read, and name the first server that told him of the new gate."""
     reason = _describe_read(cluster, "bob")
     if _gate_at(cluster, "bob") != NEW_GATE:
         return reason
-    messages = {event.id: event.data for event in cluster.trace.select("send")}
+    sends = {event.id: event for event in cluster.trace.select("send")}
     for arrival in cluster.trace.select("deliver", node="bob"):
-        if arrival.peer in SERVERS and messages[arrival.id].number == NEW_GATE:
-            return f"{reason} It got that from {arrival.peer}, and one such reply is enough."
+        reply = sends[arrival.id]
+        if arrival.peer in SERVERS and reply.data.number == NEW_GATE:
+            why = _why_not_forgotten(cluster, arrival.peer, reply.seq)
+            return f"{reason} It got that from {arrival.peer}, {why}."
     return reason
 
 
@@ -172,7 +188,7 @@ def _is_over(cluster: Cluster) -> bool:
 
 def _why_remembered(cluster: Cluster) -> Loss:
     if _crashed_too_much(cluster):
-        return Loss("You may restart only one server.")
+        return Loss("You may crash or restart only one server.")
     return Loss(_explain_bobs_quorum(cluster), rewind_to=START)
 
 
