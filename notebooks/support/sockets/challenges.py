@@ -101,7 +101,9 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 def _caption_order(step: NarratedStep) -> str:
     deed = "The guest writes" if step.node == "guest" else "The café reads"
-    return f"{deed} “{_shorten(step.changed['orders'][-1])}”."
+    order = step.changed["orders"][-1]
+    remark = "" if order in MENU else ", which nobody has ordered"
+    return f"{deed} “{_shorten(order)}”{remark}."
 
 
 def _order_patiently(attempt: Attempt) -> None:
