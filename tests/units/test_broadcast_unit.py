@@ -5,7 +5,7 @@ from itertools import permutations
 import pytest
 
 from labkit import Cluster
-from tests.harness.plays import play
+from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, rejection, rematch, solved
 
 RELAY = """
@@ -128,6 +128,7 @@ TICKET = "one ticket, two owners"
     [
         ("the flat battery", 0, [("crash", "ann")], "No running phone shows"),
         ("the flat battery", 0, [("crash", "cleo")], "Every running phone shows"),
+        ("the flat battery", 0, [NEXT, ("crash", "ann"), ("crash", "bob")], "No running phone"),
         (TICKET, 0, [("crash", "ann")], "heard from both others"),
         (TICKET, 0, [("crash", "cleo"), ("crash", "bob")], "two phones must keep running"),
         (TICKET, 1, [("delay", "bob Stamped ann", 4.0)], "there before the timeout"),

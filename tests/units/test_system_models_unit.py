@@ -185,6 +185,7 @@ DELAY_SIX = [NEXT, ("delay", "n2 Known n3", 8.0)]
         (WAIT, 0, [("delay", "n1 Known n3", 1.0)], "in time"),
         (WAIT, 1, [("delay", "n1 Known n3", 8.0)], "n1, n2 and n3 will attack at 5"),
         (WAIT, 1, [("crash", "n3")], "No running general has decided"),
+        (WAIT, 1, [("delay", "n1 Known n2", 8.0), ("crash", "n1")], "n2 and n3 will attack at 5"),
         (WAIT, 2, [("crash", "n1")], "All three proposals have been sent"),
         (WAIT, 2, DELAY_SIX, "All three proposals have been sent"),
         (WAIT, 3, DELAY_SIX, "n1, n2 and n3 will attack at 5"),
