@@ -83,6 +83,11 @@ def _are_fans_done(cluster: Cluster) -> bool:
     return all(len(fan.seats) == fan.WANTS for fan in fans)
 
 
+def describe_patience(cluster: Cluster) -> str:
+    """State the fans' timeout, which is shorter here than in the notebook and its tasks."""
+    return f"These fans fail over after {1000 * FAN_TIMEOUT:.0f} ms."
+
+
 def describe_sales(cluster: Cluster) -> str:
     sentences = []
     for seller in ("office", "backup"):
@@ -264,6 +269,7 @@ CHALLENGES = (
         ),
         controls=("crash", "link", "drop"),
         focus=replace(BOX_OFFICE, title="Does every sale survive a crash of the office?"),
+        status=describe_patience,
         speed=SPEED,
         horizon=HORIZON,
         preview=sell_and_burn,
@@ -287,6 +293,7 @@ CHALLENGES = (
         ),
         controls=("crash", "link", "drop"),
         focus=BOX_OFFICE,
+        status=describe_patience,
         speed=SPEED,
         horizon=HORIZON,
     ),
