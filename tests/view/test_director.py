@@ -162,6 +162,21 @@ def test_a_missing_reply_is_captioned_only_if_the_request_needs_one():
     assert "bob receives no reply" in text
 
 
+@pytest.mark.parametrize(
+    ("name", "fields"),
+    [("snapshots", {"snapshot": "n1/1"}), ("Chang and Roberts", {"number": 7})],
+)
+def test_a_client_is_not_captioned_as_a_node_of_the_protocol(name, fields):
+    class Ask(Message):
+        __annotations__ = {field: type(value) for field, value in fields.items()}
+
+    cluster = run(name, 1)
+    cluster.client("ann").invoke("n2", Ask(**fields), timeout=1.0)
+    cluster.run(0.0001)
+    about_ann = [sentence for sentence in sentences(cluster) if sentence.startswith("ann")]
+    assert all(sentence.startswith("ann sends Ask") for sentence in about_ann)
+
+
 def test_a_program_can_define_its_own_caption_templates():
     assert "n2 has won 1 rallies." in sentences(played(Talker))
     assert "n1: the game is over. n1's timer “note” expires." in sentences(played(Noting))

@@ -24,6 +24,7 @@ class RegisterNarrator(Narrator):
     names = {"value": ("registers", "value"), "tag": ("registers", "tag", "timestamp")}
     needs = ("value", "tag")
     minor = ("pending", "operation")
+    tells_clients = True
 
     def __init__(self, run: RunState):
         super().__init__(run)

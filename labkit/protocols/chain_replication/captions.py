@@ -101,7 +101,7 @@ class ChainServerNarrator(Narrator):
         return {"alive": "heartbeats", "ack": "acknowledgements"}.get(message["$"].lower())
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
-        if step.kind in ("start", "crash", "invoke", "ok", "info"):
+        if step.kind in ("start", "crash"):
             return None
         node = step.node
         updates = [flight for flight in step.sent if flight.name.lower() == "update"]

@@ -40,7 +40,7 @@ class LeaseNarrator(Narrator):
         return message["$"].lower() in ("acquire", "granted", "release")
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
-        if step.kind in ("start", "crash", "invoke", "ok"):
+        if step.kind in ("start", "crash"):
             return None
         self._track_tokens(step)
         labels = {

@@ -50,7 +50,7 @@ class MultiPaxosNarrator(Narrator):
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         node = step.node
-        if step.kind in ("invoke", "ok", "crash", "start"):
+        if step.kind in ("start", "crash"):
             return None
         _, new_role = self.change(step, "role") or (None, None)
         if new_role == "candidate":

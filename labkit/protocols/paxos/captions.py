@@ -89,8 +89,6 @@ class PaxosNarrator(Narrator):
             self._open_ballots.pop(node, None)
             self._polls.pop(node, None)
             return None
-        if step.kind == "ok":
-            return () if self._is_acceptor(node) else None
 
         sent_by_kind = {flight.name.lower(): flight for flight in step.sent}
         labels = {flight.id: self._label(flight.message) for flight in step.sent}

@@ -324,6 +324,7 @@ class LogNarrator(Narrator):
         "discarded_term",
         "copies",
     )
+    tells_clients = True
 
     def __init__(self, run: RunState):
         super().__init__(run)

@@ -31,6 +31,7 @@ class ControllerNarrator(Narrator):
     names = {"configurations": ("configurations",)}
     needs = ("configurations",)
     types = {"configurations": list[Configuration]}
+    tells_clients = True  # to suppress their default captions
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "crash":
@@ -70,6 +71,7 @@ class ShardGroupNarrator(Narrator):
     needs = ("owns", "config")
     types = {"owns": list[int]}
     fields = {"Transact": ("commands",), "Prepare": ("transaction",), "Outcome": ("committed",)}
+    tells_clients = True  # to suppress their default captions
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         shards = self.get(node, "owns", state)

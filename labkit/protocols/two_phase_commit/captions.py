@@ -59,6 +59,7 @@ class TwoPhaseCommitNarrator(Narrator):
     }
     needs = ("log", "decision")
     minor = ("last", "unacknowledged", "writes")
+    tells_clients = True
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -242,6 +243,7 @@ class BankTransferNarrator(Narrator):
         "DecisionRequest": ("transaction",),
         "Outcome": ("committed",),
     }
+    tells_clients = True
 
     def __init__(self, run: RunState):
         super().__init__(run)

@@ -191,6 +191,8 @@ class Narrator:
         minor: The attributes whose changes get no default caption.
         one_way: The class names of clients' requests that need no reply. Their timeouts get no
             caption.
+        tells_clients: Whether `tell` also gets the steps "invoke" and "ok" of the clients of its
+            nodes. The node of such a step is the client, which has none of the items.
         run: The state of the cluster after the step that is being captioned.
         known: The nodes that it recognizes. The director updates this.
         ignored: The nodes that `types` has ruled out. The director updates this.
@@ -202,6 +204,7 @@ class Narrator:
     fields: ClassVar[dict[str, tuple[str, ...]]] = {}
     minor: ClassVar[tuple[str, ...]] = ()
     one_way: ClassVar[tuple[str, ...]] = ()
+    tells_clients: ClassVar[bool] = False
 
     def __init__(self, run: RunState):
         self.run = run

@@ -321,6 +321,8 @@ class Director:
 
         best_captions: list[Caption] | None = None
         for narrator in self._narrators.matching(node):
+            if node != step.node and not narrator.tells_clients:
+                continue
             captions = self._narrators.captions(narrator, step)
             if captions is not None and (
                 best_captions is None or _top_weight(captions) > _top_weight(best_captions)

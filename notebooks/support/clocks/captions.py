@@ -78,7 +78,7 @@ class CausalDeliveryNarrator(Narrator):
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         node = step.node
-        if step.kind in ("start", "crash", "invoke", "ok"):
+        if step.kind in ("start", "crash"):
             return None
         delivered = _added_items(self.change(step, "delivered"))
         held = _added_items(self.change(step, "delayed"))

@@ -46,7 +46,7 @@ class RpcNarrator(Narrator):
         return self.cells(node, "data", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
-        if step.kind in ("start", "crash", "invoke", "ok"):
+        if step.kind in ("start", "crash"):
             return None
         received_name = step.flight.name if step.flight is not None else None
         if received_name == "Request":
