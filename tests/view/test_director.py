@@ -13,6 +13,7 @@ from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
 from labkit.view.director import Director, Focus, say, story, transcript
 from labkit.view.director.drawing_rows import elements_after
+from tests.protocols.nodes import paxos
 from tests.view import election
 from tests.view.story_runs import EVERY, leader, run
 
@@ -298,6 +299,18 @@ def test_a_proposers_promises_and_then_its_acceptances_are_counted():
     tallies = tallies_of("n1", story(run("paxos", 1).trace))
     assert [len(voters) for voters, _ in tallies] == [0, 1, 2, 3, 4, 5, 1, 2, 3, 4, 5]
     assert {needed for _, needed in tallies} == {3}
+
+
+def test_an_acceptance_is_counted_in_a_step_that_the_program_captions_itself():
+    class Announcing(paxos.Paxos):
+        drawn = {"says": {"chosen": "{} announces {}."}}
+
+    cluster = Cluster(Announcing, size=3, seed=1)
+    cluster.client("c1").call("n1", paxos.Propose(value="apples"))
+    cluster.run(1.0)
+    assert any(sentence.startswith("n1 announces apples.") for sentence in sentences(cluster))
+    voters, _ = tallies_of("n1", story(cluster.trace))[-1]
+    assert len(voters) == 3
 
 
 def test_only_members_count_towards_a_majority():

@@ -306,8 +306,6 @@ class Director:
             if step.data not in UNPREDICTABLE_DROPS and self._follows_protocol(step.node):
                 return []
             return list(self._default_narrator.tell(step))
-        if self._default_narrator.has_own_caption(step):
-            return self._default_narrator.own_captions(step)
         if step.kind == "info" and not self._expects_reply.get(step.node, True):
             return []
 
@@ -328,6 +326,9 @@ class Director:
                 best_captions is None or _top_weight(captions) > _top_weight(best_captions)
             ):
                 best_captions = captions
+        # Only now, because the narrators must hear every step to keep their drawings up to date.
+        if self._default_narrator.has_own_caption(step):
+            return self._default_narrator.own_captions(step)
         return list(self._default_narrator.tell(step)) if best_captions is None else best_captions
 
     def _sends_one_way(self, step: NarratedStep, server: str) -> bool:
