@@ -145,6 +145,10 @@ def _decided(decision: str) -> Callable[[Facts, str], bool]:
     )
 
 
+def _has_recorded(facts: Facts, node: str, record: str) -> bool:
+    return record in ("its state", f"a balance of {facts.of(node, 'money')}")
+
+
 def _owned(facts: Facts) -> set[str]:
     """Return the shards that a node's group is responsible for."""
     return {str(shard) for shard in facts.of(facts.node, "owns")}
@@ -347,12 +351,8 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} finds that {}'s clock is {} behind.": lambda facts, node, _, span: _about(
         -facts.of(node, "offset"), span
     ),
-    "{} starts a snapshot and records a balance of {}.": lambda facts, node, money: (
-        str(facts.of(node, "money")) == money
-    ),
-    "{} receives a marker and records a balance of {}.": lambda facts, node, money: (
-        str(facts.of(node, "money")) == money
-    ),
+    "{} starts a snapshot and records {}.": _has_recorded,
+    "{} receives a marker and records {}.": _has_recorded,
     "{}'s snapshot is complete.": lambda facts, node: bool(facts.of(node, "snapshots")),
 }
 

@@ -6,6 +6,7 @@ The tests that run the mutants check the mutants' captions.
 import pytest
 
 from labkit import Cluster, Node
+from labkit.protocols import chandy_lamport
 from labkit.view.director import say
 from tests.view.claims import CAPTIONS, REPORTS, false_claims, tell
 from tests.view.story_runs import EVERY, SHARED, run
@@ -31,6 +32,22 @@ def test_a_story_agrees_with_its_trace(name):
 def test_a_story_agrees_with_its_trace_under_a_nemesis(name, seed):
     trace = run(name, seed, faulty=True).trace
     assert not false_claims(trace, tell(trace))
+
+
+def test_a_transfer_that_overtakes_a_marker_is_not_part_of_the_recorded_balance():
+    class Quiet(chandy_lamport.Branch):
+        def trade(self):
+            pass
+
+    cluster = Cluster(Quiet, size=2, latency=0.5)
+    cluster.run(0.1)
+    cluster.nodes["n1"].begin("first")
+    cluster.link(latency=0.1)
+    cluster.nodes["n1"].transfer("n2", 30)
+    cluster.run(1.0)
+    assert cluster.nodes["n2"].recorded == {"n1 first": 100}
+    sentences = [say(caption["words"]) for caption in tell(cluster.trace)]
+    assert "n2 receives a marker and records its state." in sentences
 
 
 @pytest.mark.parametrize("name", ["raft log", "heartbeats", "gossip"])

@@ -28,6 +28,7 @@ class SnapshotNarrator(Narrator):
     needs = ("snapshots",)
     types = {"snapshots": dict}
     minor = ("channels",)
+    one_way = ("Pay", "Audit")
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -80,9 +81,12 @@ class SnapshotNarrator(Narrator):
         node = step.node
         is_initiator = not self._recorders[name]
         self._recorders[name].add(node)
-        balance = short(self.get(node, "money"), 10)
+        # A marker may release transfers that have overtaken it, or be released by one. The trace
+        # does not say which of them were credited before the node recorded its state.
+        money = None if self.change(step, "money") else self.get(node, "money")
+        record = "its state" if money is None else f"a balance of {short(money, 10)}"
         if is_initiator:
-            words = ("{} starts a snapshot and records a balance of {}.", node, balance)
+            words = ("{} starts a snapshot and records {}.", node, record)
             why = ("Anything it sends after its markers is not part of the snapshot.",)
             chapter = ("{} takes a snapshot", node)
             return Caption(
@@ -90,10 +94,10 @@ class SnapshotNarrator(Narrator):
             )
 
         if step.flight is not None:
-            labels = {step.flight.id: "marker"} | labels
+            labels = {step.flight.id: self._label(step.message)} | labels
         # A snapshot's name begins with its initiator, as in "n1 first" or "n1/3".
         initiator = name.split("/")[0].split(" ")[0]
-        words = ("{} receives a marker and records a balance of {}.", node, balance)
+        words = ("{} receives a marker and records {}.", node, record)
         return Caption(
             words, nodes=[node], labels=labels, chapter=("{} takes a snapshot", initiator)
         )
