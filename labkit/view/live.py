@@ -154,8 +154,14 @@ class LiveView(anywidget.AnyWidget):
         document = last(cluster.trace, MAX_RECORDED_EVENTS)
         left_out = document.get("left_out", {"events": 0, "until": -1.0})
 
+        # The live run may go on, but its recording ends here, as any other replay does.
+        story = self._story(self._shown_run)
+        phrases = self._directors[self._shown_run].default_outcome()
+        if story["outcome"] is None and phrases:
+            story["outcome"] = {"from": cluster.now, "phrases": phrases}
+
         document |= {
-            "story": _story_of_window(self._story(self._shown_run), left_out),
+            "story": _story_of_window(story, left_out),
             "positions": self._positions(),
             "title": self.header["title"],
         }

@@ -2,8 +2,6 @@
 focus says.
 """
 
-import asyncio
-
 import pytest
 
 from labkit import Cluster, LabkitError
@@ -11,6 +9,7 @@ from labkit.view import Replay
 from labkit.view.director import CaptionWarning, Focus, say, story
 from labkit.view.live import LiveView
 from tests.harness.units import solved
+from tests.view.test_live import in_a_loop, view_of
 from notebooks.support.welcome.animations import rumour
 
 Villager = solved("welcome")["Villager"]
@@ -122,15 +121,29 @@ def test_the_outcome_of_the_first_animation_follows_the_run():
     assert "n2, n3, n4 and n5 do not know the rumour." in rumour(village(loss=1.0)).fragment()
 
 
-def test_a_live_run_has_an_outcome_only_while_nothing_more_can_happen():
+def outcome_sent_to_player(view: LiveView):
+    view.answer({"type": "pull"})
+    return view.sent[-1]["story"]["outcome"]
+
+
+@in_a_loop
+async def test_a_live_run_has_an_outcome_only_while_nothing_more_can_happen():
     cluster = village(seconds=0.105)
-    loop = asyncio.new_event_loop()
-    view = LiveView(cluster, loop, speed=None, focus=Focus())
-    assert view.recording().document["story"]["outcome"] is None
+    view = view_of(cluster)
+    assert outcome_sent_to_player(view) is None
     cluster.run(1.0)
-    assert view.recording().document["story"]["outcome"]["from"] < 0.2
+    assert outcome_sent_to_player(view)["from"] < 0.2
     cluster.crash("n1")
     cluster.restart("n1")
-    assert view.recording().document["story"]["outcome"] is None
-    view.close()
-    loop.close()
+    assert outcome_sent_to_player(view) is None
+
+
+@in_a_loop
+async def test_the_recording_of_a_run_that_can_go_on_has_the_outcome_of_a_replay():
+    cluster = village()
+    cluster.crash("n1")
+    cluster.restart("n1")
+    view = view_of(cluster)
+    assert "In the end, “heard” is" in view.recording().still().alt
+    assert view.recording().still().alt == Replay(cluster).still().alt
+    assert outcome_sent_to_player(view) is None

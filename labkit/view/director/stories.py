@@ -129,6 +129,11 @@ class Director:
             phrases.append(("The network dropped {} message(s).", lost_count))
         return [list(phrase) for phrase in phrases]
 
+    def default_outcome(self) -> list[list[Any]]:
+        """Return the outcome of a recording: the summary, unless the run has a violation."""
+        has_violation = any(mark["kind"] == "violation" for mark in self._trace.marks)
+        return [] if has_violation else self.summary()
+
     def carries(self) -> dict[str, Any]:
         """Return which attribute the circle of each node shows (see `Narrator.carried`)."""
         for node in self._run.state:
@@ -393,8 +398,8 @@ def story(trace: Trace | dict[str, Any], focus: Focus | None = None) -> dict[str
     del result["start"]
 
     phrases = focus.outcome_of(trace) if focus else None
-    if phrases is None and not any(mark["kind"] == "violation" for mark in trace.marks):
-        phrases = director.summary()
+    if phrases is None:
+        phrases = director.default_outcome()
     if phrases:
         end = result["captions"][-1]["to"] if result["captions"] else trace.now
         result["outcome"] = {"from": end, "phrases": phrases}
