@@ -20,7 +20,7 @@ from nbformat import NotebookNode
 
 from labkit.catalog import read_course
 from labkit.view.shared_player import holds_player
-from tests.notebooks import recorder
+from tests.notebooks import previews, recorder
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 SOLUTIONS = REPOSITORY / "solutions"
@@ -55,7 +55,12 @@ def read(path: Path, *, without: Collection[str] = ()) -> NotebookNode:
 
 
 def execute(
-    path: Path, starts: int = 3, *, animations: Path | None = None, without: Collection[str] = ()
+    path: Path,
+    starts: int = 3,
+    *,
+    animations: Path | None = None,
+    with_previews: bool = False,
+    without: Collection[str] = (),
 ) -> NotebookNode:
     """Run a notebook in a clean kernel, in its own folder, and return it with its outputs.
 
@@ -66,6 +71,8 @@ def execute(
         starts: How often to try starting the kernel, which occasionally never answers on a busy
             machine. A cell is never run twice.
         animations: A folder into which the notebook's animations are written.
+        with_previews: Whether a live view of a run that has not started is recorded as a still
+            of how the run would go on.
         without: The ids of cells to leave out.
     """
     environment = {
@@ -74,14 +81,17 @@ def execute(
     }
     environment["LABKIT_ADVERSARY_RUNS"] = "5"  # or each lab would search for half a minute
     environment["LABKIT_RECORDINGS"] = "1"  # no two runs of a real database are the same
+    search_path = [str(REPOSITORY), *filter(None, [os.environ.get("PYTHONPATH")])]
+    if animations is not None or with_previews:
+        environment["PYTHONPATH"] = os.pathsep.join(search_path)  # for the extensions
     notebook = read(path, without=without)
     cell_count = len(notebook.cells)
     kernel_arguments = []
     if animations is not None:
         notebook.cells.append(nbformat.v4.new_code_cell(recorder.last_cell(path, animations)))
-        search_path = [str(REPOSITORY), *filter(None, [os.environ.get("PYTHONPATH")])]
-        environment["PYTHONPATH"] = os.pathsep.join(search_path)
-        kernel_arguments = [f"--ext={recorder.__name__}"]
+        kernel_arguments.append(f"--ext={recorder.__name__}")
+    if with_previews:
+        kernel_arguments.append(f"--ext={previews.__name__}")
     client = NotebookClient(
         notebook,
         timeout=CELL_TIMEOUT,
@@ -105,7 +115,9 @@ def execute(
         except RuntimeError:
             if client.code_cells_executed or starts == 1:
                 raise
-    return execute(path, starts - 1, animations=animations, without=without)
+    return execute(
+        path, starts - 1, animations=animations, with_previews=with_previews, without=without
+    )
 
 
 def tidy(notebook: NotebookNode) -> NotebookNode:
@@ -234,7 +246,7 @@ def main(arguments: list[str]) -> int:
     for path in paths:
         print(f"{path.name}: ", end="", flush=True)
         try:
-            fresh = tidy(execute(path))
+            fresh = tidy(execute(path, with_previews=True))
         except Exception as error:
             print(f"failed\n{error}")
             failed = True

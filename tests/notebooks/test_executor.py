@@ -10,7 +10,7 @@ from nbformat import NotebookNode
 from labkit import Cluster, Node
 from labkit.view import Replay
 from labkit.view.director import Records
-from tests.notebooks.executor import complaints, differences, execute, main, tidy
+from tests.notebooks.executor import complaints, differences, execute, main, read, tidy
 
 STILL = "<div><svg><title>five nodes</title></svg>{player}</div>"
 PLAYER = """<iframe sandbox="allow-scripts" srcdoc="<p title='>'>x</p>"></iframe>"""
@@ -48,6 +48,27 @@ def test_execution_keeps_text_and_svg_and_drops_players_and_widgets(tmp_path: Pa
     assert "widgets" not in executed.metadata
     assert not any("execution" in cell.metadata for cell in executed.cells)
     assert main(["--check", str(path)]) == 0
+
+
+@pytest.mark.usefixtures("subprocesses")
+@pytest.mark.notebook
+def test_a_live_view_that_has_not_started_is_kept_as_the_still_of_its_preview(
+    tmp_path: Path,
+) -> None:
+    path = write_notebook(
+        tmp_path,
+        "from labkit import Cluster\nfrom labkit.protocols.raft import Raft",
+        "cluster = Cluster(Raft, size=3, seed=1)\ncluster.view()",
+        "print(cluster.now)",
+        "other = Cluster(Raft, size=3, seed=1)\nother.view()",
+        "other.run(0.01)",
+    )
+    assert main([str(path)]) == 0
+    _, (preview,), (now,), (recording,), _ = [cell.outputs for cell in read(path).cells]
+    assert "leader" in preview.data["text/html"]
+    assert "has not started" not in preview.data["text/html"]
+    assert float(now.text) == 0
+    assert "3 nodes at 0.010 s" in recording.data["text/html"]
 
 
 @pytest.mark.parametrize(

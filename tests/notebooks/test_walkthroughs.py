@@ -76,7 +76,7 @@ def executed(
         submits = pytestconfig.getoption("audit") or path.stem in ALWAYS_SUBMITTED
         omitted_cells = () if submits else ("submit",)
         with no_running_loop():
-            notebook = execute(path, animations=folder, without=omitted_cells)
+            notebook = execute(path, animations=folder, with_previews=True, without=omitted_cells)
         committed = read(path, without=omitted_cells)
         return Execution(notebook=notebook, committed=committed, animations=folder)
 
