@@ -91,6 +91,14 @@ def test_the_still_of_a_marked_step_ends_there():
     assert "Ball 3" not in still.svg
 
 
+def test_a_marked_step_that_has_a_caption_is_listed_once():
+    trace = rally().subject
+    trace.mark(next(trace.select("deliver")).seq, "The first hit.", "bookmark")
+    alt = Replay(trace).still().alt
+    assert "n2 receives Ball 1 from n1." in alt
+    assert alt.count("The first hit.") == 1
+
+
 def test_a_lane_without_a_label_shows_when_its_records_change():
     def draw(node, state):
         return [Records([f"last = {n}" for n in state["hits"][-1:]], stacked=True)]

@@ -25,15 +25,19 @@ def key_beats(footage: Footage) -> list[Beat]:
         Beat(footage.after(count - 1), sentence, weight=HEADLINE, nodes=[node])
         for count, node, sentence in cited_steps(footage.data)
     ]
-    if mark := footage.bookmark:
-        node = footage.node_of(mark["seq"])
-        cited.append(Beat(footage.after(mark["seq"]), str(mark["label"]), HEADLINE, [node]))
     cited = [beat for beat in cited if footage.start.time <= beat.instant.time <= footage.end.time]
     cited_sentences = {beat.sentence for beat in cited}
     captions = [beat for beat in footage.beats if beat.sentence not in cited_sentences]
 
-    if footage.bookmark:
+    if mark := footage.bookmark:
+        node = footage.node_of(mark["seq"])
+        marked = Beat(footage.after(mark["seq"]), str(mark["label"]), HEADLINE, [node])
+        captions = [beat for beat in captions if beat.sentence != marked.sentence]
         captions = captions[-BEATS_BEFORE_BOOKMARK:]
+        # The label is the still's outcome anyway, so it is listed only for a step with no caption.
+        steps = [(beat.instant.time, beat.nodes[:1]) for beat in captions]
+        if (marked.instant.time, marked.nodes) not in steps:
+            cited.append(marked)
 
     # Each kind of sentence comes once before any comes again.
     # Among equally important events, those that lead up to the outcome come first.
