@@ -6,9 +6,11 @@ import pytest
 
 from labkit import Cluster
 from labkit.errors import LabkitError
+from labkit.view import Replay
 from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 from notebooks.support.system_models.animations import deciders
+from notebooks.support.system_models.steps import check_sabotage
 from notebooks.support.system_models.valley import Valley, attackers, messengers
 
 UNIT = "system-models"
@@ -128,6 +130,11 @@ def test_other_designs_tolerate_two_captures(code):
 )
 def test_a_failed_sabotage_is_told_what_happened(body, expected):
     assert expected in rejection(UNIT, "one crash too many", f"def sabotage(c): {body}")
+
+
+def test_the_still_of_a_sabotage_says_what_the_survivors_decide():
+    _, trace = check_sabotage(solved(UNIT).__getitem__)
+    assert "disagree: n3 will attack at 5, but n4 will attack at 6." in Replay(trace).still().alt
 
 
 @pytest.mark.parametrize(

@@ -90,7 +90,8 @@ def check_sabotage(find: Find) -> tuple[str, Trace]:
     assert len(crashes) == MAX_CRASHES, (
         f"They disagree with fewer than {MAX_CRASHES} crashes. Have you changed `Flooding`?"
     )
-    cluster.trace.mark(crashes[-1].seq, "After this crash, the survivors disagree", "bookmark")
+    label = f"After this crash, the survivors disagree: {decisions}"
+    cluster.trace.mark(crashes[-1].seq, label, "bookmark")
     return f"You have split them: {decisions} {_describe_spread(cluster)}", cluster.trace
 
 
