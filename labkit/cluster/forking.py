@@ -76,7 +76,13 @@ def replay(
             repeat_input(fork, entry)
     _inject_additional_faults(fork, Faults(faults), time)
 
-    if original.started:
+    loop = original.loop
+    is_at_present = event_count is None and time == loop.now
+    if original.started and is_at_present and not loop.is_instant_over:
+        # The original has yet to take a step that is due now, so the fork must not take it either.
+        _repeat_inputs(fork, original.inputs, time, None)
+        _advance_to_step(fork, time, loop.steps_taken)
+    elif original.started:
         run_with_inputs(fork, original.inputs, time, event_count)
     fork.forget_errors()
     _check_same_prefix(original, fork)
@@ -93,18 +99,23 @@ def run_with_inputs(
         time: The virtual time at which to stop.
         event_count: The length of the trace at which to stop, or None for all events at `time`.
     """
+    _repeat_inputs(fork, inputs, time, event_count)
+    if event_count is None:
+        fork.advance(time)
+    else:
+        fork.advance(time, lambda: len(fork.trace) >= event_count)
+
+
+def _repeat_inputs(
+    fork: Replayable, inputs: Iterable[Input], time: float, event_count: int | None
+) -> None:
     for entry in inputs:
         if not entry.started:
             continue
         if entry.time > time or (event_count is not None and entry.events >= event_count):
             break
-        _advance_to_input(fork, entry)
+        _advance_to_step(fork, entry.time, entry.steps)
         repeat_input(fork, entry)
-
-    if event_count is None:
-        fork.advance(time)
-    else:
-        fork.advance(time, lambda: len(fork.trace) >= event_count)
 
 
 def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int | None]:
@@ -141,20 +152,20 @@ def _inject_additional_faults(fork: Replayable, faults: Faults, fork_time: float
         fork.inject(faults)
 
 
-def _advance_to_input(fork: Replayable, entry: Input) -> None:
-    """Run a fork up to the exact step at which the original received an input."""
+def _advance_to_step(fork: Replayable, time: float, steps: int) -> None:
+    """Run a fork up to the point at which the original had taken some `steps`, at a `time`."""
     loop = fork.loop
     fork.start()
-    just_before = nextafter(entry.time, -inf)
+    just_before = nextafter(time, -inf)
     if just_before > loop.now:
         loop.advance(just_before, UNLIMITED_STEPS)
 
-    # The input may have come between two steps at the same instant, so go by the number of steps.
-    missing_steps = entry.steps - loop.steps_taken
+    # That point may lie between two steps at the same instant, so go by the number of steps.
+    missing_steps = steps - loop.steps_taken
     if missing_steps > 0:
         step_counter = itertools.count()
-        loop.advance(entry.time, UNLIMITED_STEPS, lambda: next(step_counter) >= missing_steps)
-    loop.now = max(loop.now, entry.time)
+        loop.advance(time, UNLIMITED_STEPS, lambda: next(step_counter) >= missing_steps)
+    loop.now = max(loop.now, time)
 
 
 def repeat_input(fork: Replayable, entry: Input) -> None:

@@ -126,6 +126,21 @@ def test_a_fault_can_occur_between_two_deliveries_at_one_instant():
     assert (lost.time, lost.id) == (second.time, second.id) and fork.faults == [fault]
 
 
+@pytest.mark.parametrize("at", [None, 0.0])
+def test_a_fork_leaves_a_step_that_is_due_now_to_be_taken_later(at):
+    class Eager(Node):
+        def start(self):
+            self.after(0.0, setattr, self, "is_awake", True)
+
+    cluster = Cluster(Eager, size=2)
+    cluster.start()
+    fork = cluster.fork(at)
+    assert fork.trace.digest() == cluster.trace.digest()
+    cluster.run(1.0)
+    fork.run(1.0)
+    assert fork.trace.digest() == cluster.trace.digest()
+
+
 def test_code_that_is_not_deterministic_cannot_be_forked():
     tosses = iter(range(10**6))
 
