@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import pairwise
 from typing import Any
 
 from labkit import Cluster
@@ -213,6 +214,20 @@ def _is_shift_over(cluster: Cluster) -> bool:
     return cluster.now >= ALARM_TIME + SHIFT_SECONDS
 
 
+def _queue_at_reopening(cluster: Cluster, moves: Sequence[Move]) -> int | None:
+    """Return how long the queue was when the operator last raised the admissions, if ever."""
+    # Of several choices at one pause, only the last has any effect.
+    admissions = {move.time: move.args[1] for move in moves if "admitted" in move.args}
+    raise_times = [
+        time for (_, before), (time, after) in pairwise(admissions.items()) if after > before
+    ]
+    if not raise_times:
+        return None
+    changes = cluster.trace.select("state", node="server")
+    earlier = [event.data for event in changes if event.time <= raise_times[-1]]
+    return next(int(data["queue"]) for data in reversed(earlier) if "queue" in data)
+
+
 def _explain_outage(cluster: Cluster, moves: Sequence[Move], admitted: int, retries: int) -> Loss:
     queue = cluster.nodes["server"].queue
     if queue >= CAPACITY:
@@ -224,7 +239,9 @@ def _explain_outage(cluster: Cluster, moves: Sequence[Move], admitted: int, retr
             f"the queue {trend}."
         )
         if not _can_purge(cluster, moves):
-            reason = f"You emptied the queue, but it filled again. {reason}"
+            reason = f"You emptied the queue, but retries filled it again. {reason}"
+        elif attempts >= CAPACITY and (waiting := _queue_at_reopening(cluster, moves)):
+            reason = f"You admitted more with {waiting} still in the queue. Now {reason}"
     elif admitted < NORMAL_RATE:
         reason = (
             f"The queue is down to {queue}, but you admit {admitted} of {NORMAL_RATE} customers."
