@@ -3,7 +3,7 @@
 import nbformat
 import pytest
 
-from labkit import Cluster
+from labkit import Cluster, LabkitError
 from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved
@@ -86,11 +86,16 @@ def test_kafkas_first_fix_commits_different_records_after_three_failovers():
         (0, [("crash", "b1")], "last message still arrived"),
         (0, [("crash", "b2")], "No other broker has taken over"),
         (0, [("restart", "b2")], "b1 was there to send them again"),
-        (0, [("crash", "controller")], "the system model rules out"),
+        (0, [("crash", "b2"), ("crash", "b1"), NEXT, ("restart", "b1"), NEXT], "b2 is down"),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("project", "lose the figs", goal, moves).loss.reason
+
+
+def test_the_controller_cannot_be_crashed():
+    with pytest.raises(LabkitError, match="spares controller"):
+        play("project", "lose the figs", 0, [("crash", "controller")])
 
 
 def test_never_truncating_stops_the_recorded_attack():

@@ -125,8 +125,6 @@ def _ask_for_fault(cluster: Cluster, moves: Sequence[Move]) -> str | None:
 
 def _obstacle(cluster: Cluster) -> str | None:
     """Say why the attempt is over, if it is."""
-    if not cluster.up("controller"):
-        return "You crashed the controller, which the system model rules out."
     if not cluster.up("b2") or "figs" not in _values(cluster.nodes["b2"]):
         return None
     if cluster.nodes["b2"].role == "leader":
@@ -167,6 +165,7 @@ LOSE_THE_FIGS = Challenge(
             hint="Only one of your methods removes records. When does it run, and what is the "
             "high watermark of b2 right now?",
             solution=_restart_follower_and_crash_leader,
+            spares=("controller",),  # the unit's system model says that it never crashes
             turn=_ask_for_fault,
             is_lost=lambda cluster: _obstacle(cluster) is not None,
             why_lost=_explain_kept_figs,
