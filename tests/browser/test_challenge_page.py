@@ -191,6 +191,13 @@ def test_with_reduced_motion_the_moments_between_captions_are_shown(page: Page, 
     expect(view.box.locator(".lk-status")).not_to_have_text("0 in all, in steps of 1")
 
 
+def test_starting_again_plays_to_the_first_turn_as_the_first_attempt_did(page: Page):
+    view = show_without_jupyter(page, Game(replace(ONE_CHANCE, speed=5)))
+    view.expect_stop("The second pings are sent.")
+    view.press("Start again")
+    view.expect_stop("The second pings are sent.")
+
+
 class Sleeper(Node):
     async def start(self):
         await self.sleep(1000.0)

@@ -370,12 +370,15 @@ export class ChallengeSession extends Session {
     this._request({ message: { type: "solution" }, thenPlay: true });
   }
 
-  /**
-   * Go back to the start or to the deciding moment, and wait there for another idea.
-   * @param {"again" | "rewind"} type
-   */
-  goBack(type) {
-    this._request({ message: { type }, thenPlay: false });
+  /** Begin as the first attempt did. An attack on a fix may need a move before the first turn. */
+  startAgain() {
+    const thenPlay = this.offer.is_rematch ? false : undefined;
+    this._request({ message: { type: "again" }, thenPlay });
+  }
+
+  /** Go back to the deciding moment, and wait there for another idea. */
+  rewind() {
+    this._request({ message: { type: "rewind" }, thenPlay: false });
   }
 
   /** @param {Request} request */

@@ -63,7 +63,7 @@ export class ChallengePanel {
       { class: "lk-challenge-bar", role: "toolbar", "aria-label": "Challenge" },
       this.hintButton,
       this.solutionButton,
-      button({ text: "Start again", onclick: () => session.goBack("again") }),
+      button({ text: "Start again", onclick: () => session.startAgain() }),
     );
     const notes = [this.notice, this.explanation, this.hint];
     this.notes = html("div", { class: "lk-notes", "aria-live": "polite" }, notes);
@@ -210,7 +210,7 @@ export class ChallengePanel {
     if (!stop) return { text: "Continue", take: () => player.play() };
 
     const { goal, goal_count: goalCount } = this._offer;
-    const again = () => session.goBack("again");
+    const again = () => session.startAgain();
     if (stop.kind === "waiting" && player.offers("deliver")) return null;
     // A cluster to touch may have run to its end while the learner was still reading.
     if (!goalCount) return this.moves.hasEnabledAction ? null : { text: "Once more", take: again };
@@ -223,7 +223,7 @@ export class ChallengePanel {
       : { text: "Next goal", take: () => session.chooseGoal(goal + 1) };
     if (this._reason && next) return next;
     if (session.attempt.is_helped) return { text: "Try it yourself", take: again };
-    if (stop.kind === "lost") return { text: "Rewind", take: () => session.goBack("rewind") };
+    if (stop.kind === "lost") return { text: "Rewind", take: () => session.rewind() };
     return next;
   }
 
