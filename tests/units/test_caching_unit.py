@@ -160,6 +160,7 @@ DELAY_INVALIDATION = [*FILL_TOKYO, RAISE, NEXT, ("delay", "store Invalidate toky
         (LEASES, 2, [*FILL_TOKYO, ("restart", "tokyo"), RAISE], "lost in a crash"),
         (LEASES, 3, DROP_INVALIDATION, "ran out before"),
         (LEASES, 3, [*FILL_TOKYO, ("restart", "store"), RAISE], "tokyo, which gave up"),
+        (LEASES, 3, [*FILL_TOKYO, ("restart", "store"), RAISE], "The restarted store assumed"),
         (LEASES, 0, DELAY_INVALIDATION, "outlived the write"),
         (LEASES, 0, [RAISE, ("run", 0.5), ("drop", "store Price Dora")], "no confirmation"),
         (LEASES, 1, [*FILL_TOKYO, NEXT, RAISE], "ran out before"),

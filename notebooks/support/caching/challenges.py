@@ -162,7 +162,7 @@ def _is_hopeless(cluster: Cluster) -> bool:
     return not may_be_filled and not _holders_of_old_price(cluster)
 
 
-def _why_fresh(cluster: Cluster) -> Loss:
+def _why_fresh(cluster: Cluster, design: str) -> Loss:
     writes = _writes(cluster)
     if not writes:
         reason = "Dora never raised the price, so no read could be stale."
@@ -172,6 +172,9 @@ def _why_fresh(cluster: Cluster) -> Loss:
         reason = "Dora has had no confirmation of a new price."
     else:
         reason = _fate_of_old_copy(cluster, confirmed_at=writes[0].completed)
+        has_restarted = len(list(cluster.trace.select("start", node="store"))) > 1
+        if design == "careful" and has_restarted:
+            reason = f"The restarted store assumed that every cache held a lease. {reason}"
     return Loss(reason, rewind_to=0.0)
 
 
