@@ -1,6 +1,9 @@
 """The problems of the unit on gossip and CRDTs."""
 
+import pytest
+
 from labkit import Cluster
+from tests.harness.plays import play
 from tests.harness.units import solved
 
 
@@ -38,3 +41,19 @@ def test_problem_2_counts_that_are_used_twice_are_lost():
     admit(2)
     assert museum.nodes["north"].state == {"north": 2}
     assert final_counts(museum) == [3, 3]
+
+
+@pytest.mark.parametrize(
+    ("gap", "status"),
+    [
+        (0.1, "Visitors inside: 2. The doors agree on 1, which is wrong."),
+        (9.0, "Visitors inside: 2"),
+    ],
+)
+def test_the_opening_says_when_the_doors_agree_on_a_wrong_total(gap, status):
+    moves = [
+        ("press", "Enter by the north door"),
+        ("run", gap),
+        ("press", "Enter by the east door"),
+    ]
+    assert play("gossip-and-crdts", "three doors", 0, moves).status == status

@@ -44,7 +44,11 @@ def _entering(name: str) -> Action:
 
 
 def _status(cluster: Cluster) -> str:
-    return f"Visitors inside: {sum(door.entered for door in cluster.nodes.values())}"
+    inside = sum(door.entered for door in cluster.nodes.values())
+    totals = {door.visitors for door in cluster.nodes.values()}
+    if len(totals) == 1 and inside not in totals:
+        return f"Visitors inside: {inside}. The doors agree on {totals.pop()}, which is wrong."
+    return f"Visitors inside: {inside}"
 
 
 def _tint(count: int) -> str | None:
