@@ -61,6 +61,7 @@ def test_a_vote_that_stops_only_an_isolated_server_is_rejected():
     [
         ("first to speak", 0, [("crash", "n1")], "No running server leads"),
         ("first to speak", 0, [("crash", "n2")], "Only n1 leads"),
+        ("two leaders", 0, [], "no running server stands against it"),
         ("two leaders", 0, [("crash", "n1")], "forgets its role"),
         ("two leaders", 0, [("partition", ["n2"])], "only 1 of the 3 votes"),
         ("two leaders", 0, [("partition", ["n2", "n3"])], "only 2 of the 3 votes"),
@@ -69,6 +70,7 @@ def test_a_vote_that_stops_only_an_isolated_server_is_rejected():
         ("two leaders", 1, [("partition", ["n4", "n5"]), ("crash", "n1")], "No server leads"),
         ("two leaders", 2, [("partition", ["n4", "n5"])], "of the 3 votes"),
         ("two leaders", 2, [("set", "votes_needed", 4), ("partition", ["n1"])], "different terms"),
+        ("two leaders", 2, [("set", "votes_needed", 4), ("partition", ["n1", "n2"])], "3 of the 4"),
         ("two leaders", 2, [("set", "votes_needed", 2), ("partition", ["n1"])], "different terms"),
     ],
 )

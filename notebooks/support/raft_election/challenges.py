@@ -185,10 +185,11 @@ def why_no_rival(cluster: Cluster, votes_needed: int) -> Loss:
             "election always has a new term, so two sides must each hold one."
         )
     elif candidates:
-        vote_count = len(cluster.nodes[candidates[0]].votes)
+        strongest = max(candidates, key=lambda id: len(cluster.nodes[id].votes))
+        vote_count = len(cluster.nodes[strongest].votes)
         leadership = f"Only {join_names(terms)} leads" if terms else "No server leads"
         reason = (
-            f"{leadership}. {candidates[0]} stands for election, but has only {vote_count} of the "
+            f"{leadership}. {strongest} stands for election, but has only {vote_count} of the "
             f"{votes_needed} votes that it needs."
         )
     elif not terms:
