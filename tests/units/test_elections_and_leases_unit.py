@@ -51,7 +51,8 @@ def test_fencing_only_writes_loses_an_order_in_two_orders_of_arrival():
     [
         (0, [], "w1's write arrived before w2 read the list"),
         (0, [("pause", "w1")], "You left w1 paused"),
-        (0, [("delay", "w1 Fetch storage", 0.7)], "both orders are on it"),
+        (0, [("delay", "w1 Fetch storage", 0.7)], "w1 noticed that its lease"),
+        (1, [("delay", "w1 Fetch storage", 0.7)], "w1 noticed that its lease"),
         (0, [("pause", "w2")], "You left w2 paused"),
         (0, [("pause", "storage")], "You left storage paused"),
         (1, [NEXT, ("pause", "w1")], "w1's write arrived before w2 read the list"),

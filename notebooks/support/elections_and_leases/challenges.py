@@ -138,11 +138,12 @@ def _explain_list(cluster: Cluster, moves: Sequence[Move]) -> str:
     missing = [customer for customer in WORKERS if customer not in orders]
     if not missing:
         first, second = (WORKERS[customer] for customer in orders[:2])
-        if len(past.sent(second, "Fetch")) > 1:
-            return (
-                f"{second} noticed that its lease was over, and fetched the list again under a new "
-                "one. Both orders are on it."
-            )
+        for worker in (second, first):
+            if len(past.sent(worker, "Fetch")) > 1:
+                return (
+                    f"{worker} noticed that its lease was over, and fetched the list again under a "
+                    "new one. Both orders are on it."
+                )
         return f"{first}'s write arrived before {second} read the list, so both orders are on it."
 
     reason = f"{missing[0]}'s order is not on the list, but it was never confirmed."
