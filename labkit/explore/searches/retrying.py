@@ -345,7 +345,7 @@ def _account_of_repetition(
     if fails and is_same_rule:
         return f"{subject} still does."
     if fails:
-        return f"{subject} now violates another rule."
+        return f"{subject} now fails in another way."
     if divergence:
         return (
             f"{subject} now takes another course: {divergence}. Any edit can cause that, whether "
