@@ -8,8 +8,15 @@ from typing import Any
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.catalog import Unit
+from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.program import unit_code
 from labkit.course.publish.guarantees import solved_names
+
+
+def find_challenge(name: str) -> Challenge:
+    """The current course's challenge with this name."""
+    _, challenge = locate_challenge(name)
+    return challenge
 
 
 @cache

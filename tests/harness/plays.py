@@ -1,8 +1,7 @@
 """Plays a goal of the stock course from a list of moves, as a learner does at its pauses."""
 
 from labkit.authoring import Attempt
-from labkit.course.notebook.challenges import find_challenge
-from tests.harness.challenges import finder
+from tests.harness.challenges import find_challenge, finder
 from tests.harness.suites import COURSE
 
 # Lets the picture run to its next pause.

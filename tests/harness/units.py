@@ -11,12 +11,12 @@ from unittest.mock import patch
 from labkit.authoring import Attempt
 from labkit.authoring.parts import RUNS_VARIABLE
 from labkit.course.notebook import attacks
-from labkit.course.notebook.challenges import find_challenge
 from labkit.course.notebook.rematch import Rematch, Replayed
 from labkit.course.notebook.steps import StepCard, check_step, find_step
 from labkit.course.program.definitions import statements
 from labkit.course.program.unit_code import finder
 from labkit.course.publish.guarantees import search_guarantees, solved_names
+from tests.harness.challenges import find_challenge
 from tests.harness.suites import COURSE
 
 # The tests cap the runs of every adversary. For a unit's guarantees, `depth` alone should decide.

@@ -1,8 +1,8 @@
 """The captions of a challenge stay true in runs that its solutions do not show."""
 
 from labkit.authoring import Attempt
-from labkit.course.notebook.challenges import find_challenge
 from labkit.view.director.stories import Director
+from tests.harness.challenges import find_challenge
 
 
 def story_of(attempt: Attempt) -> str:

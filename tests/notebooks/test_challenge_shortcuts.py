@@ -1,7 +1,7 @@
 """A move that resembles a solution, but does not show the unit's idea, does not reach the goal."""
 
 from labkit.authoring import Attempt
-from labkit.course.notebook.challenges import find_challenge
+from tests.harness.challenges import find_challenge
 
 
 def first_goal(name: str) -> Attempt:

@@ -11,8 +11,8 @@ import pytest
 from labkit.authoring import Attempt
 from labkit.catalog import Unit, current_course
 from labkit.course.notebook.challenge_game import Game
-from labkit.course.notebook.challenges import challenges_of, find_challenge
-from tests.harness.challenges import finder
+from labkit.course.notebook.challenges import challenges_of
+from tests.harness.challenges import find_challenge, finder
 from tests.harness.random_moves import attack, offered_moves
 
 # How often an impossible goal is attacked. An author sets this variable for a deeper search.

@@ -4,8 +4,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.authoring import Attempt
-from labkit.course.notebook.challenges import find_challenge
-from tests.harness.challenges import finder
+from tests.harness.challenges import find_challenge, finder
 from tests.harness.suites import COURSE
 from tests.harness.units import rejection, rematch, solved, violations
 

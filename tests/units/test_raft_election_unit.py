@@ -4,10 +4,9 @@ import pytest
 
 from labkit import Cluster
 from labkit.authoring import Attempt
-from labkit.course.notebook.challenges import find_challenge
 from labkit.protocols.raft import RaftElection
 from labkit.protocols.raft.invariants import election_safety, leader_of
-from tests.harness.challenges import finder
+from tests.harness.challenges import find_challenge, finder
 from tests.harness.suites import COURSE
 from tests.harness.units import rejection, rematch
 

@@ -122,14 +122,8 @@ def challenges_of(unit: Unit) -> Sequence[Challenge]:
     return tuple(challenges)
 
 
-def find_challenge(name: str) -> Challenge:
-    """Return the current course's challenge with this `name`, or raise CourseError."""
-    _, named_challenge = locate_challenge(name)
-    return named_challenge
-
-
 def locate_challenge(name: str) -> tuple[Unit, Challenge]:
-    """Like `find_challenge`, but also return the unit of the challenge with this `name`."""
+    """Return the unit and the challenge with this `name`, or raise CourseError."""
     course = current_course()
     all_names = []
     for unit in units_to_search(course, "challenges.py", name):

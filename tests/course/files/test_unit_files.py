@@ -7,10 +7,11 @@ import pytest
 
 from labkit.catalog import current_course
 from labkit.course.files import sealed
-from labkit.course.notebook.challenges import challenges_of, find_challenge
+from labkit.course.notebook.challenges import challenges_of
 from labkit.course.notebook.steps import find_step
 from labkit.course.program.definitions import Cell
 from labkit.course.program.skipped_cells import needed_names
+from tests.harness.challenges import find_challenge
 
 
 def test_after_one_lookup_the_others_stay_in_that_unit(monkeypatch):

@@ -10,11 +10,17 @@ from labkit.catalog import CourseError
 from labkit.course import challenge, overview, reset_progress
 from labkit.course.notebook import progress
 from labkit.course.notebook.challenge_game import MOVES_BEFORE_EXPLANATION, Game
-from labkit.course.notebook.challenges import find_challenge
 from labkit.errors import LabkitError
 from labkit.view.director import Focus
 from tests.harness.challenge_page import ViewWithoutKernel
-from tests.harness.challenges import COUNTING, ONE_CHANCE, counts, drop_one, with_goal
+from tests.harness.challenges import (
+    COUNTING,
+    ONE_CHANCE,
+    counts,
+    drop_one,
+    find_challenge,
+    with_goal,
+)
 
 
 class Browser:

@@ -19,11 +19,11 @@ from labkit.catalog import Course, CourseError, use_course
 from labkit.course import load, overview, reset_progress
 from labkit.course.defence.session import DefenceSession
 from labkit.course.notebook import progress
-from labkit.course.notebook.challenges import find_challenge
 from labkit.course.notebook.progress import Answer, PartScore, PassedStep, ReachedGoal
 from labkit.course.publish.start_page import show_progress
 from labkit.course.publish.text import START
 from tests.course.defence.test_defence import EXERCISE, Ask, Oracle, Reply
+from tests.harness.challenges import find_challenge
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE
 

@@ -11,10 +11,10 @@ from labkit.check import no_errors
 from labkit.course import reset_progress
 from labkit.course.notebook import attacks, progress, steps
 from labkit.course.notebook.challenge_game import Game, Stop
-from labkit.course.notebook.challenges import find_challenge
 from labkit.course.notebook.rematch import Rematch, RematchGame
 from labkit.course.program.unit_code import finder
 from labkit.course.publish.guarantees import steps_of
+from tests.harness.challenges import find_challenge
 from tests.harness.random_moves import attack
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rematch, solved
