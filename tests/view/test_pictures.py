@@ -87,8 +87,20 @@ def test_the_still_of_a_marked_step_ends_there():
     trace = rally().subject
     trace.mark(next(trace.select("deliver")).seq, "The first hit.", "bookmark")
     still = Replay(trace).still()
-    assert "The first hit. n2 now has hits = [1]." in still.alt
+    assert "The first hit. n2 now has hits = [1]. n2 sends Ball(n=2) to n1." in still.alt
     assert "Ball 3" not in still.svg
+
+
+def test_the_still_of_an_ignored_message_says_so():
+    class Spectator(Node):
+        @on(Ball)
+        def watch(self, msg, sender):
+            pass
+
+    cluster = Cluster(nodes={"n1": Player, "n2": Spectator})
+    cluster.run(1.0)
+    cluster.trace.mark(next(cluster.trace.select("deliver")).seq, "A serve.", "bookmark")
+    assert "A serve. n2 sends nothing, and changes no" in Replay(cluster).still().alt
 
 
 def test_a_marked_step_that_has_a_caption_is_listed_once():

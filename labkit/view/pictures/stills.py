@@ -27,6 +27,8 @@ MAX_LANES = 12  # more do not fit on a page
 MAX_CURVES = 6
 MAX_DESCRIBED_NODES = 8  # a text alternative is heard in one piece
 MAX_VALUE_LENGTH = 60  # about half a line of the outcome
+MAX_MESSAGE_LENGTH = 100  # a line of it
+MAX_DESCRIBED_MESSAGES = 2
 
 
 def still(footage: Footage) -> Picture:
@@ -85,9 +87,7 @@ def _outcome(footage: Footage) -> list[str]:
     if mark := footage.violation:
         return [f"Violated at {mark['time']:.3f} s: {mark['label']}", *sentences]
     if mark := footage.bookmark:
-        nodes = moment(footage.data, seq=mark["seq"]).nodes
-        changes = [sentence for node in nodes for sentence in _changes(node)]
-        return [str(mark["label"]), *changes]
+        return [str(mark["label"]), *_effects(footage, mark["seq"])]
     if sentences:
         return sentences
     last_moment = f"{moment(footage.data).sentence()}."
@@ -98,6 +98,26 @@ def _outcome(footage: Footage) -> list[str]:
         if beat.kind == "step" and beat.weight >= HEADLINE:
             return [f"At {beat.instant.time:.3f} s: {beat.sentence}", last_moment]
     return ["The recording ends here.", last_moment]
+
+
+def _effects(footage: Footage, seq: int) -> list[str]:
+    """Say what the step with the event `seq` has changed and sent, or that it ignored a message."""
+    scene = moment(footage.data, seq=seq)
+    sentences = [sentence for node in scene.nodes for sentence in _changes(node)]
+
+    receivers: dict[tuple[str, str], list[str]] = {}
+    for send in footage.events("send"):
+        if seq <= send.seq < scene.count:
+            message = short(send.data, MAX_MESSAGE_LENGTH)
+            receivers.setdefault((str(send.node), message), []).append(str(send.peer))
+    for (sender, message), ids in list(receivers.items())[:MAX_DESCRIBED_MESSAGES]:
+        sentences.append(f"{sender} sends {message} to {join_names(ids)}.")
+    if len(receivers) > MAX_DESCRIBED_MESSAGES:
+        sentences.append("Further messages are left out.")
+
+    if not sentences and any(arrival.seq == seq for arrival in footage.events("deliver")):
+        return [f"{footage.node_of(seq)} sends nothing, and changes no public attribute."]
+    return sentences
 
 
 def _changes(node: SceneNode) -> list[str]:

@@ -181,7 +181,7 @@ def check_confusion(find: Callable[[str], Any]) -> tuple[str, Trace]:
         f"reaches her at {first_copy.delivered:.1f} s, before the answer does."
     )
     delivery = next(step for step in past.steps("cleo") if step.after["shown"])
-    chat.trace.mark(delivery.seq, "The answer comes first")
+    chat.trace.mark(delivery.seq, "Cleo sees the answer before the question")
     feedback = (
         f"Cleo reads “{answer}” before “{question}”. Each is its author's first post, so "
         "the hold-back queue saw no reason to wait."
