@@ -200,19 +200,31 @@ def test_starting_again_plays_to_the_first_turn_as_the_first_attempt_did(page: P
 
 class Sleeper(Node):
     async def start(self):
+        await self.sleep(0.5)
+        self.is_drowsy = True
         await self.sleep(1000.0)
 
 
-@pytest.mark.parametrize("speed", [1.0, None])
-def test_an_uneventful_wait_for_the_verdict_is_fast_forwarded(page: Page, speed: float | None):
-    """Without that, it takes half a minute of the page's clock at either pace."""
-    goal = Goal("Win.", reached=lambda _: None, hint="", solution=lambda attempt: None)
-    horizon = 30.0 if speed else 7.5
-    sleepy = Challenge("sleepy", lambda: Cluster(Sleeper, size=2), (goal,), speed=speed)
+def play_sleepers(page: Page, seconds: int, **options) -> ChallengePage:
+    """Play a challenge in which hardly anything happens, for some seconds of the page's clock."""
+    goal = Goal("Win.", reached=lambda _: None, hint="", solution=lambda _: 0, turn=lambda _: None)
+    sleepy = Challenge("sleepy", lambda: Cluster(Sleeper, size=1), (goal,), **options)
     page.clock.install(time=0)
-    view = show_without_jupyter(page, Game(replace(sleepy, horizon=horizon)))
+    view = show_without_jupyter(page, Game(sleepy))
     page.clock.pause_at(3600)
     view.play()
-    for _ in range(100):
+    for _ in range(10 * seconds):
         page.clock.run_for(100)
+    return view
+
+
+@pytest.mark.parametrize(("speed", "horizon"), [(1.0, 30.0), (None, 8.0)])
+def test_half_a_minute_of_waiting_for_the_verdict_is_fast_forwarded(page: Page, speed, horizon):
+    view = play_sleepers(page, seconds=15, speed=speed, horizon=horizon)
     view.expect_stop("Goal missed")
+
+
+def test_nothing_is_fast_forwarded_while_a_caption_is_being_read(page: Page):
+    long_caption = Focus(says={"is_drowsy": " ".join(["Yawn."] * 20)})
+    view = play_sleepers(page, seconds=5, speed=1.0, focus=long_caption)
+    assert 0.5 < float(view.box.locator(".lk-clock").inner_text().split()[0]) <= 5.1

@@ -180,6 +180,7 @@ class ChallengeView(LiveView):
             "hint": attempt.goal.hint,
             "goal": attempt.goal_index,
             "goal_count": len(attempt.challenge.goals),
+            "has_turns": attempt.goal.turn is not None,
             "is_rematch": self._game.is_rematch,
             "controls": attempt.controls,
             "spared": list(attempt.goal.spares),

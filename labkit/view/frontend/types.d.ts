@@ -900,6 +900,7 @@ export interface ChallengeOffer {
   /** The position of the goal among the challenge's goals, from 0, and their number. */
   goal: number;
   goal_count: number;
+  has_turns: boolean;
   /** Whether the picture can move while the learner is still reading. */
   starts_by_itself: boolean;
   /** Whether the learner attacks their own fix. */

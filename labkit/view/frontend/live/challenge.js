@@ -25,8 +25,8 @@ const UNNOTICED_LEAD_SECONDS = 0.5;
 const REMARK_SECONDS = 0.6;
 const REMARK_SECONDS_PER_WORD = 0.3;
 
-// Nobody should wait for a verdict while nothing happens. After some real seconds without a new
-// caption, playback gets faster and faster. No move is missed, since the picture pauses at turns.
+// Nobody should wait for a verdict while nothing happens. After some real seconds without a
+// caption to read, playback gets faster and faster.
 const SECONDS_BEFORE_FAST_FORWARD = 2.5;
 const DOUBLING_SECONDS = 0.5;
 const MAX_FAST_FORWARD = 16;
@@ -43,7 +43,7 @@ export class ChallengePlayer extends Player {
   /** How many remarks of "Show me" have been shown, and the real seconds left to read the last. */
   _remarkCount = 0;
   _readingSeconds = 0;
-  /** For how many real seconds the picture has played since the last new caption or pause. */
+  /** For how many real seconds the picture has played with nothing to read. */
   _uneventfulSeconds = 0;
 
   get challenge() {
@@ -60,11 +60,11 @@ export class ChallengePlayer extends Player {
   }
 
   /**
-   * A cluster to touch keeps its pace, because it has neither turns nor a verdict.
+   * Without turns to pause at, the picture keeps its pace, or a move could be missed.
    * @override
    */
   get fastForward() {
-    if (!this.challenge.offer?.goal_count) return 1;
+    if (!this.challenge.offer?.has_turns) return 1;
     const doublings = (this._uneventfulSeconds - SECONDS_BEFORE_FAST_FORWARD) / DOUBLING_SECONDS;
     return clamp(2 ** doublings, 1, MAX_FAST_FORWARD);
   }
@@ -192,10 +192,11 @@ export class ChallengePlayer extends Player {
    * @param {number} elapsedSeconds
    */
   _advanceToPause(elapsedSeconds) {
-    const { time: previousTime, furthestTime, caption } = this;
+    const { time: previousTime, furthestTime } = this;
     super.advanceCursor(elapsedSeconds);
-    const isEventful = this.isHolding || this.caption?.from !== caption?.from;
-    this._uneventfulSeconds = isEventful ? 0 : this._uneventfulSeconds + elapsedSeconds;
+    // A learner who has chosen a slower pace gets that much longer.
+    const waitedSeconds = this._uneventfulSeconds + elapsedSeconds * Math.min(1, this.paceFactor);
+    this._uneventfulSeconds = this._readingSecondsLeft > 0 ? 0 : waitedSeconds;
 
     const turn = this.challenge.turnTimes.find((time) => time > previousTime + TIME_EPSILON);
     if (turn !== undefined && turn <= this.time + TIME_EPSILON) {
