@@ -7,6 +7,7 @@ from labkit.authoring import Attempt
 from tests.harness.challenges import find_challenge, finder
 from tests.harness.suites import COURSE
 from tests.harness.units import rejection, rematch, solved, violations
+from notebooks.support.primary_backup.challenges import describe_backup
 
 UNIT = "primary-backup"
 STOPS_WAITING = """
@@ -166,6 +167,17 @@ def test_the_picture_pauses_at_each_report_of_a_repaired_office():
     attempt = Attempt(find_challenge("lose a sale"), find=find)
     assert "seat 1" in attempt.next_turn()
     assert "seat 2" in attempt.next_turn()
+
+
+def test_a_seat_that_arrives_after_the_fans_timeout_is_no_ticket():
+    attempt = Attempt(find_challenge("lose a sale"), find=solved(UNIT).get)
+    cluster = attempt.cluster
+    for fan in ("ann", "bob"):
+        cluster.link("office", fan, latency=0.05, one_way=True)
+        cluster.link(fan, "backup", cut=True)
+    cluster.run(0.08)
+    cluster.crash("office")
+    assert "no fan holds a ticket from it" in describe_backup(cluster)
 
 
 def test_an_attack_that_splits_a_repaired_office_is_told_of_the_seat_sold_twice():

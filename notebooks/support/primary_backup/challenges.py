@@ -65,12 +65,10 @@ def _leaving_the_office(cluster: Cluster, name: str) -> list[int]:
 
 
 def _has_ticket_from_office(cluster: Cluster) -> bool:
-    """Return whether a running fan has received a seat from the office, and not the backup."""
-    arrivals = cluster.trace.select("deliver")
-    return any(
-        arrival.peer == "office" and arrival.node in FANS and cluster.up(arrival.node)
-        for arrival in arrivals
-    )
+    """Return whether a running fan holds a seat that the office has confirmed to that fan."""
+    arrived_ids = {arrival.id for arrival in cluster.trace.select("deliver")}
+    sales = [sale for sale in _sent(cluster, "office", "Seat") if sale.id in arrived_ids]
+    return any((sale.data.number, sale.peer) in _tickets(cluster) for sale in sales)
 
 
 def _seat_held_twice(cluster: Cluster) -> int | None:
