@@ -168,14 +168,15 @@ def _validate_repair(unit: Unit, step_name: str, repair: Repair) -> None:
     """
     where = f"{unit.folder / 'steps.py'}, the repair of the step {step_name!r}"
     try:
-        _, challenge = locate_challenge(repair.challenge)
+        challenges_unit, challenge = locate_challenge(repair.challenge)
     except CourseError as error:
         raise CourseError(f"{where}: {error}") from None
     if not 0 <= repair.goal < len(challenge.goals):
         raise CourseError(
             f"{where}: {challenge.name!r} has no goal {repair.goal}. Goals are numbered from 0."
         )
-    definitions = Definitions([Cell.parse("", code) for code in cells.texts(unit.solved, "code")])
+    sources = [*cells.texts(challenges_unit.solved, "code"), *cells.texts(unit.solved, "code")]
+    definitions = Definitions([Cell.parse("", source) for source in sources])
     for name in [*repair.replaces, *repair.replaces.values()]:
         if definitions.last(name) is None:
             raise CourseError(f"{where}: {unit.solved.name} defines no {name}. Correct that name.")
