@@ -164,10 +164,10 @@ def test_a_missing_reply_is_captioned_only_if_the_request_needs_one():
 
 
 @pytest.mark.parametrize(
-    ("name", "fields"),
-    [("snapshots", {"snapshot": "n1/1"}), ("Chang and Roberts", {"number": 7})],
+    ("name", "fields", "count"),
+    [("snapshots", {"snapshot": "n1/1"}, 0), ("Chang and Roberts", {"number": 7}, 1)],
 )
-def test_a_client_is_not_captioned_as_a_node_of_the_protocol(name, fields):
+def test_a_client_is_not_captioned_as_a_node_of_the_protocol(name, fields, count):
     class Ask(Message):
         __annotations__ = {field: type(value) for field, value in fields.items()}
 
@@ -175,7 +175,7 @@ def test_a_client_is_not_captioned_as_a_node_of_the_protocol(name, fields):
     cluster.client("ann").invoke("n2", Ask(**fields), timeout=1.0)
     cluster.run(0.0001)
     about_ann = [sentence for sentence in sentences(cluster) if sentence.startswith("ann")]
-    assert all(sentence.startswith("ann sends Ask") for sentence in about_ann)
+    assert [sentence.startswith("ann sends Ask") for sentence in about_ann] == [True] * count
 
 
 def test_a_program_can_define_its_own_caption_templates():

@@ -121,20 +121,23 @@ def _effects(footage: Footage, seq: int) -> list[str]:
 
 
 def _changes(node: SceneNode) -> list[str]:
-    """Say what a step has assigned. An attribute with a long value is only named."""
+    """Say what a step has assigned. A long value is left out, and so is None.
+
+    A trace does not tell None from a deleted attribute.
+    """
     assignments = []
-    long_names = []
+    bare_names = []
     for name in sorted(node.changed):
         value = short(node.attributes[name], svg.MAX_PARAGRAPH_LENGTH) or "“”"
-        if len(value) <= MAX_VALUE_LENGTH:
+        if node.attributes[name] is not None and len(value) <= MAX_VALUE_LENGTH:
             assignments.append(f"{name} = {value}")
         else:
-            long_names.append(f"“{name}”")
+            bare_names.append(f"“{name}”")
     sentences = []
     if assignments:
         sentences.append(f"{node.id} now has {join_names(assignments)}.")
-    if long_names:
-        sentences.append(f"{node.id} changes {join_names(long_names)}.")
+    if bare_names:
+        sentences.append(f"{node.id} changes {join_names(bare_names)}.")
     return sentences
 
 
