@@ -415,9 +415,8 @@ class Attempt:
     def _has_target(self, control: str) -> bool:
         if control in MESSAGE_ACTIONS:
             return bool(in_flight(self.cluster.network))
-        targets = self.cluster.ids
-        if control in NODE_ACTIONS:
-            targets = [id for id in targets if id not in self.goal.spares]
+        spared = self.goal.spares if control in NODE_ACTIONS else ()
+        targets = [id for id in self.cluster.ids if id not in spared]
         return any(control == "restart" or self.cluster.up(id) for id in targets)
 
     @property
