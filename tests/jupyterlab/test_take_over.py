@@ -1,6 +1,6 @@
 """Taking over a replay in JupyterLab, and steering the live cluster with the mouse."""
 
-from playwright.sync_api import expect
+from playwright.sync_api import Locator, Page, expect
 
 CELLS = [
     "from tests.debugger.programs import failure",
@@ -14,6 +14,22 @@ RUN_NEW_CELL = """code => {
   return window.jupyterapp.commands.execute("notebook:run-cell");
 }"""
 RESTART = "() => window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart()"
+NOTE_INPUT = """() => {
+  addEventListener("message", ({data}) => { window.hasInput ||= data?.labkit === "input"; });
+  // Just after a change of layout, the browser may still send the wheel to the page itself.
+  addEventListener("wheel", () => { window.hasInput = true; });
+}"""
+
+
+def scroll_with_the_wheel(page: Page, target: Locator) -> None:
+    """Scroll down within a replay. Its page holds a new output in place until it hears of that."""
+    target.wait_for()
+    page.evaluate(NOTE_INPUT)
+    page.mouse.move(900, 600)
+    page.mouse.wheel(0, 1)
+    page.wait_for_function("window.hasInput")
+    page.mouse.wheel(0, 550)
+    expect(target).to_be_in_viewport(ratio=1)
 
 
 def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
@@ -24,6 +40,7 @@ def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
     frame = page.locator(".labkit-replay iframe")
     button = page.frame_locator(".labkit-replay iframe").get_by_text("Take over from here")
 
+    scroll_with_the_wheel(page, button)
     button.click()
     panel = page.locator(".labkit-replay .lk-steering")
     violation = panel.locator(".lk-steering-violation")

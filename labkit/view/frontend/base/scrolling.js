@@ -16,6 +16,14 @@ const HOLD_MILLISECONDS = 3000;
 const NEWER_OUTPUT = "labkit-output";
 const TAKEOVER_EVENTS = ["wheel", "keydown", "pointerdown", "touchstart"];
 
+/** Tell the host page of the learner's input in a replay's iframe, which it cannot see. */
+export function reportTakeovers() {
+  const report = () => globalThis.parent.postMessage({ labkit: "input" }, "*");
+  for (const type of TAKEOVER_EVENTS) {
+    globalThis.addEventListener(type, report, { capture: true, passive: true });
+  }
+}
+
 /**
  * Return whether an output's cell is being executed. Those of a saved notebook arrive in idle cells.
  * @param {Element} output
@@ -36,8 +44,9 @@ export async function bringIntoView(output) {
   for (const type of TAKEOVER_EVENTS) {
     globalThis.addEventListener(type, release, { capture: true, signal });
   }
-  // A click in a replay reaches this page only as the loss of its focus.
-  globalThis.addEventListener("blur", release, { signal });
+  globalThis.addEventListener("message", ({ data }) => {
+    if (data?.labkit === "input") release();
+  }, { signal });
   let timer = setTimeout(release, HOLD_MILLISECONDS);
 
   // A widget is rendered before it is attached.

@@ -7,6 +7,7 @@ import { isFullScreen } from "../base/full_screen.js";
 import { isNotebookKey, keystrokeOf } from "../base/notebook_keys.js";
 import { offerTakeOver } from "../player/offer.js";
 import { watchSize } from "../base/page.js";
+import { reportTakeovers } from "../base/scrolling.js";
 import { Trace } from "../data/trace.js";
 import { RunTree } from "../player/tree.js";
 import { unpack } from "../base/unpack.js";
@@ -173,6 +174,7 @@ async function main() {
     followHostTheme(root);
     reportHeight(root);
     reportNotebookKeys();
+    reportTakeovers();
   }
 
   const tree = new RecordedTree(root, recording);
