@@ -169,8 +169,12 @@ def test_addresses_can_come_from_a_cluster_file(program, start, tmp_path):
     one = start("n1", "--listen", "127.0.0.1:0")
     (tmp_path / "cluster.toml").write_text(f'[nodes]\nn1 = "{one.address}"\nn2 = "127.0.0.1:0"\n')
     two = start("n2", "--cluster", "cluster.toml")
-    with connect(two.address) as client:
+    with connect(two.address) as client, connect(one.address) as witness:
         assert client.call(program.Add(n=1), timeout=20).n == 1
+        # n2 serves clients while it is still connecting to n1.
+        deadline = time.monotonic() + 20
+        while "n2" not in witness.call(program.Add(n=0), timeout=20).heard:
+            assert time.monotonic() < deadline, "n2 has passed nothing on to n1"
     assert "connected to n1" in two.end()[0]
 
 
