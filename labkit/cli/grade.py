@@ -17,15 +17,17 @@ from labkit.cli.options import course_option, out_option, reporting_errors
 from labkit.course.publish.handout import KEY
 from labkit.errors import LabkitError
 from labkit.grade.grades import INFRASTRUCTURE, MISSING, PENDING, Submission
-from labkit.grade.judging.grader import earlier_answers, lowered_runs
+from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.workers import SandboxSettings, open_pool
 from labkit.grade.results.batch import GradingJob, grade_all, stale
 from labkit.grade.results.gradebook import FILE, Gradebook, ReportedMark, StoredAttempt
 from labkit.grade.results.marks import (
     Mark,
     count_statuses,
+    left_out_of_zip,
     penalty_warnings,
     policies_of,
+    provisional_warning,
     read_marks,
     unknown_time_warning,
 )
@@ -183,7 +185,7 @@ def grade(**arguments: Any) -> None:
     graded_count, unchanged_count = _count_graded(attempts, tasks)
     _print(f"{graded_count} graded, {unchanged_count} unchanged. Review: {out / 'review.html'}")
     _print(f"For the projector, without names: {out / 'overview.html'}")
-    for warning in (*warnings, lowered_runs(options.seeds)):
+    for warning in (*warnings, provisional_warning(marks)):
         if warning:
             _print(f"WARNING: {warning}.", fg="red")
     if not finished:
@@ -436,6 +438,10 @@ def _summarize(
             upload = out / "upload" / f"{lab}-{name}"
             if upload.exists():
                 _print(f"  to upload: {upload}")
+        pages = [
+            f"{_student_label(mark)}: {out / mark.page}" for mark in left_out_of_zip(lab_marks)
+        ]
+        _print_list("not in that zip, so send them yourself", pages)
 
 
 def _change(mark: Mark, reported_marks: Mapping[tuple[str, str], ReportedMark]) -> str:

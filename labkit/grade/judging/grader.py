@@ -58,7 +58,7 @@ class JudgingSummary:
     missing_code: dict[MissingCode, str] = field(default_factory=dict)
 
 
-def lowered_runs(runs: int | None) -> str:
+def _lowered_runs(runs: int | None) -> str:
     """Return a warning if `--seeds` or the environment limits the number of runs, or else ""."""
     causes = []
     if runs is not None:
@@ -143,7 +143,7 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
         strict_runs=outcome.strict_runs,
         search_runs=outcome.search_runs,
         search_failed=outcome.search_failed,
-        provisional=bool(lowered_runs(job.runs)),
+        provisional=bool(_lowered_runs(job.runs)),
         version=mark_version(job.lab),
     )
     evidence = _evidence(exercise, program, outcome)
@@ -201,7 +201,7 @@ def _score(outcome: JudgingSummary) -> float | None:
 
 def _notes(job: Job, program: Program, outcome: JudgingSummary) -> list[str]:
     notes = []
-    if warning := lowered_runs(job.runs):
+    if warning := _lowered_runs(job.runs):
         notes.append(warning)  # `Mark.review` relies on this being the first note.
     if outcome.result is not None:
         notes += [f"the notebook does not define {name}" for name in program.missing]

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 
 from labkit.authoring.labs import load
+from labkit.authoring.parts import RUNS_VARIABLE
 from labkit.catalog import Assignment, Course, CourseError
 from labkit.catalog.schedule import check_time_zone, is_past
 from labkit.course.files.versions import mark_version
@@ -48,6 +49,7 @@ class Mark:
         cluster: The number, from 1, of the lab's cluster of similar code that this code is in.
         findings: Reasons for review that the verdict does not show. Only staff see them.
         page: The feedback page's path within the gradebook's folder.
+        path_in_zip: Its path in the zip for the LMS, or "" if the LMS has no place for it.
     """
 
     student: str
@@ -65,6 +67,7 @@ class Mark:
     cluster: int | None = None
     findings: list[str] = field(default_factory=list)
     page: str = ""
+    path_in_zip: str = ""
 
     @property
     def attempt(self) -> StoredAttempt | None:
@@ -194,6 +197,13 @@ def count_statuses(marks: Sequence[Mark]) -> dict[str, int]:
     """Return how many marks have each status that occurs, in the order of the reports."""
     counts = Counter(mark.status for mark in marks)
     return {status: counts[status] for status in STATUSES if counts[status]}
+
+
+def left_out_of_zip(marks: Sequence[Mark]) -> list[Mark]:
+    """Return the marks whose pages an assignment's zip lacks, as for work that came by email."""
+    if not any(mark.path_in_zip for mark in marks):
+        return []  # There is no zip.
+    return [mark for mark in marks if mark.attempts and not mark.path_in_zip]
 
 
 def policies_of(book: Gradebook, course: Course) -> Policies:
@@ -413,6 +423,17 @@ def penalty_warnings(book: Gradebook, marks: Sequence[Mark], shown_labs: set[str
                 f"a late penalty, and it {effect} the rule in course.toml. If it is one, delete it"
             )
     return warnings
+
+
+def provisional_warning(marks: Sequence[Mark]) -> str:
+    """Return one warning for all marks that rest on too few runs, or "" if there are none."""
+    labs = sorted({mark.lab for mark in marks if mark.verdict.provisional})
+    if not labs:
+        return ""
+    return (
+        f"marks for {', '.join(labs)} are provisional, because the runs were limited. Before you "
+        f"upload them, run `labkit grade` without --seeds or {RUNS_VARIABLE}"
+    )
 
 
 def unknown_time_warning(marks: Sequence[Mark], lab: str) -> str:

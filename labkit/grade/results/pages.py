@@ -30,7 +30,7 @@ from labkit.explore.counterexamples.counterexample_view import (
 from labkit.explore.counterexamples.help_link import folded_guide_html
 from labkit.grade.grades import FeedbackDetails
 from labkit.grade.results.gradebook import Gradebook
-from labkit.grade.results.marks import Mark, count_statuses
+from labkit.grade.results.marks import Mark, count_statuses, left_out_of_zip
 from labkit.grade.review.internals import exposure_warning
 from labkit.grade.review.similarity import Similarity
 
@@ -184,6 +184,7 @@ def _lab_summary(
         "extended": [mark for mark in marks if mark.extension],
         "grouped": [mark for mark in marks if mark.group],
         "late": [mark for mark in marks if mark.late],
+        "left_out_of_zip": left_out_of_zip(marks),
         "provisional": sum(mark.verdict.provisional for mark in marks),
         "failures": _marks_by_cause(marks),
         "clusters": _cluster_summaries(book, marks, similar),

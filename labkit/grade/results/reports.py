@@ -13,6 +13,7 @@ import msgspec
 
 from labkit.catalog import Course
 from labkit.course.defence.session import QUESTION_COUNT
+from labkit.grade.grades import Submission
 from labkit.grade.results import pages
 from labkit.grade.results.gradebook import Gradebook
 from labkit.grade.results.marks import Mark, read_marks
@@ -65,6 +66,8 @@ def write_reports(
         _name_pages(marks)
         course_labs = [lab.name for lab in course.labs]
         marks_by_lab = _group_by_lab(marks, [each.name for each in course.assignments])
+        for lab, lab_marks in marks_by_lab.items():
+            _place_pages_in_zip(book, lab, lab_marks)
         similar = {
             lab: _compare_programs(book, course, lab, lab_marks)
             for lab, lab_marks in marks_by_lab.items()
@@ -74,7 +77,7 @@ def write_reports(
         tables = dict(_tables(book, marks, marks_by_lab))
         # Files from before an --undo could show a student the work of another.
         book.retract("feedback", {mark.page for mark in marks})
-        zips = {_zip_name(mark.lab) for mark in marks if _path_in_upload(mark, lms_id="")}
+        zips = {_zip_name(mark.lab) for mark in marks if mark.path_in_zip}
         book.retract("upload", {*tables, *zips})
 
         backups = [book.publish(name, content) for name, content in tables.items()]
@@ -243,10 +246,6 @@ def _write_feedback(
     """
     backups = []
     members = {}  # each page's file and the digest of its inputs, by its path in the zip
-    lms_ids = {}
-    if roster_and_column := book.roster(lab):
-        roster, _ = roster_and_column
-        lms_ids = {student.id: student.lms_id for student in roster.students}
     for mark in marks:
         if not mark.page:
             continue
@@ -266,8 +265,8 @@ def _write_feedback(
         if not book.is_generated_from(mark.page, inputs_digest):
             page = pages.feedback_page(mark, book.evidence(mark.result))
             backups.append(book.publish(mark.page, page.encode(errors="replace"), inputs_digest))
-        if path := _path_in_upload(mark, lms_ids.get(mark.student, "")):
-            members[path] = (mark.page, inputs_digest)
+        if mark.path_in_zip:
+            members[mark.path_in_zip] = (mark.page, inputs_digest)
 
     name = _zip_name(lab)
     inputs_digest = _digest(members)
@@ -284,10 +283,29 @@ def _zip_name(lab: str) -> str:
     return f"upload/{lab}-feedback.zip"
 
 
-def _path_in_upload(mark: Mark, lms_id: str) -> str:
-    """Return the path at which the LMS expects a student's page, or "" if that is unknown."""
+def _place_pages_in_zip(book: Gradebook, lab: str, marks: Sequence[Mark]) -> None:
+    """Note each page's path in the lab's zip, which is for one LMS: the roster's, if possible."""
+    layouts = Counter(each.layout for mark in marks for each in _returnable_submissions(mark))
+    layout = max(sorted(layouts), key=layouts.__getitem__, default="")
+    lms_ids = {}
+    if roster_and_column := book.roster(lab):
+        roster, _ = roster_and_column
+        if roster.kind in layouts:
+            layout = roster.kind
+            lms_ids = {student.id: student.lms_id for student in roster.students}
+    for mark in marks:
+        mark.path_in_zip = _path_in_zip(mark, layout, lms_ids.get(mark.student, ""))
+
+
+def _returnable_submissions(mark: Mark) -> list[Submission]:
+    """Return the submissions to which an LMS can attach a page."""
     submissions = [each for attempt in mark.attempts for each in attempt.stored.submissions]
-    submissions = [submission for submission in submissions if submission.feedback]
+    return [submission for submission in submissions if submission.feedback]
+
+
+def _path_in_zip(mark: Mark, layout: str, lms_id: str) -> str:
+    """Return the path at which the LMS expects a student's page, or "" if that is unknown."""
+    submissions = [each for each in _returnable_submissions(mark) if each.layout == layout]
     if not submissions:
         return ""
     # The LMS attaches the page to the student's latest file, even if an earlier one counts.
@@ -298,12 +316,12 @@ def _path_in_upload(mark: Mark, lms_id: str) -> str:
         return submission.feedback
 
     # Another member has handed in for the group, so the path is modelled on that member's.
-    if submission.layout == "nbgrader":
+    if layout == "nbgrader":
         _, _, inner_path = submission.feedback.partition("/")
         return f"{_safe_file_name(mark.student)}/{inner_path}"
-    if submission.layout == "canvas" and mark.student.isdigit():
+    if layout == "canvas" and mark.student.isdigit():
         return f"member_{mark.student}_{submission.order:.0f}_feedback.html"
-    if submission.layout == "moodle" and lms_id:
+    if layout == "moodle" and lms_id:
         name = re.sub(r"[_/\\]", " ", mark.name)
         _, marker, ending = submission.feedback.rpartition("_assignsubmission_")
         return f"{name}_{lms_id}{marker}{ending}"

@@ -8,6 +8,7 @@ import re
 import shutil
 import sqlite3
 import tempfile
+import zipfile
 from contextlib import closing, nullcontext
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -38,6 +39,11 @@ MOODLE_FILE = "Ann Lee_7_assignsubmission_file/echo.ipynb"
 WORKSHEET = (
     "Identifier,Full name,Email address,Status,Grade,Maximum Grade,Last modified (submission)\n"
     'Participant 7,Ann Lee,ann@uni.edu,Submitted,,10.00,"Monday, {} March 2027, 1:05 PM"'
+)
+CANVAS_EXPORT = (
+    "Student,ID,SIS Login ID,Section,Echo (7)\n"
+    '"Lee, Ann",1001,ann@uni.edu,A,\n'
+    '"Li, Bo",1002,bo@uni.edu,A,\n'
 )
 
 
@@ -350,6 +356,42 @@ def test_a_student_stays_one_when_an_assignment_moves_between_two_lmss() -> None
 
     Path("mail.ipynb").write_bytes(nb("8", "echo"))
     assert "7 -> 9" in grade(None, "mail.ipynb", "--student", "1001")
+
+
+def feedback_zip() -> list[str]:
+    with zipfile.ZipFile("grades/upload/echo-feedback.zip") as archive:
+        return archive.namelist()
+
+
+def test_a_page_that_the_zip_lacks_is_named() -> None:
+    assert "not in that zip" not in grade({CANVAS_ON_TIME: 6})
+    Path("mail.ipynb").write_bytes(nb("10", "echo"))
+    said = grade(None, "mail.ipynb", "--student", "bo")
+    assert feedback_zip() == ["ann_1_11_feedback.html"]
+    assert re.search(r"not in that zip.*\n +Bo Li \(bo\): .*bo\.html\n", said)
+    assert re.search("Not in the zip.*Bo Li", Path("grades/review.html").read_text("utf-8"))
+
+
+def test_the_zip_of_feedback_is_for_the_lms_of_the_roster() -> None:
+    Path("moodle.csv").write_text(WORKSHEET.format(1))
+    Path("canvas.csv").write_text(CANVAS_EXPORT)
+    grade({MOODLE_FILE: 6}, roster="moodle.csv")
+    said = grade({"libo_1002_12_echo.ipynb": 7}, roster="canvas.csv")
+    assert feedback_zip() == ["libo_1002_12_feedback.html"]
+    assert re.search(r"not in that zip.*\n +Lee, Ann \(1001\)", said)
+
+
+def test_only_marks_that_had_fewer_runs_are_called_provisional(monkeypatch) -> None:
+    assert "provisional" not in grade({ON_TIME: 6}, "--seeds", "1")  # A unit has no runs to limit.
+
+    def hurried_judge(job: Job) -> GradingResult:
+        return GradingResult(Grade(status="ok", score=10, max=10, provisional=bool(job.runs)))
+
+    monkeypatch.setattr(
+        "labkit.cli.grade.open_pool", lambda *_: nullcontext(Pool(1, hurried_judge))
+    )
+    assert "marks for echo are provisional" in grade({LATE: 10}, "--seeds", "1")
+    assert "provisional" not in grade()
 
 
 def test_a_possible_strangers_file_is_named_and_never_counts() -> None:
