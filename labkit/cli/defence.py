@@ -17,7 +17,7 @@ from labkit.grade.judging.grader import graded_program
 from labkit.grade.judging.workers import SandboxSettings
 from labkit.grade.results import paper
 from labkit.grade.results.gradebook import Defence, Gradebook
-from labkit.grade.results.marks import read_marks
+from labkit.grade.results.marks import Mark, read_marks
 from labkit.grade.results.reports import write_reports
 from labkit.grade.sandboxing.sandbox import Sandbox
 from labkit.grade.submissions.collect import Notebook, collect
@@ -70,9 +70,9 @@ def defence(
     is_table = answers is not None and answers.suffix.lower() == ".csv"
     if (answers is None) == (lab_to_print is None) or (answers and not is_table and not word):
         raise click.UsageError("Give --print LAB, or a marks.csv, or the notebooks and the word.")
-    new_roster = Roster(roster.read_bytes(), str(roster)) if roster else None
 
     with Gradebook(out or course.root / "grades") as book:
+        new_roster = book.read_roster(roster) if roster else None
         if answers is None:
             _print_sheets(book, course, str(lab_to_print))
             return
@@ -83,10 +83,13 @@ def defence(
                 book, course, answers, str(word), lab=exercise, roster=new_roster, column=column
             )
 
-        _, warnings = write_reports(book, course)
+        marks, warnings = write_reports(book, course)
         for lab in labs:
-            if book.roster(defence_of(lab)):
+            if stored := book.roster(defence_of(lab)):
                 click.echo(f"To upload: {book.folder / 'upload' / f'{lab}-defence.csv'}", err=True)
+                warnings += _unlisted_warnings(
+                    [each for each in marks if each.lab == lab], stored[0]
+                )
             else:
                 warnings.append(
                     f"there is nothing to upload yet. In the LMS, create an assignment titled "
@@ -95,6 +98,15 @@ def defence(
                 )
         for warning in warnings:
             _warn(warning)
+
+
+def _unlisted_warnings(marks: list[Mark], roster: Roster) -> list[str]:
+    """Warn of each defence whose student cannot be found in the sheet to upload."""
+    return [
+        f"the upload has no row for {each.student}. Enter their {each.defence} in the LMS itself"
+        for each in marks
+        if each.defence and roster.find(each.student) is None
+    ]
 
 
 def _warn(warning: str) -> None:

@@ -1,13 +1,16 @@
 """`labkit grade`: adds submissions, grades what is new or has changed, and writes the reports."""
 
+import hashlib
 import sys
 import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
 import click
+import msgspec
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
@@ -34,7 +37,7 @@ from labkit.grade.results.marks import (
 from labkit.grade.results.reports import write_reports
 from labkit.grade.review.internals import exposure_warning
 from labkit.grade.sandboxing import sandbox
-from labkit.grade.submissions.collect import Notebook, collect
+from labkit.grade.submissions.collect import Notebook, code_digest, collect
 from labkit.grade.submissions.directory import Directory
 from labkit.grade.submissions.policies import Policies, create_policy_files, parse_time
 from labkit.grade.submissions.roster import Roster
@@ -250,25 +253,18 @@ def _import_submissions(
     book: Gradebook, course: Course, options: GradeOptions, policies: Policies
 ) -> list[StoredAttempt]:
     """Add or take back the submissions, store the roster, and return the attempts to grade."""
-    roster = None
-    if options.roster is not None:
-        roster = Roster(options.roster.read_bytes(), str(options.roster))
-    collected = []
-    if options.submissions is not None:
-        class_list = roster or book.class_list(options.exercise)
-        directory = Directory(class_list, policies.memberships) if class_list else None
-        collected = collect(
-            options.submissions, course, options.exercise, directory, options.student
-        )
-    elif options.student is not None:
-        raise LabkitError("--student is for a single notebook: give its file")
-    elif options.handed_in is not None:
-        raise LabkitError("--handed-in says when submissions arrived: give their file or folder")
-    elif options.undo:
-        raise LabkitError("--undo takes submissions back: add it to the command that added them")
+    roster = book.read_roster(options.roster) if options.roster else None
+    class_list = roster or book.class_list(options.exercise)
+    directory = Directory(class_list, policies.memberships) if class_list else None
+    collected = _collect_submissions(course, options, directory)
     submissions = [submission for submission, _ in collected]
+    handed_in = None if options.handed_in is None else parse_time(options.handed_in, "--handed-in")
+    command = _command_digest(collected, options.student, handed_in)
 
     labs = {submission.lab for submission in submissions}
+    if options.undo:
+        _undo(book, course, command)
+        return _attempts_to_grade(book, labs, submissions, options)
     if not labs and options.exercise:
         labs = {options.exercise}
     _check_labs_are_unambiguous(labs, roster)
@@ -276,38 +272,83 @@ def _import_submissions(
         if isinstance(assignment := course.assignment(lab), Lab):
             earlier_answers(assignment)  # raises if an answer that the lab needs is missing
         lab_submissions = [submission for submission in submissions if submission.lab == lab]
-        _apply_roster(book, course, lab, lab_submissions, roster=roster, column=options.column)
+        if roster is not None:
+            roster.check(lab_submissions)
+            names = [assignment.name for assignment in course.assignments]
+            column = roster.column(lab, options.column, course_names=names)
+            book.set_roster(lab, roster, column, command)
+        elif roster_and_column := book.roster(lab):
+            stored_roster, _ = roster_and_column
+            stored_roster.check(lab_submissions)
         policies.groups(lab, book.class_list(lab))  # raises if a student is in two groups
 
-    _add_times(submissions, roster, options.handed_in)
+    _add_times(submissions, roster, handed_in)
     book.identify(submissions)
-    _store_submissions(book, collected, options)
+    book.add(collected, command)
+    if handed_in is not None:
+        _warn_of_other_times(book, submissions)
     labs = labs or {assignment.name for assignment in course.assignments}
     return _attempts_to_grade(book, labs, submissions, options)
 
 
-def _add_times(submissions: list[Submission], roster: Roster | None, handed_in: str | None) -> None:
+def _collect_submissions(
+    course: Course, options: GradeOptions, directory: Directory | None
+) -> list[tuple[Submission, Notebook]]:
+    if options.submissions is not None:
+        return collect(options.submissions, course, options.exercise, directory, options.student)
+    if options.student is not None:
+        raise LabkitError("--student is for a single notebook: give its file")
+    if options.handed_in is not None:
+        raise LabkitError("--handed-in says when submissions arrived: give their file or folder")
+    if options.undo:
+        raise LabkitError("--undo takes submissions back: add it to the command that added them")
+    return []
+
+
+def _add_times(
+    submissions: list[Submission], roster: Roster | None, handed_in: datetime | None
+) -> None:
     """Add the times from a worksheet that came with the download, and from the instructor."""
     if roster is not None:
         roster.add_times(submissions)
-    if handed_in is None:
-        return
-    time = parse_time(handed_in, "--handed-in")
     for submission in submissions:
         if submission.time is None and submission.late is not False:
-            submission.time = time
+            submission.time = handed_in
 
 
-def _store_submissions(
-    book: Gradebook, collected: Sequence[tuple[Submission, Notebook]], options: GradeOptions
-) -> None:
-    if options.undo:
-        book.remove(collected)
-        _print(f"Taken back: {len(collected)} of the submissions. Upload the marks again.")
-        return
-    book.add(collected)
-    if options.handed_in is not None:
-        _warn_of_other_times(book, [submission for submission, _ in collected])
+def _command_digest(
+    collected: Sequence[tuple[Submission, Notebook]],
+    student: str | None,
+    handed_in: datetime | None,
+) -> str:
+    """Identify a command by its files and by what it states about them.
+
+    The roster plays no part, since a newer export may have overwritten it by the time of an --undo.
+    """
+    files = sorted((each.lab, each.file, code_digest(notebook)) for each, notebook in collected)
+    return hashlib.sha256(msgspec.json.encode([files, student, handed_in])).hexdigest()
+
+
+def _undo(book: Gradebook, course: Course, command: str) -> None:
+    """Take a command back, and name the marks that no upload will correct."""
+    old_marks, _ = read_marks(book, course)
+    if not book.undo(command):
+        raise LabkitError(
+            "nothing was undone, because no command has added these files with this --student and "
+            "this --handed-in. Repeat the mistaken command exactly, and add --undo."
+        )
+    _print("The command has been taken back. Upload the marks again.")
+
+    new_marks, _ = read_marks(book, course)
+    scored = {(mark.student, mark.lab) for mark in new_marks if mark.score is not None}
+    translate = book.id_translator()
+    for mark in old_marks:
+        if mark.score is not None and (translate(mark.student, mark.lab), mark.lab) not in scored:
+            _print(
+                f"WARNING: {_student_label(mark)} no longer has a mark for {mark.lab}. If you have "
+                f"uploaded their {mark.score:g}, remove it in the LMS.",
+                fg="red",
+            )
 
 
 def _warn_of_other_times(book: Gradebook, submissions: list[Submission]) -> None:
@@ -330,25 +371,6 @@ def _check_labs_are_unambiguous(labs: set[str], roster: Roster | None) -> None:
     # Canvas's export has a column for each lab, but Moodle's worksheet is for one assignment.
     if not labs or (roster.kind == "moodle" and len(labs) > 1):
         raise LabkitError("--roster is for one assignment: name it with --exercise")
-
-
-def _apply_roster(
-    book: Gradebook,
-    course: Course,
-    lab: str,
-    submissions: list[Submission],
-    *,
-    roster: Roster | None,
-    column: str | None,
-) -> None:
-    """Check a lab's submissions against its roster. A new roster replaces the stored one."""
-    if roster:
-        roster.check(submissions)
-        names = [assignment.name for assignment in course.assignments]
-        book.set_roster(lab, roster, roster.column(lab, column, course_names=names))
-    elif roster_and_column := book.roster(lab):
-        stored_roster, _ = roster_and_column
-        stored_roster.check(submissions)
 
 
 def _attempts_to_grade(

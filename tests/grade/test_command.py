@@ -114,11 +114,7 @@ def test_grading_regrading_and_adjusting_through_a_term(here: Path) -> None:
     assert "lab error" in table("review")["3"] and "unusable" in table("review")["4"]
     assert [
         line[-2:] for line in Path("grades/upload/echo-marks.csv").read_text().splitlines()[2:]
-    ] == [
-        ",8",
-        ",6",
-        *["A,"] * 3,
-    ]
+    ] == [",8", ",6"]
     assert (
         zipfile.ZipFile("grades/upload/echo-feedback.zip").namelist()[1]
         == "b_LATE_2_12_feedback.html"

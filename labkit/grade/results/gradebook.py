@@ -4,6 +4,9 @@ All tables and pages are generated from it.
 
 Each change is one transaction, so an interruption loses nothing, and several graders can use it at
 once.
+
+A row keeps the id under which its student was stored. It is translated to the id in the lab's
+roster whenever it is read, so a wrong or an outdated roster does no lasting harm.
 """
 
 import hashlib
@@ -14,14 +17,15 @@ import tempfile
 import time
 import zlib
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import IntEnum
+from functools import cache
 from itertools import count
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -29,17 +33,24 @@ from labkit.errors import LabkitError
 from labkit.grade.grades import FeedbackDetails, Grade, GradingResult, Submission
 from labkit.grade.submissions.adjustments import ADJUSTMENTS, Adjustment, read_adjustments
 from labkit.grade.submissions.collect import Notebook, code_digest
+from labkit.grade.submissions.identities import link
 from labkit.grade.submissions.layouts import lms_time
-from labkit.grade.submissions.roster import Roster, Student, defence_of
+from labkit.grade.submissions.roster import Roster, Student, defence_of, numbered
 
 FILE = "gradebook.sqlite"
-SCHEMA_VERSION = 2  # the version of the schema, which is stored as SQLite's `user_version`
+SCHEMA_VERSION = 3  # the version of the schema, which is stored as SQLite's `user_version`
 LOCK_TIMEOUT = 600.0  # seconds to wait for another grader
-NO_ATTEMPT = 0  # SQLite's ids begin at 1, and it gives those of deleted rows to new ones
 SCHEMA = (
-    "students (id TEXT PRIMARY KEY, name TEXT NOT NULL)",
-    # `due` is only set in a gradebook that began with version 1.
-    "labs (name TEXT PRIMARY KEY, due REAL, roster BLOB, roster_column TEXT, roster_time REAL)",
+    # Only a gradebook that began with version 1 has rows here.
+    "labs (name TEXT PRIMARY KEY, due REAL)",
+    # Here and in `attempts`, `command` identifies the command that added the row, for `undo`.
+    """rosters (
+        id INTEGER PRIMARY KEY AUTOINCREMENT,
+        lab TEXT NOT NULL,
+        data BLOB NOT NULL,
+        marks_column TEXT NOT NULL,
+        command TEXT NOT NULL
+    )""",
     """attempts (
         id INTEGER PRIMARY KEY,
         student TEXT NOT NULL,
@@ -48,7 +59,9 @@ SCHEMA = (
         digest TEXT NOT NULL,
         imported REAL NOT NULL,
         submission TEXT NOT NULL,
-        notebook BLOB NOT NULL
+        notebook BLOB NOT NULL,
+        command TEXT NOT NULL,
+        undone INTEGER NOT NULL DEFAULT 0
     )""",
     """results (
         id INTEGER PRIMARY KEY,
@@ -70,8 +83,6 @@ SCHEMA = (
     )""",
     "adjustments (key TEXT PRIMARY KEY, out_of REAL NOT NULL)",
     "totals (lab TEXT NOT NULL, points REAL NOT NULL, PRIMARY KEY (lab, points))",
-    # The ids of one student in two rosters, in both orders.
-    "aliases (id TEXT NOT NULL, other_id TEXT NOT NULL, PRIMARY KEY (id, other_id))",
     "doubts (key TEXT PRIMARY KEY)",
     """reported (
         student TEXT NOT NULL,
@@ -128,6 +139,43 @@ def _informativeness(submission: Submission) -> tuple[bool, bool, float, bytes]:
     return is_certain, bool(submission.feedback), submission.order, msgspec.json.encode(submission)
 
 
+class _AttemptRow(NamedTuple):
+    """A row of the table `attempts`, with its latest result."""
+
+    id: int
+    student: str
+    lab: str
+    digest: str
+    submission: str
+    imported: float
+    legacy: int
+    undone: bool
+    result: int | None
+    key: str | None
+    verdict: str | None
+
+
+def _as_attempt(student: str, rows: Sequence[_AttemptRow]) -> StoredAttempt:
+    """Merge the rows with the same content. One that was undone contributes only its result."""
+    last_graded = max(rows, key=lambda row: row.result or 0)
+    rows = [row for row in rows if not row.undone]
+    submissions = [
+        msgspec.structs.replace(msgspec.json.decode(text, type=Submission), student=student)
+        for text in dict.fromkeys(row.submission for row in rows)
+    ]
+    verdict = last_graded.verdict
+    return StoredAttempt(
+        id=rows[0].id,
+        digest=rows[0].digest,
+        submissions=tuple(submissions),
+        imported=min(row.imported for row in rows),
+        legacy=Legacy(max(row.legacy for row in rows)),
+        result=last_graded.result,
+        key=last_graded.key or "",
+        verdict=msgspec.json.decode(verdict, type=Grade) if verdict else None,
+    )
+
+
 class ReportedMark(msgspec.Struct, kw_only=True):
     """A mark as `labkit grade` last reported it, from which the next run tells what has changed."""
 
@@ -151,6 +199,35 @@ class Defence:
     message: str
 
 
+class _Rosters:
+    """The rosters of a gradebook at one moment.
+
+    Args:
+        rows: The assignment, the file's content and the column of each, in the order of storing.
+
+    Attributes:
+        parsed: Each roster by its content. One that is used again does not move to the end.
+        current: The content and the column of each assignment's last roster.
+    """
+
+    def __init__(self, rows: Sequence[tuple[str, bytes, str]]):
+        self.parsed = {data: Roster(data) for data in dict.fromkeys(data for _, data, _ in rows)}
+        self.current = {lab: (data, column) for lab, data, column in rows}
+        self._linked: dict[bytes, Roster] = {}
+
+    def linked(self, data: bytes) -> Roster:
+        """Return the roster with this content, linked to the others."""
+        if data not in self._linked:
+            self._linked[data] = link(self.parsed[data], list(self.parsed.values()))
+        return self._linked[data]
+
+    def latest(self) -> Roster | None:
+        """Return the newest of the rosters that have not been replaced."""
+        in_use = {data for data, _ in self.current.values()}
+        newest = next((data for data in reversed(self.parsed) if data in in_use), None)
+        return None if newest is None else self.linked(newest)
+
+
 class Gradebook:
     """The gradebook in `folder`, which is created if need be.
 
@@ -163,6 +240,7 @@ class Gradebook:
     def __init__(self, folder: Path):
         self.folder = folder
         self.file = folder / FILE
+        self._cached_rosters: dict[tuple[int, ...], _Rosters] = {}  # by the ids of their rows
         try:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             self.file.touch(mode=0o600)
@@ -177,8 +255,10 @@ class Gradebook:
                     "CREATE INDEX IF NOT EXISTS attempts_of ON attempts (student, lab)"
                 )
                 self._db.execute("CREATE INDEX IF NOT EXISTS results_of ON results (attempt)")
+                if version in (1, 2):
+                    self._add_commands_and_rosters()
                 if version == 1:
-                    self._upgrade()
+                    self._upgrade_attempts()
                 self._db.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
         except (OSError, sqlite3.Error) as error:
             reason = getattr(error, "strerror", error)
@@ -218,18 +298,26 @@ class Gradebook:
         placeholders = ", ".join("?" for _ in columns)
         self._execute(f"INSERT INTO {table} ({names}) VALUES ({placeholders})", *columns.values())
 
-    # -- gradebooks of version 1
+    # -- gradebooks of earlier versions
 
-    def _upgrade(self) -> None:
-        """Convert a gradebook of version 1, without changing a mark."""
+    def _add_commands_and_rosters(self) -> None:
+        self._execute("ALTER TABLE attempts ADD COLUMN command TEXT NOT NULL DEFAULT ''")
+        self._execute("ALTER TABLE attempts ADD COLUMN undone INTEGER NOT NULL DEFAULT 0")
+        self._execute("""
+            INSERT INTO rosters (lab, data, marks_column, command)
+            SELECT name, roster, roster_column, '' FROM labs
+            WHERE roster NOTNULL ORDER BY roster_time
+        """)
+
+    def _upgrade_attempts(self) -> None:
+        """Convert the attempts of version 1, without changing a mark."""
         self._execute("ALTER TABLE attempts RENAME COLUMN current TO legacy")
         update = "UPDATE attempts SET legacy = CASE WHEN legacy THEN ? ELSE ? END"
         self._execute(update, Legacy.COUNTED, Legacy.SUPERSEDED)
 
-        rosters = {lab: self._roster_of(lab) for (lab,) in self._execute("SELECT name FROM labs")}
         for id, legacy, old_json in self._execute("SELECT id, legacy, submission FROM attempts"):
             submission = _upgraded_submission(json.loads(old_json))
-            roster = rosters.get(submission.lab)
+            roster = self._roster_of(submission.lab)
             if roster is not None and legacy == Legacy.COUNTED:
                 roster.add_times([submission])
             new_json = msgspec.json.encode(submission).decode()
@@ -253,52 +341,29 @@ class Gradebook:
     # -- students
 
     def names(self) -> dict[str, str]:
-        """The names of all students, by id."""
-        return dict(self._execute("SELECT id, name FROM students"))
+        """The names of all students, by every id that they have had."""
+        query = """
+            SELECT student, json_extract(submission, '$.name') FROM attempts
+            WHERE NOT undone ORDER BY id DESC
+        """
+        names = dict(self._execute(query))
+        for roster in self._rosters().parsed.values():
+            names |= {student.id: student.name for student in roster.students}
+        return names
 
-    def set_roster(self, lab: str, roster: Roster, column: str) -> None:
-        """Store a lab's roster, and the header of its column for the marks.
-
-        Attempts and defences stored under a student's name or login move to the id in the roster,
-        except in another lab that has a roster of its own: that may be another LMS's.
+    def set_roster(self, lab: str, roster: Roster, column: str, command: str = "") -> None:
+        """Store an assignment's roster, and the header of its column for the marks.
 
         Raises:
             LabkitError: The marks of a lab and of its defence would overwrite each other.
         """
         self._check_apart_from_defence(lab, roster, column)
-        with self._transaction():
-            self._link_ids(roster)
-            self._execute("INSERT OR IGNORE INTO labs (name) VALUES (?)", lab)
-            # An old roster that is used again must not become the latest.
-            query = "SELECT min(roster_time) FROM labs WHERE roster = ?"
-            first_seen = self._query_value(query, roster.data) or time.time()
-            update = "UPDATE labs SET roster = ?, roster_column = ?, roster_time = ? WHERE name = ?"
-            self._execute(update, roster.data, column, first_seen, lab)
-
-            # `identify` gives Moodle students who share a name an id of the form "name (LMS id)".
-            participants = {
-                f"{student.name} ({student.lms_id})": student for student in roster.students
-            }
-            for old_id in self.names():
-                student = roster.find(old_id) or participants.get(old_id)
-                if student is not None and student.id != old_id:
-                    self._change_student_id(old_id, student.id, lab)
-
-            insert = "INSERT OR REPLACE INTO students VALUES (?, ?)"
-            for student in roster.students:
-                self._execute(insert, student.id, student.name)
-
-    def _link_ids(self, roster: Roster) -> None:
-        """Let a new roster and the stored ones find their students by each other's ids."""
-        for (data,) in self._execute("SELECT DISTINCT roster FROM labs WHERE roster NOTNULL"):
-            stored = Roster(data)
-            for id, other_id in roster.ids_in(stored) | stored.ids_in(roster):
-                insert = "INSERT OR IGNORE INTO aliases VALUES (?, ?), (?, ?)"
-                self._execute(insert, id, other_id, other_id, id)
-        roster.add_aliases(self._execute("SELECT id, other_id FROM aliases"))
+        query = "SELECT data, marks_column, command FROM rosters WHERE lab = ? ORDER BY id DESC"
+        if self._execute(query, lab)[:1] != [(roster.data, column, command)]:
+            self._insert("rosters", lab=lab, data=roster.data, marks_column=column, command=command)
 
     def _check_apart_from_defence(self, name: str, roster: Roster, column: str) -> None:
-        for (other,) in self._execute("SELECT name FROM labs"):
+        for other in self._rosters().current:
             is_pair = other == defence_of(name) or name == defence_of(other)
             stored = self.roster(other) if is_pair else None
             if stored is not None and roster.is_same_assignment(column, *stored):
@@ -308,44 +373,45 @@ class Gradebook:
                     "Then name it with --column, or give its worksheet to --roster."
                 )
 
-    def _change_student_id(self, old_id: str, new_id: str, lab: str) -> None:
-        """Change an id in one lab, and in all that have no roster."""
-        other_labs = "SELECT name FROM labs WHERE roster NOTNULL AND name != ?"
-        for table in ("attempts", "defences", "reported"):
-            update = f"""
-                UPDATE OR REPLACE {table} SET student = ?
-                WHERE student = ? AND lab NOT IN ({other_labs})
-            """
-            self._execute(update, new_id, old_id, lab)
-        # Each student on a roster has a reported mark, even if it is "missing".
-        delete = """
-            DELETE FROM students WHERE id = ?
-            AND id NOT IN (SELECT student FROM attempts UNION SELECT student FROM reported)
-        """
-        self._execute(delete, old_id)
+    def _rosters(self) -> _Rosters:
+        """Return the rosters, which are parsed again only after some grader has changed them."""
+        ids = tuple(id for (id,) in self._execute("SELECT id FROM rosters ORDER BY id"))
+        if ids not in self._cached_rosters:
+            rows = self._execute("SELECT lab, data, marks_column FROM rosters ORDER BY id")
+            self._cached_rosters = {ids: _Rosters(rows)}
+        return self._cached_rosters[ids]
 
-    def roster(self, lab: str | None = None) -> tuple[Roster, str] | None:
-        """Return a lab's roster and its column for the marks; without a lab, the latest of any."""
-        query = """
-            SELECT roster, roster_column FROM labs
-            WHERE roster NOTNULL AND name = coalesce(?, name)
-            ORDER BY roster_time DESC LIMIT 1
-        """
-        rows = self._execute(query, lab)
-        if not rows:
+    def roster(self, lab: str) -> tuple[Roster, str] | None:
+        """Return an assignment's own roster, and its column for the marks."""
+        rosters = self._rosters()
+        if lab not in rosters.current:
             return None
-        data, column = rows[0]
-        roster = Roster(data)
-        roster.add_aliases(self._execute("SELECT id, other_id FROM aliases"))
-        return roster, column
+        data, column = rosters.current[lab]
+        return rosters.linked(data), column
+
+    def read_roster(self, file: Path) -> Roster:
+        """Read a new roster, which then finds its students by their ids in the stored ones too."""
+        return link(Roster(file.read_bytes(), str(file)), list(self._rosters().parsed.values()))
 
     def class_list(self, lab: str | None) -> Roster | None:
         """Return the lab's own roster, or else the latest one of any lab."""
-        return self._roster_of(lab) or self._roster_of(None)
+        own_roster = None if lab is None else self._roster_of(lab)
+        return own_roster or self._rosters().latest()
+
+    def id_translator(self) -> Callable[[str, str], str]:
+        """Return a function from a student's stored id and a lab to their id in that lab."""
+        class_list_of = cache(self.class_list)
+
+        def translate(id: str, lab: str) -> str:
+            roster = class_list_of(lab)
+            student = roster.find(id) if roster else None
+            return student.id if student else id
+
+        return translate
 
     def identify(self, submissions: Sequence[Submission]) -> None:
         """Set each submission's student to the id and the name in the roster, if it lists them."""
-        latest_roster = self._roster_of(None)
+        latest_roster = self._rosters().latest()
         labs = {submission.lab for submission in submissions}
         lab_rosters = {lab: self._roster_of(lab) for lab in labs}
 
@@ -355,113 +421,79 @@ class Gradebook:
             student = _find_by_lms_id(lab_roster, submission) if lab_roster else None
             if student is None:
                 if any(_are_namesakes(submission, other) for other in submissions):
-                    submission.student = f"{submission.name} ({submission.lms_id})"
+                    submission.student = numbered(submission.name, submission.lms_id)
                 elif roster := lab_roster or latest_roster:
                     student = roster.find(submission.student)
             if student is not None:
                 submission.student = student.id
                 submission.name = student.name
 
-    def _roster_of(self, lab: str | None) -> Roster | None:
+    def _roster_of(self, lab: str) -> Roster | None:
         roster_and_column = self.roster(lab)
         return roster_and_column[0] if roster_and_column else None
 
     # -- attempts
 
-    def add(self, submissions_with_notebooks: Iterable[tuple[Submission, Notebook]]) -> None:
-        """Add the submissions that are new. None replaces or changes an earlier one."""
-        insert = "INSERT OR IGNORE INTO students VALUES (?, ?)"
-        with self._transaction():
-            for submission, notebook in submissions_with_notebooks:
-                self._execute(insert, submission.student, submission.name)
-                self._add_submission(submission, notebook)
-
-    def _add_submission(self, submission: Submission, notebook: Notebook) -> None:
-        columns = {
-            "student": submission.student,
-            "lab": submission.lab,
-            "digest": _attempt_digest(submission, notebook),
-            "submission": msgspec.json.encode(submission).decode(),
-        }
-        query = "SELECT 1 FROM attempts WHERE (student, lab, digest, submission) = (?, ?, ?, ?)"
-        if not self._query_value(query, *columns.values()):
-            content = zlib.compress(json.dumps(notebook).encode())
-            self._insert(
-                "attempts", **columns, legacy=Legacy.NONE, imported=time.time(), notebook=content
-            )
-
-    def remove(self, submissions_with_notebooks: Iterable[tuple[Submission, Notebook]]) -> None:
-        """Undo `add`. The same code stays if it also came in another file, or at another time.
-
-        Raises:
-            LabkitError: One of the submissions has not been added. Then none is removed.
-        """
-        with self._transaction():
-            ids = [id for each in submissions_with_notebooks for id in self._rows_of(*each)]
-            for id in ids:
-                self._remove_row(id)
-
-    def _rows_of(self, submission: Submission, notebook: Notebook) -> list[int]:
-        query = "SELECT id, student, submission FROM attempts WHERE (lab, digest) = (?, ?)"
-        rows = self._execute(query, submission.lab, _attempt_digest(submission, notebook))
-        origins = {
-            id: _origin(student, msgspec.json.decode(submission_json, type=Submission))
-            for id, student, submission_json in rows
-        }
-        wanted_origin = _origin(submission.student, submission)
-        ids = [id for id, origin in origins.items() if origin == wanted_origin]
-        if not ids:
-            stored = "; ".join(dict.fromkeys(origins.values())) or "nothing"
-            raise LabkitError(
-                f"nothing was undone, because the gradebook does not have {wanted_origin}. With "
-                f"that code, it has {stored}. Repeat the mistaken command exactly, and add --undo."
-            )
-        return ids
-
-    def _remove_row(self, id: int) -> None:
-        """Delete a submission. Its results pass to another with the same code, or else to none."""
+    def add(self, collected: Iterable[tuple[Submission, Notebook]], command: str = "") -> None:
+        """Add submissions with their notebooks. None replaces or changes an earlier one."""
         query = """
-            SELECT min(twin.id) FROM attempts AS twin JOIN attempts AS removed
-            USING (student, lab, digest) WHERE removed.id = ? AND twin.id != removed.id
+            SELECT 1 FROM attempts
+            WHERE (student, lab, digest, submission, command) = (?, ?, ?, ?, ?) AND NOT undone
         """
-        heir = self._query_value(query, id) or NO_ATTEMPT
-        self._execute("UPDATE results SET attempt = ? WHERE attempt = ?", heir, id)
-        self._execute("DELETE FROM attempts WHERE id = ?", id)
+        with self._transaction():
+            for submission, notebook in collected:
+                columns = {
+                    "student": submission.student,
+                    "lab": submission.lab,
+                    "digest": code_digest(notebook) + submission.error,
+                    "submission": msgspec.json.encode(submission).decode(),
+                    "command": command,
+                }
+                if self._query_value(query, *columns.values()):
+                    continue
+                self._insert(
+                    "attempts",
+                    **columns,
+                    legacy=Legacy.NONE,
+                    imported=time.time(),
+                    notebook=zlib.compress(json.dumps(notebook).encode()),
+                )
+
+    def undo(self, command: str) -> bool:
+        """Take back the submissions and rosters of a command, and return whether it had added any.
+
+        Whatever another command has added too stays. So do the results, in case the work returns.
+        """
+        changes_before = self._db.total_changes
+        with self._transaction():
+            self._execute("DELETE FROM rosters WHERE command = ?", command)
+            self._execute(
+                "UPDATE attempts SET undone = 1 WHERE command = ? AND NOT undone", command
+            )
+        return self._db.total_changes > changes_before
 
     def attempts(self) -> list[StoredAttempt]:
         """All attempts. A student's submissions with the same content are one attempt."""
-        submissions: dict[tuple[str, str, str], list[Submission]] = defaultdict(list)
-        query = "SELECT student, lab, digest, submission FROM attempts ORDER BY id"
-        attempts_query = """
-            SELECT student, lab, digest, first, imported, legacy, results.id, key, verdict FROM (
-                SELECT student, lab, digest, min(attempts.id) AS first, min(imported) AS imported,
-                    max(legacy) AS legacy, max(results.id) AS latest
-                FROM attempts LEFT JOIN results ON attempt = attempts.id
-                GROUP BY student, lab, digest
-            ) LEFT JOIN results ON results.id = latest ORDER BY lab, student, first
+        query = """
+            SELECT attempts.id, student, lab, digest, submission, imported, legacy, undone,
+                max(results.id), key, verdict
+            FROM attempts LEFT JOIN results ON attempt = attempts.id
+            GROUP BY attempts.id ORDER BY attempts.id
         """
-        with self._transaction():  # Another grader must not add a row between the two.
-            submission_rows = self._execute(query)
-            attempt_rows = self._execute(attempts_query)
-        for student, lab, digest, submission_json in submission_rows:
-            submission = msgspec.json.decode(submission_json, type=Submission)
-            submission.student = student  # A roster may have changed the id since.
-            submissions[student, lab, digest].append(submission)
+        translate = self.id_translator()
+        rows_by_content: dict[tuple[str, str, str], list[_AttemptRow]] = defaultdict(list)
+        for row in map(_AttemptRow._make, self._execute(query)):
+            rows_by_content[row.lab, translate(row.student, row.lab), row.digest].append(row)
 
-        attempts = []
-        for student, lab, digest, id, imported, legacy, result, key, verdict in attempt_rows:
-            attempt = StoredAttempt(
-                id=id,
-                digest=digest,
-                submissions=tuple(submissions[student, lab, digest]),
-                imported=imported,
-                legacy=Legacy(legacy),
-                result=result,
-                key=key or "",
-                verdict=msgspec.json.decode(verdict, type=Grade) if verdict else None,
-            )
-            attempts.append(attempt)
-        return attempts
+        attempts = [
+            _as_attempt(student, rows)
+            for (_, student, _), rows in rows_by_content.items()
+            if not all(row.undone for row in rows)
+        ]
+        return sorted(
+            attempts,
+            key=lambda each: (each.submissions[0].lab, each.submissions[0].student, each.id),
+        )
 
     def notebook(self, attempt: int) -> Notebook:
         """An attempt's notebook, without outputs."""
@@ -509,10 +541,14 @@ class Gradebook:
 
     def replace_defences(self, defences: Sequence[Defence]) -> None:
         """Record defences in place of any with the same student, lab and word."""
-        delete = "DELETE FROM defences WHERE student = ? AND lab = ? AND word = ?"
+        translate = self.id_translator()
+        keys = {(each.student, each.lab, each.word) for each in defences}
         with self._transaction():
+            query = "SELECT rowid, student, lab, word FROM defences"
+            for row_id, student, lab, word in self._execute(query):
+                if (translate(student, lab), lab, word) in keys:
+                    self._execute("DELETE FROM defences WHERE rowid = ?", row_id)
             for defence in defences:
-                self._execute(delete, defence.student, defence.lab, defence.word)
                 self.record_defence(defence)
 
     def defences(self) -> list[Defence]:
@@ -525,9 +561,10 @@ class Gradebook:
             SELECT student, lab, word, correct, asked, message FROM defences
             ORDER BY asked NOTNULL, marked
         """)
+        translate = self.id_translator()
         latest_defences = {}
-        for row in rows:
-            defence = Defence(*row)
+        for student, lab, *fields in rows:
+            defence = Defence(translate(student, lab), lab, *fields)
             latest_defences[defence.student, defence.lab, defence.word] = defence
         return list(latest_defences.values())
 
@@ -587,17 +624,25 @@ class Gradebook:
 
     def reported(self) -> dict[tuple[str, str], ReportedMark]:
         """The marks that were last reported, by student and assignment."""
-        return {
-            (student, lab): msgspec.json.decode(mark, type=ReportedMark)
-            for student, lab, mark in self._execute("SELECT student, lab, mark FROM reported")
-        }
+        translate = self.id_translator()
+        marks: dict[tuple[str, str], ReportedMark] = {}
+        for student, lab, mark in self._execute("SELECT student, lab, mark FROM reported"):
+            id = translate(student, lab)
+            if (
+                id == student or (id, lab) not in marks
+            ):  # If two ids have merged, the kept one wins.
+                marks[id, lab] = msgspec.json.decode(mark, type=ReportedMark)
+        return marks
 
     def set_reported(self, marks: Mapping[tuple[str, str], ReportedMark]) -> None:
         """Record marks that have been reported."""
-        insert = "INSERT OR REPLACE INTO reported VALUES (?, ?, ?)"
         with self._transaction():
-            for (student, lab), mark in marks.items():
-                self._execute(insert, student, lab, msgspec.json.encode(mark).decode())
+            all_marks = {**self.reported(), **marks}
+            self._execute("DELETE FROM reported")
+            for (student, lab), mark in all_marks.items():
+                self._insert(
+                    "reported", student=student, lab=lab, mark=msgspec.json.encode(mark).decode()
+                )
 
     # -- generated files
 
@@ -646,8 +691,8 @@ class Gradebook:
         os.replace(draft, path)
         return backup
 
-    def retract(self, folder: str, kept_names: Collection[str]) -> None:
-        """Delete the other generated files in a folder, unless they were edited by hand."""
+    def prune(self, folder: str, kept_names: Collection[str]) -> None:
+        """Delete a folder's generated files, except those named and those edited by hand."""
         query = "SELECT DISTINCT name FROM generated WHERE name LIKE ?"
         for (name,) in self._execute(query, f"{folder}/%"):
             path = self.folder / name
@@ -666,16 +711,6 @@ class Gradebook:
         handle, draft = tempfile.mkstemp(dir=folder, prefix=".writing-")
         os.close(handle)
         return Path(draft)
-
-
-def _attempt_digest(submission: Submission, notebook: Notebook) -> str:
-    return code_digest(notebook) + submission.error
-
-
-def _origin(student: str, submission: Submission) -> str:
-    """Describe what tells a submission apart from others with the same code."""
-    time = f"at {submission.time}" if submission.time else "without a time"
-    return f"{submission.file} from {student} {time}"
 
 
 def _upgraded_submission(fields: dict[str, Any]) -> Submission:

@@ -149,7 +149,7 @@ class Mark:
         if self.excused:
             return reasons
         if self.on_roster is False:
-            reasons.append("the student is not on the roster")
+            reasons.append("the student is not on the roster, so no upload has this mark")
         for file in self.submission.uncertain:
             outcome = "was graded" if self.submission.file.startswith(file) else "was not graded"
             reasons.append(f"the file {file} {outcome}: check whether it is this student's")
@@ -280,6 +280,7 @@ class _LabMarking:
         """Return a mark for each student who has handed something in, or is expected to."""
         if self._roster is not None:
             for student in self._roster.students:
+                self._names[student.id] = student.name  # Another roster may spell it differently.
                 self._mark_of(student.id).on_roster = True
         for attempt in attempts:
             self._mark_of(attempt.submission.student)

@@ -121,6 +121,7 @@ def read_paper_marks(file: Path, book: Gradebook) -> list[Defence]:
     if not file.is_file():
         raise LabkitError(f"there is no file {file}. `labkit defence --print LAB` writes one.")
     students = book.names()
+    translate = book.id_translator()
     defences = []
     for line, row in read_records(file, ("student", "correct", "asked", "lab", "word")):
         place = f"{file}, line {line}"
@@ -131,7 +132,7 @@ def read_paper_marks(file: Path, book: Gradebook) -> list[Defence]:
             )
         correct, asked = _score(row["correct"], row["asked"], place)
         defence = Defence(
-            student=row["student"],
+            student=translate(row["student"], row["lab"]),
             lab=row["lab"],
             word=row["word"],
             correct=correct,

@@ -76,9 +76,9 @@ def write_reports(
 
         tables = dict(_tables(book, marks, marks_by_lab))
         # Files from before an --undo could show a student the work of another.
-        book.retract("feedback", {mark.page for mark in marks})
+        book.prune("feedback", {mark.page for mark in marks})
         zips = {_zip_name(mark.lab) for mark in marks if mark.path_in_zip}
-        book.retract("upload", {*tables, *zips})
+        book.prune("upload", {*tables, *zips})
 
         backups = [book.publish(name, content) for name, content in tables.items()]
         review = pages.review_page(book, course, marks_by_lab, similar)

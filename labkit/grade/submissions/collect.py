@@ -242,7 +242,7 @@ def code_digest(notebook: Notebook) -> str:
 
 
 def _check_is_for(lab: str, source: Path, candidates: list[_Candidate]) -> None:
-    """Refuse a download for another assignment, since an import cannot be undone."""
+    """Refuse a download for another assignment, which would make all its work unusable."""
     students = {candidate.submission.student for candidate in candidates}
     if source.is_dir() and len(students) == 1:
         return  # Gradescope passes such a folder. The mistake is the student's, who needs feedback.

@@ -5,7 +5,7 @@ The same sheet, with the marks filled in, is what the LMS imports.
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Set
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property
@@ -99,6 +99,8 @@ class Roster:
     Args:
         data: The contents of the CSV file.
         name: The file's name, for error messages.
+        more_aliases: Further texts that identify students, in lower case, by their ids.
+        outsiders: Texts that identify people who are not on it, in lower case.
 
     Attributes:
         kind: "canvas", "moodle", "blackboard", "brightspace" or "plain".
@@ -108,7 +110,14 @@ class Roster:
         LabkitError: The file is not a class list.
     """
 
-    def __init__(self, data: bytes, name: str = "the roster"):
+    def __init__(
+        self,
+        data: bytes,
+        name: str = "the roster",
+        *,
+        more_aliases: Mapping[str, Set[str]] | None = None,
+        outsiders: Set[str] = frozenset(),
+    ):
         self.data = data
         self.name = name
         rows, self._delimiter = read_sheet(data, name)
@@ -123,6 +132,14 @@ class Roster:
             self.students = self._moodle_students()
         else:
             self.students = self._plain_students()
+
+        if more_aliases:
+            self.students = [
+                replace(student, aliases=student.aliases.union(more_aliases.get(student.id, ())))
+                for student in self.students
+            ]
+        self._outsiders = outsiders
+        self._students_by_id = {student.id: student for student in self.students}
 
         for id, count in Counter(student.id for student in self.students).items():
             if count > 1:
@@ -183,10 +200,11 @@ class Roster:
             email = next((cell for cell in details if EMAIL_PATTERN.fullmatch(cell)), "")
 
             is_anonymous = maximum_column <= 3  # There is no room for a column of names.
+            numbered_name = numbered(name, participant)
             if email:
                 id = email
             elif is_anonymous or names.count(name) > 1:
-                id = f"{name} ({participant})"
+                id = numbered_name
             else:
                 id = name
 
@@ -196,7 +214,7 @@ class Roster:
                 name,
                 row=index,
                 lms_id=participant,
-                aliases=_aliases(name, email),
+                aliases=_aliases(name, email, numbered_name),
                 time=time_in(cells.get(MOODLE_TIME_COLUMN, "")),
                 late=_is_late_in_moodle(cells.get("Status", "")),
             )
@@ -251,30 +269,24 @@ class Roster:
 
     def find(self, text: str) -> Student | None:
         """Return the student with this id, login, email address or name, if exactly one has it."""
-        matches = [student for student in self.students if student.id == text]
-        if not matches:
-            alias = lower_case(text.strip())
-            matches = [student for student in self.students if alias in student.aliases]
+        if text in self._students_by_id:
+            return self._students_by_id[text]
+        alias = lower_case(text.strip())
+        if alias in self._outsiders:
+            return None
+        matches = self._students_by_alias.get(alias, [])
         # Only a name may be spelt in another way: the login `ann.lee` need not be Ann Lee's.
         if not matches and " " in text:
             matches = self._students_by_spelling.get(" ".join(words(text)), [])
         return matches[0] if len(matches) == 1 else None
 
-    def ids_in(self, other: "Roster") -> set[tuple[str, str]]:
-        """Return the two ids of each student whose id here is a login or a name in `other`."""
-        other_ids = {student.id for student in other.students}
-        own_ids = [student.id for student in self.students if student.id not in other_ids]
-        return {(id, twin.id) for id in own_ids if (twin := other.find(id))}
-
-    def add_aliases(self, pairs: Iterable[tuple[str, str]]) -> None:
-        """Let `find` accept the second id of each pair for the student who has the first."""
-        other_ids = defaultdict(set)
-        for id, other_id in pairs:
-            other_ids[id].add(lower_case(other_id))
-        self.students = [
-            replace(student, aliases=student.aliases | other_ids[student.id])
-            for student in self.students
-        ]
+    @cached_property
+    def _students_by_alias(self) -> dict[str, list[Student]]:
+        students = defaultdict(list)
+        for student in self.students:
+            for alias in student.aliases:
+                students[alias].append(student)
+        return students
 
     @cached_property
     def _students_by_spelling(self) -> dict[str, list[Student]]:
@@ -413,9 +425,12 @@ class Roster:
     ) -> bytes:
         """Return the sheet to upload, with the marks scaled to the LMS's maximum.
 
+        An LMS's sheet leaves out the students without a mark. Their cells are as old as the export,
+        and would overwrite what has been entered in the LMS since.
+
         Args:
             column: The header of the column for the marks. It is added if it is missing.
-            marks: The score and the lab's total, by student id. Other rows do not change.
+            marks: The score and the lab's total, by student id.
             excused: The ids of the students who are excused.
         """
         header = list(self._header)
@@ -449,6 +464,10 @@ class Roster:
             score, total = marks[student.id]
             row[index] = _scaled_score(score, total, maximum)
 
+        if self.kind != "plain":
+            marked_ids = {*marks, *excused}
+            unmarked_rows = {each.row for each in self.students if each.id not in marked_ids}
+            rows = [row for position, row in enumerate(rows) if position not in unmarked_rows]
         kept_columns = self._columns_to_upload(header, column)
         return write_sheet(
             [[row[n] for n in kept_columns] for row in (header, *rows)], self._delimiter
@@ -470,6 +489,11 @@ def _is_late_in_moodle(status: str) -> bool | None:
     if re.search(r"\d.* late\b", status):
         return True
     return False if status.startswith("Submitted") else None
+
+
+def numbered(name: str, participant: str) -> str:
+    """Return the id of a Moodle participant who has a namesake, and no known email address."""
+    return f"{name} ({participant})"
 
 
 def defence_of(lab: str) -> str:

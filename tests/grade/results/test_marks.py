@@ -303,8 +303,7 @@ def test_a_time_that_was_stated_too_early_can_be_undone() -> None:
     command = ("mail.ipynb", "--student", "ann", "--handed-in")
     assert "8 -> 10" in grade(None, *command, "2027-02-02 09:00")
 
-    said = refusal(*command, "2027-03-02 09:00", "--undo")
-    assert "mail.ipynb from ann at 2027-02-02 09:00" in said
+    assert "nothing was undone" in refusal(*command, "2027-03-02 09:00", "--undo")
     assert "the earliest counts" in grade(None, *command, "2027-03-02 09:00")
     said = grade(None, *command, "2027-02-02 09:00", "--undo")
     assert "10 -> 8" in said and "0 graded" in said
@@ -319,7 +318,7 @@ def test_undoing_a_wrong_student_leaves_neither_a_mark_nor_a_page() -> None:
 
     assert "10 -> missing" in grade(None, "mail.ipynb", "--student", "bo", "--undo")
     assert not feedback.exists() and Path("grades", row()["feedback"]).is_file()
-    grade({"bo.ipynb": 3})  # It takes the id of the row that was deleted.
+    grade({"bo.ipynb": 3})
     assert (row()["score"], row(1)["score"]) == ("6", "3")
 
 
@@ -425,7 +424,11 @@ def test_a_gradebook_of_version_1_keeps_its_marks_until_a_rule_is_set() -> None:
             ALTER TABLE attempts RENAME COLUMN legacy TO current;
             UPDATE attempts SET current = id > 1, submission = json_set(
                 submission, '$.time', 1900000000.0, '$.late', json('false'));
-            UPDATE labs SET due = 1803963540;
+            ALTER TABLE attempts DROP COLUMN command; ALTER TABLE attempts DROP COLUMN undone;
+            DROP TABLE labs;
+            CREATE TABLE labs AS SELECT lab AS name, 1803963540 AS due, data AS roster,
+                marks_column AS roster_column, 0 AS roster_time FROM rosters LIMIT 1;
+            DROP TABLE rosters;
             DROP TABLE reported; DROP TABLE adjustments; PRAGMA user_version = 1;
         """)
     add_rows("adjustments", "ann,echo,-1,A day behind,")

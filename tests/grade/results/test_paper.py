@@ -83,7 +83,7 @@ def test_a_sheet_has_the_questions_of_the_notebook_and_only_the_key_has_the_answ
     table = folder / paper.MARKS
     table.write_text(table.read_text().replace("101,Ann,,", "101,Ann,4,"))
     defence(tmp_path, table)
-    assert uploaded(tmp_path) == ["8", "", ""]
+    assert uploaded(tmp_path) == ["8"]
 
 
 @pytest.mark.usefixtures("sandbox")
@@ -101,7 +101,7 @@ def test_the_best_defence_is_uploaded_and_a_table_can_be_corrected(tmp_path: Pat
     assert uploaded(tmp_path) == ["8", "7.5", "10"]
     result = enter_marks(tmp_path, "paper 1", "101,2,5", "103,,5")
     assert "the earlier marks of 103 (5 of 5) were removed" in result.output
-    assert uploaded(tmp_path) == ["4", "7.5", ""]
+    assert uploaded(tmp_path) == ["4", "7.5"]
 
 
 @pytest.mark.parametrize("row", ["101,6,5", "101,-1,5", "101,BADCA,5", "101,0,0", "999,1,5"])

@@ -57,7 +57,7 @@ def test_each_member_gets_the_groups_mark_and_a_page_of_their_own(book: Gradeboo
     publish(book)
     publish(book, groups="red,ann,\nred,bo,", adjustments="red,echo,-1,,\nbo,echo,-1,Absent,")
     assert column(book, "group") == ["red", "red", ""]
-    assert column(book, "Echo (7)", "upload/echo-marks.csv") == ["2", "1", ""]
+    assert column(book, "Echo (7)", "upload/echo-marks.csv") == ["2", "1"]
     with zipfile.ZipFile(book.folder / "upload/echo-feedback.zip") as upload:
         assert b"your group, red" in upload.read("ann_1_11_feedback.html")
         assert b"Absent" not in upload.read("ann_1_11_feedback.html")
@@ -87,7 +87,7 @@ def test_an_excused_student_has_no_score_and_is_neither_late_nor_missing(book: G
     publish(book, adjustments="ann,echo,Excused,Ill,Eve\nbo,echo,excused,,")
     assert column(book, "status") == ["excused", "excused", "missing"]
     assert column(book, "score") == column(book, "late") == ["", "", ""]
-    assert column(book, "Echo (7)", "upload/echo-marks.csv") == ["EX", "EX", ""]
+    assert column(book, "Echo (7)", "upload/echo-marks.csv") == ["EX", "EX"]
     assert "2 excused" in read(book, "review.html")
     for page in column(book, "feedback")[:2]:
         assert "You are excused" in read(book, page)

@@ -32,7 +32,7 @@ def test_canvas_gets_only_the_labs_column_scaled_to_its_points() -> None:
         roster.filled(roster.column("rpc"), {"101": (7.5, 10), "102": (1, 10)}), ""
     )
     assert rows[0] == ["Student", "ID", "SIS User ID", "SIS Login ID", "Section", "Lab 1: RPC (71)"]
-    assert [row[-1] for row in rows[1:]] == ["20.00", "15", "EX", "3"]
+    assert [row[-1] for row in rows[1:]] == ["20.00", "15", "EX"]
     assert roster.find("ZOE") == roster.find("s1") == roster.find("101") != roster.find("bo")
 
 
@@ -51,7 +51,7 @@ def test_moodles_sheet_is_filled_in_any_language(encoding: str) -> None:
         ("bo@uni.edu", "4712"),
     ]
     filled = roster.filled(roster.column("rpc"), {"zoe@uni.edu": (1, 8)}).decode("utf-8-sig")
-    assert filled.splitlines() == MOODLE.replace("abgegeben;;", "abgegeben;12,5;").splitlines()
+    assert filled.splitlines() == MOODLE.replace("abgegeben;;", "abgegeben;12,5;").splitlines()[:2]
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,181 @@
+"""A student's work stays theirs when rosters change, and `--undo` takes back just one command."""
+
+import csv
+from pathlib import Path
+
+import pytest
+
+from labkit.grade.results.gradebook import Defence, Gradebook
+from labkit.grade.submissions.identities import link
+from labkit.grade.submissions.roster import Roster
+from tests.grade.results.test_marks import (
+    CANVAS_ON_TIME,
+    add_rows,
+    grade,
+    here,  # noqa: F401  (a fixture)
+    refusal,
+)
+from tests.grade.submissions.test_collect import nb, zipped
+from tests.harness.courses import labkit
+
+ANN = '"Lee, Ann",1,ann@uni.edu,A,,'
+BO = '"Li, Bo",2,bo@uni.edu,A,,'
+CY = '"Wu, Cy",3,cy@uni.edu,A,,'
+WRONG_TIME = ("--handed-in", "2027-02-02 09:00")
+
+
+def canvas(*rows: str) -> str:
+    return "\n".join(["Student,ID,SIS Login ID,Section,echo (11),echo defence (12)", *rows])
+
+
+def moodle(*students: str, day: int = 1) -> str:
+    """Return a worksheet for students such as "7,Ann Lee,ann@uni.edu", whose email may be empty."""
+    header = "Identifier,Full name,Email,Status,Grade,Maximum Grade,Last modified (submission)"
+    details = f'Submitted,,10.00,"Monday, {day} March 2027, 1:05 PM"'
+    return "\n".join([header, *(f"Participant {student},{details}" for student in students)])
+
+
+def saved(roster: str) -> str:
+    Path("export.csv").write_text(roster)
+    return "export.csv"
+
+
+def moodle_file(name: str, participant: int) -> str:
+    return f"{name}_{participant}_assignsubmission_file/echo.ipynb"
+
+
+def uploaded(kind: str = "marks") -> dict[str, str]:
+    """Return the marks in an upload of Canvas or Moodle, by the student's name."""
+    rows = list(csv.reader(Path(f"grades/upload/echo-{kind}.csv").read_text("utf-8").splitlines()))
+    is_moodle = "Grade" in rows[0]
+    return {row[1 if is_moodle else 0]: row[4] for row in rows[1:]}
+
+
+def record_on_paper(row: str, *options: str) -> str:
+    Path("marks.csv").write_text(f"student,correct,asked,lab,word\n{row},5,echo,paper 1")
+    result = labkit("defence", "marks.csv", *options)
+    assert result.exit_code == 0, result.output
+    return result.output
+
+
+@pytest.mark.parametrize(
+    ("earlier", "roster", "text", "id"),
+    [
+        # Another LMS.
+        ([moodle("7,Ann Lee,ann@uni.edu")], canvas(ANN), "ann@uni.edu", "1"),
+        ([canvas(ANN)], moodle("7,Ann Lee,ann@uni.edu"), "1", "ann@uni.edu"),
+        ([canvas(ANN)], moodle("7,Ann Lee,"), "1", "Ann Lee"),
+        ([canvas(ANN, '"Lee, Ann",4,al@uni.edu,A,,')], moodle("7,Ann Lee,"), "4", None),
+        # Another name and address, and a namesake who joins or leaves.
+        ([moodle("7,Ann Lee,a@x", "8,Bo,b@x")], moodle("7,Ann Wu,w@x", "8,Bo,b@x"), "a@x", "w@x"),
+        ([moodle("7,Ann,")], moodle("7,Ann,", "9,Ann,"), "Ann", None),
+        ([moodle("7,Ann,", "9,Ann,")], moodle("7,Ann,"), "Ann (7)", "Ann"),
+        ([moodle("7,Ann,", "9,Ann,")], moodle("7,Ann,"), "Ann (9)", None),
+        # Somebody leaves, and a classmate's name or address is similar.
+        ([moodle("7,Wang Yang,", "8,Yang Wang,")], moodle("8,Yang Wang,"), "Wang Yang", None),
+        ([moodle("7,Wang Yang,", "8,Bo,")], moodle("19,Yang Wang,", "18,Bo,"), "Wang Yang", None),
+        (["id,email\njo,jo@uni\nj2,jo@home"], "id,email\nj2,jo@home", "jo", None),
+        (["id,name\n1,Wang Yang\n2,Yang Wang"], "id,name\n2,Yang Wang", "Wang Yang", None),
+        # A faulty roster has been corrected.
+        (["id,email\n1,b@x\n2,a@x", "id,email\n1,a@x\n2,b@x"], "email\na@x\nb@x", "1", "a@x"),
+        (["id,email\n1,b@x\n2,a@x"], "id,email\n1,a@x\n2,b@x", "a@x", "1"),
+    ],
+)
+def test_a_roster_finds_students_by_former_ids_but_never_a_classmate(earlier, roster, text, id):
+    others = [Roster(other.encode()) for other in earlier]
+    student = link(Roster(roster.encode()), others).find(text)
+    assert (student and student.id) == id
+
+
+def test_the_work_of_a_student_who_leaves_stays_theirs() -> None:
+    files = {moodle_file("Wang Yang", 7): 10, moodle_file("Yang Wang", 8): 3}
+    grade(files, roster=saved(moodle("7,Wang Yang,", "8,Yang Wang,")))
+    said = grade({moodle_file("Yang Wang", 8): 3}, roster=saved(moodle("8,Yang Wang,")))
+    assert uploaded() == {"Yang Wang": "3"}
+    assert "Wang Yang: the student is not on the roster" in said
+
+
+def test_a_new_email_address_keeps_the_earlier_attempt_and_its_adjustment() -> None:
+    file = moodle_file("Ann Lee", 7)
+    grade({file: 9}, roster=saved(moodle("7,Ann Lee,ann@uni.edu")))
+    add_rows("adjustments", "ann@uni.edu,echo,add 1,,")
+    said = grade({file: 10}, roster=saved(moodle("7,Ann Lee,lee@uni.edu", day=3)))
+    assert uploaded() == {"Ann Lee": "10"} and "(lee@uni.edu): 9 -> 10" in said
+
+
+def test_a_group_may_be_written_in_the_ids_of_another_lms() -> None:
+    grade({CANVAS_ON_TIME: 5}, roster=saved(canvas(ANN, BO)))
+    add_rows("groups", "Otters,1,\nOtters,2,")
+    worksheet = moodle("7,Ann Lee,ann@uni.edu", "8,Bo Li,bo@uni.edu")
+    grade({"Otters.ipynb": 9}, roster=saved(worksheet))
+    assert uploaded() == {"Ann Lee": "9", "Bo Li": "9"}
+
+
+def test_defences_under_two_ids_are_one_students() -> None:
+    grade({moodle_file("Ann Lee", 7): 6}, roster=saved(moodle("7,Ann Lee,ann@uni.edu")))
+    record_on_paper("ann@uni.edu,2", "--roster", saved(canvas(ANN)))
+    record_on_paper("1,4")
+    assert uploaded("defence") == {"Lee, Ann": "4"}
+    with Gradebook(Path("grades")) as book:
+        book.record_defence(Defence("1", "echo", "otter", correct=3, asked=5, message=""))
+    assert "were removed" in record_on_paper("ann@uni.edu,")
+    assert uploaded("defence") == {"Lee, Ann": "3"}
+
+
+def test_a_defence_without_a_row_in_the_upload_is_named() -> None:
+    grade({moodle_file("Ann Lee", 7): 6}, roster=saved(moodle("7,Ann Lee,", "8,Ann Lee,")))
+    worksheet = saved(moodle("17,Ann Lee,", "18,Ann Lee,"))
+    assert "no row for Ann Lee (7)" in record_on_paper("Ann Lee (7),4", "--roster", worksheet)
+
+
+def test_undo_keeps_what_another_command_has_added_too() -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
+    second_download = {CANVAS_ON_TIME: 9, "bo_LATE_2_12_echo.ipynb": 10}
+    grade(second_download, *WRONG_TIME, roster="export.csv")
+    said = grade(second_download, *WRONG_TIME, "--undo", roster="export.csv")
+    assert uploaded() == {"Lee, Ann": "9"} and "Li, Bo (2) no longer has a mark" in said
+
+    assert "0 graded" in grade(second_download, roster="export.csv")
+    assert uploaded() == {"Lee, Ann": "9", "Li, Bo": "8"}
+
+
+def test_undo_takes_back_the_commands_roster_and_no_other() -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
+    other_section = {"cy_3_13_echo.ipynb": 4}
+    grade(other_section, roster=saved(canvas(CY)))
+    grade(other_section, "--undo", roster="export.csv")
+    assert uploaded() == {"Lee, Ann": "9"}
+
+    grade(other_section, roster=saved(canvas(ANN, CY)))
+    grade({CANVAS_ON_TIME: 9}, "--undo", roster=saved(canvas(ANN, BO)))
+    assert uploaded() == {"Wu, Cy": "4"}
+
+
+def test_a_refused_undo_changes_nothing() -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
+    Path("other.zip").write_bytes(zipped({"cy_3_13_echo.ipynb": nb("4", "echo")}))
+    assert "nothing was undone" in refusal("other.zip", "--roster", saved(canvas(CY)), "--undo")
+    grade()
+    assert uploaded() == {"Lee, Ann": "9"}
+
+
+def test_an_upload_does_not_repeat_an_old_mark_from_the_export() -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO.replace("A,,", "A,10,"))))
+    assert uploaded() == {"Lee, Ann": "9"}
+
+
+def test_a_result_that_arrives_after_an_undo_goes_to_no_other_notebook(monkeypatch) -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
+    Path("wrong.ipynb").write_bytes(nb("10", "echo"))
+    Path("right.ipynb").write_bytes(nb("3", "echo"))
+    record = Gradebook.record
+
+    def record_after_another_grader(*arguments):
+        monkeypatch.setattr(Gradebook, "record", record)
+        grade(None, "wrong.ipynb", "--student", "2", "--undo")
+        grade(None, "right.ipynb", "--student", "2")
+        record(*arguments)
+
+    monkeypatch.setattr(Gradebook, "record", record_after_another_grader)
+    grade(None, "wrong.ipynb", "--student", "2")
+    assert uploaded() == {"Lee, Ann": "9", "Li, Bo": "3"}
