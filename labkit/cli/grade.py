@@ -23,7 +23,7 @@ from labkit.grade.grades import INFRASTRUCTURE, MISSING, PENDING, Submission
 from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.workers import SandboxSettings, open_pool
 from labkit.grade.results.batch import GradingJob, grade_all, stale
-from labkit.grade.results.gradebook import FILE, Gradebook, ReportedMark, StoredAttempt
+from labkit.grade.results.gradebook import FILE, NO_IMPORT, Gradebook, ReportedMark, StoredAttempt
 from labkit.grade.results.marks import (
     Mark,
     count_statuses,
@@ -35,6 +35,7 @@ from labkit.grade.results.marks import (
     unknown_time_warning,
 )
 from labkit.grade.results.reports import write_reports
+from labkit.grade.results.undo import take_back
 from labkit.grade.review.internals import exposure_warning
 from labkit.grade.sandboxing import sandbox
 from labkit.grade.submissions.collect import Notebook, code_digest, collect
@@ -61,7 +62,7 @@ class GradeOptions:
     column: str | None
     handed_in: str | None
     student: str | None
-    undo: bool
+    undo: int | None
     jobs: int | None
     scheduler: str | None
     seeds: int | None
@@ -107,8 +108,11 @@ def _refuse_due(context: click.Context, option: click.Parameter, value: str | No
 )
 @click.option(
     "--undo",
-    is_flag=True,
-    help="Take back what the same command has added, as with a wrong --student or --handed-in.",
+    type=int,
+    is_flag=False,
+    flag_value=NO_IMPORT,
+    metavar="[NUMBER]",
+    help="Take back an import, as after a wrong --student. Without a number, list the imports.",
 )
 @course_option
 @click.option(
@@ -167,6 +171,7 @@ def grade(**arguments: Any) -> None:
         policies = policies_of(book, course)
         seeds = _choose_seeds(course, options, book.attempts())
         _remember_unreported_marks(book, course)
+        undo_warnings = [] if options.undo is None else _undo(book, course, options)
         attempts = _import_submissions(book, course, options, policies)
         tasks = stale(attempts, seeds, options.seeds)
         finished = _grade_tasks(book, course, options, tasks)
@@ -188,9 +193,9 @@ def grade(**arguments: Any) -> None:
     graded_count, unchanged_count = _count_graded(attempts, tasks)
     _print(f"{graded_count} graded, {unchanged_count} unchanged. Review: {out / 'review.html'}")
     _print(f"For the projector, without names: {out / 'overview.html'}")
-    for warning in (*warnings, provisional_warning(marks)):
+    for warning in (*warnings, *undo_warnings, provisional_warning(marks)):
         if warning:
-            _print(f"WARNING: {warning}.", fg="red")
+            _warn(warning)
     if not finished:
         _print("Interrupted. Run the same command to resume.")
         sys.exit(INTERRUPTED)
@@ -219,7 +224,7 @@ def _as_reported(marks: Sequence[Mark]) -> dict[tuple[str, str], ReportedMark]:
 def _excuse_warnings(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[str]:
     """Warn if students are excused from a lab whose sheet of marks cannot say so."""
     roster = book.class_list(lab)
-    students = [_student_label(mark) for mark in marks if mark.lab == lab and mark.excused]
+    students = [mark.label for mark in marks if mark.lab == lab and mark.excused]
     if not students or roster is None or roster.excused_mark:
         return []
     warning = (
@@ -252,22 +257,22 @@ def _choose_seeds(
 def _import_submissions(
     book: Gradebook, course: Course, options: GradeOptions, policies: Policies
 ) -> list[StoredAttempt]:
-    """Add or take back the submissions, store the roster, and return the attempts to grade."""
+    """Add the submissions, store the roster, and return the attempts to grade."""
     roster = book.read_roster(options.roster) if options.roster else None
     class_list = roster or book.class_list(options.exercise)
     directory = Directory(class_list, policies.memberships) if class_list else None
     collected = _collect_submissions(course, options, directory)
     submissions = [submission for submission, _ in collected]
     handed_in = None if options.handed_in is None else parse_time(options.handed_in, "--handed-in")
-    command = _command_digest(collected, options.student, handed_in)
 
     labs = {submission.lab for submission in submissions}
-    if options.undo:
-        _undo(book, course, command)
-        return _attempts_to_grade(book, labs, submissions, options)
     if not labs and options.exercise:
         labs = {options.exercise}
     _check_labs_are_unambiguous(labs, roster)
+    if not labs:
+        return _attempts_to_grade(book, {each.name for each in course.assignments}, [], options)
+
+    import_id = _begin_import(book, options, labs, collected, roster)
     for lab in labs:
         if isinstance(assignment := course.assignment(lab), Lab):
             earlier_answers(assignment)  # raises if an answer that the lab needs is missing
@@ -276,7 +281,7 @@ def _import_submissions(
             roster.check(lab_submissions)
             names = [assignment.name for assignment in course.assignments]
             column = roster.column(lab, options.column, course_names=names)
-            book.set_roster(lab, roster, column, command)
+            book.set_roster(lab, roster, column, import_id)
         elif roster_and_column := book.roster(lab):
             stored_roster, _ = roster_and_column
             stored_roster.check(lab_submissions)
@@ -284,10 +289,9 @@ def _import_submissions(
 
     _add_times(submissions, roster, handed_in)
     book.identify(submissions)
-    book.add(collected, command)
+    book.add(collected, import_id)
     if handed_in is not None:
         _warn_of_other_times(book, submissions)
-    labs = labs or {assignment.name for assignment in course.assignments}
     return _attempts_to_grade(book, labs, submissions, options)
 
 
@@ -300,8 +304,6 @@ def _collect_submissions(
         raise LabkitError("--student is for a single notebook: give its file")
     if options.handed_in is not None:
         raise LabkitError("--handed-in says when submissions arrived: give their file or folder")
-    if options.undo:
-        raise LabkitError("--undo takes submissions back: add it to the command that added them")
     return []
 
 
@@ -316,39 +318,46 @@ def _add_times(
             submission.time = handed_in
 
 
-def _command_digest(
+def _begin_import(
+    book: Gradebook,
+    options: GradeOptions,
+    labs: set[str],
     collected: Sequence[tuple[Submission, Notebook]],
-    student: str | None,
-    handed_in: datetime | None,
-) -> str:
-    """Identify a command by its files and by what it states about them.
+    roster: Roster | None,
+) -> int:
+    """Record the command, so that the instructor can recognize it in the list of --undo."""
+    stated = {
+        "--roster": options.roster,
+        "--column": options.column,
+        "--student": options.student,
+        "--handed-in": options.handed_in,
+    }
+    words = [f"{', '.join(sorted(labs))}:", str(options.submissions or "")]
+    words += [f"{option} {value}" for option, value in stated.items() if value is not None]
+    command = click.format_filename(" ".join(filter(None, words)))
 
-    The roster plays no part, since a newer export may have overwritten it by the time of an --undo.
-    """
-    files = sorted((each.lab, each.file, code_digest(notebook)) for each, notebook in collected)
-    return hashlib.sha256(msgspec.json.encode([files, student, handed_in])).hexdigest()
+    files = [(submission.file, code_digest(notebook)) for submission, notebook in collected]
+    content = msgspec.json.encode([command, files, roster and roster.data])
+    return book.begin_import(command, hashlib.sha256(content).hexdigest())
 
 
-def _undo(book: Gradebook, course: Course, command: str) -> None:
-    """Take a command back, and name the marks that no upload will correct."""
-    old_marks, _ = read_marks(book, course)
-    if not book.undo(command):
+def _undo(book: Gradebook, course: Course, options: GradeOptions) -> list[str]:
+    """Take an import back and return the warnings, or else list the imports to choose from."""
+    imports = {each.id: each for each in book.imports()}
+    also_imports = options.submissions or options.roster or options.student or options.handed_in
+    if options.undo not in imports or also_imports:
+        for each in imports.values():
+            _print(f"{each.id:3}  {datetime.fromtimestamp(each.time):%d %b %H:%M}  {each.command}")
+        if not imports:
+            raise LabkitError("the gradebook has no import that can be undone")
         raise LabkitError(
-            "nothing was undone, because no command has added these files with this --student and "
-            "this --handed-in. Repeat the mistaken command exactly, and add --undo."
+            "nothing has been undone yet. Give only the number of one of the imports above, as in "
+            f"`labkit grade --undo {max(imports)}`."
         )
-    _print("The command has been taken back. Upload the marks again.")
 
-    new_marks, _ = read_marks(book, course)
-    scored = {(mark.student, mark.lab) for mark in new_marks if mark.score is not None}
-    translate = book.id_translator()
-    for mark in old_marks:
-        if mark.score is not None and (translate(mark.student, mark.lab), mark.lab) not in scored:
-            _print(
-                f"WARNING: {_student_label(mark)} no longer has a mark for {mark.lab}. If you have "
-                f"uploaded their {mark.score:g}, remove it in the LMS.",
-                fg="red",
-            )
+    warnings = take_back(book, course, options.undo)
+    _print(f"Taken back: {imports[options.undo].command}. Upload the marks again.")
+    return warnings
 
 
 def _warn_of_other_times(book: Gradebook, submissions: list[Submission]) -> None:
@@ -356,11 +365,10 @@ def _warn_of_other_times(book: Gradebook, submissions: list[Submission]) -> None
     for attempt in book.attempts():
         times = {str(each.time) for each in attempt.submissions if each.time}
         if len(times) > 1 and any(each in attempt.submissions for each in submissions):
-            _print(
-                f"WARNING: this code of {attempt.submission.student} now has the times "
+            _warn(
+                f"this code of {attempt.submission.student} now has the times "
                 f"{' and '.join(sorted(times))}, and the earliest counts. To remove a wrong one, "
-                "repeat the command that added it, with --undo.",
-                fg="red",
+                "run `labkit grade --undo`"
             )
 
 
@@ -424,6 +432,10 @@ def _print(text: str, **style: Any) -> None:
     click.secho(CONTROL_CHARACTERS.sub(" ", text), err=True, **style)
 
 
+def _warn(warning: str) -> None:
+    _print(f"WARNING: {warning}.", fg="red")
+
+
 def _print_list(title: str, lines: Sequence[str]) -> None:
     if not lines:
         return
@@ -432,12 +444,6 @@ def _print_list(title: str, lines: Sequence[str]) -> None:
         _print(f"    {textwrap.shorten(line, MAX_LINE_LENGTH, placeholder=' ...')}")
     if len(lines) > MAX_LISTED_STUDENTS:
         _print("    ... and more, in review.html")
-
-
-def _student_label(mark: Mark) -> str:
-    if mark.name in ("", mark.student):
-        return mark.student
-    return f"{mark.name} ({mark.student})"
 
 
 def _format_score(score: float | None) -> str:
@@ -456,14 +462,20 @@ def _summarize(
             if change:
                 _print(f"  changed: {change}")
         _print_special_cases(lab_marks)
-        for name in ("marks.csv", "feedback.zip"):
-            upload = out / "upload" / f"{lab}-{name}"
-            if upload.exists():
-                _print(f"  to upload: {upload}")
-        pages = [
-            f"{_student_label(mark)}: {out / mark.page}" for mark in left_out_of_zip(lab_marks)
-        ]
+        _print_files(lab, lab_marks, out)
+
+
+def _print_files(lab: str, marks: Sequence[Mark], out: Path) -> None:
+    """Say what to upload, and which pages have to reach their students in another way."""
+    for name in ("marks.csv", "feedback.zip"):
+        upload = out / "upload" / f"{lab}-{name}"
+        if upload.exists():
+            _print(f"  to upload: {upload}")
+    if any(mark.path_in_zip for mark in marks):
+        pages = [f"{mark.label}: {out / mark.page}" for mark in left_out_of_zip(marks)]
         _print_list("not in that zip, so send them yourself", pages)
+    elif any(mark.page for mark in marks):
+        _print(f"  feedback pages to send yourself: {out / 'feedback' / lab}")
 
 
 def _change(mark: Mark, reported_marks: Mapping[tuple[str, str], ReportedMark]) -> str:
@@ -484,36 +496,34 @@ def _change(mark: Mark, reported_marks: Mapping[tuple[str, str], ReportedMark]) 
     if old.score is not None and old.max != total:
         before += f" of {old.max:g}"
     after = mark.status if mark.score is None else f"{mark.score:g} of {total:g}"
-    return f"{_student_label(mark)}: {before} -> {after}"
+    return f"{mark.label}: {before} -> {after}"
 
 
 def _print_special_cases(marks: Sequence[Mark]) -> None:
-    review_lines = [
-        f"{_student_label(mark)}: {'; '.join(mark.review)}" for mark in marks if mark.review
-    ]
+    review_lines = [f"{mark.label}: {'; '.join(mark.review)}" for mark in marks if mark.review]
     for number in sorted({mark.cluster for mark in marks if mark.cluster}):
-        students = [_student_label(mark) for mark in marks if mark.cluster == number]
+        students = [mark.label for mark in marks if mark.cluster == number]
         review_lines.append(f"similar code, cluster {number}: {'; '.join(students)}")
     adjustment_lines = []
     late_lines = []
     for mark in marks:
         if mark.excused:
             continue
-        label = _student_label(mark)
         if mark.adjustments:
             rows = "; ".join(row.describe(mark.verdict.max) for row in mark.adjustments)
             scores = f"{_format_score(mark.earned)} -> {_format_score(mark.score)}"
-            adjustment_lines.append(f"{label}: {scores} ({rows})")
+            adjustment_lines.append(f"{mark.label}: {scores} ({rows})")
         if mark.late:
             scores = f"{_format_score(mark.verdict.score)} -> {_format_score(mark.earned)}"
-            late_lines.append(label if mark.earned == mark.verdict.score else f"{label}: {scores}")
+            is_unchanged = mark.earned == mark.verdict.score
+            late_lines.append(mark.label if is_unchanged else f"{mark.label}: {scores}")
     _print_list("to review", review_lines)
     _print_list("adjusted", adjustment_lines)
     _print_list("late", late_lines)
-    _print_list("missing", [_student_label(mark) for mark in marks if mark.status == MISSING])
-    _print_list("excused", [_student_label(mark) for mark in marks if mark.excused])
+    _print_list("missing", [mark.label for mark in marks if mark.status == MISSING])
+    _print_list("excused", [mark.label for mark in marks if mark.excused])
     extension_lines = [
-        f"{_student_label(mark)}: until {mark.extended_until}" for mark in marks if mark.extension
+        f"{mark.label}: until {mark.extended_until}" for mark in marks if mark.extension
     ]
     _print_list("extensions", extension_lines)
 

@@ -5,8 +5,8 @@ All tables and pages are generated from it.
 Each change is one transaction, so an interruption loses nothing, and several graders can use it at
 once.
 
-A row keeps the id under which its student was stored. It is translated to the id in the lab's
-roster whenever it is read, so a wrong or an outdated roster does no lasting harm.
+Attempts and defences keep the id under which they were stored. It is translated to the one in the
+lab's roster whenever they are read, so a wrong roster cannot merge two students for good.
 """
 
 import hashlib
@@ -33,24 +33,34 @@ from labkit.errors import LabkitError
 from labkit.grade.grades import FeedbackDetails, Grade, GradingResult, Submission
 from labkit.grade.submissions.adjustments import ADJUSTMENTS, Adjustment, read_adjustments
 from labkit.grade.submissions.collect import Notebook, code_digest
-from labkit.grade.submissions.identities import link
+from labkit.grade.submissions.identities import author_of, link
 from labkit.grade.submissions.layouts import lms_time
-from labkit.grade.submissions.roster import Roster, Student, defence_of, numbered
+from labkit.grade.submissions.roster import Roster, defence_of, numbered
 
 FILE = "gradebook.sqlite"
 SCHEMA_VERSION = 3  # the version of the schema, which is stored as SQLite's `user_version`
 LOCK_TIMEOUT = 600.0  # seconds to wait for another grader
+NO_IMPORT = 0  # the `import_id` of what cannot be undone, such as the rows of an earlier labkit
+IS_UNDONE = "import_id IN (SELECT id FROM imports WHERE undone)"
 SCHEMA = (
     # Only a gradebook that began with version 1 has rows here.
     "labs (name TEXT PRIMARY KEY, due REAL)",
-    # Here and in `attempts`, `command` identifies the command that added the row, for `undo`.
+    """imports (
+        id INTEGER PRIMARY KEY,
+        digest TEXT NOT NULL,
+        command TEXT NOT NULL,
+        time REAL NOT NULL,
+        undone INTEGER NOT NULL DEFAULT 0
+    )""",
     """rosters (
-        id INTEGER PRIMARY KEY AUTOINCREMENT,
+        id INTEGER PRIMARY KEY,
         lab TEXT NOT NULL,
         data BLOB NOT NULL,
         marks_column TEXT NOT NULL,
-        command TEXT NOT NULL
+        import_id INTEGER NOT NULL
     )""",
+    # The imports that brought each attempt. It counts until all of them have been undone.
+    "origins (attempt INTEGER, import_id INTEGER, PRIMARY KEY (attempt, import_id))",
     """attempts (
         id INTEGER PRIMARY KEY,
         student TEXT NOT NULL,
@@ -59,9 +69,7 @@ SCHEMA = (
         digest TEXT NOT NULL,
         imported REAL NOT NULL,
         submission TEXT NOT NULL,
-        notebook BLOB NOT NULL,
-        command TEXT NOT NULL,
-        undone INTEGER NOT NULL DEFAULT 0
+        notebook BLOB NOT NULL
     )""",
     """results (
         id INTEGER PRIMARY KEY,
@@ -139,35 +147,37 @@ def _informativeness(submission: Submission) -> tuple[bool, bool, float, bytes]:
     return is_certain, bool(submission.feedback), submission.order, msgspec.json.encode(submission)
 
 
+class Import(NamedTuple):
+    """A command that has added submissions or a roster, and its Unix time."""
+
+    id: int
+    command: str
+    time: float
+
+
 class _AttemptRow(NamedTuple):
     """A row of the table `attempts`, with its latest result."""
 
     id: int
-    student: str
-    lab: str
     digest: str
-    submission: str
+    submission: Submission
     imported: float
     legacy: int
-    undone: bool
+    counts: bool
     result: int | None
     key: str | None
     verdict: str | None
 
 
-def _as_attempt(student: str, rows: Sequence[_AttemptRow]) -> StoredAttempt:
+def _as_attempt(rows: Sequence[_AttemptRow]) -> StoredAttempt:
     """Merge the rows with the same content. One that was undone contributes only its result."""
     last_graded = max(rows, key=lambda row: row.result or 0)
-    rows = [row for row in rows if not row.undone]
-    submissions = [
-        msgspec.structs.replace(msgspec.json.decode(text, type=Submission), student=student)
-        for text in dict.fromkeys(row.submission for row in rows)
-    ]
+    rows = [row for row in rows if row.counts]
     verdict = last_graded.verdict
     return StoredAttempt(
         id=rows[0].id,
         digest=rows[0].digest,
-        submissions=tuple(submissions),
+        submissions=tuple(row.submission for row in rows),
         imported=min(row.imported for row in rows),
         legacy=Legacy(max(row.legacy for row in rows)),
         result=last_graded.result,
@@ -203,16 +213,18 @@ class _Rosters:
     """The rosters of a gradebook at one moment.
 
     Args:
-        rows: The assignment, the file's content and the column of each, in the order of storing.
+        rows: The assignment, the file's content, the column, and whether it was undone, for each
+            in the order of storing. One that was undone still explains the ids that it has left.
 
     Attributes:
         parsed: Each roster by its content. One that is used again does not move to the end.
         current: The content and the column of each assignment's last roster.
     """
 
-    def __init__(self, rows: Sequence[tuple[str, bytes, str]]):
-        self.parsed = {data: Roster(data) for data in dict.fromkeys(data for _, data, _ in rows)}
-        self.current = {lab: (data, column) for lab, data, column in rows}
+    def __init__(self, rows: Sequence[tuple[str, bytes, str, bool]]):
+        contents = dict.fromkeys(data for _, data, _, _ in rows)
+        self.parsed = {data: Roster(data) for data in contents}
+        self.current = {lab: (data, column) for lab, data, column, undone in rows if not undone}
         self._linked: dict[bytes, Roster] = {}
 
     def linked(self, data: bytes) -> Roster:
@@ -240,7 +252,7 @@ class Gradebook:
     def __init__(self, folder: Path):
         self.folder = folder
         self.file = folder / FILE
-        self._cached_rosters: dict[tuple[int, ...], _Rosters] = {}  # by the ids of their rows
+        self._cached_rosters: dict[object, _Rosters] = {}  # by the state of their table
         try:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             self.file.touch(mode=0o600)
@@ -256,7 +268,7 @@ class Gradebook:
                 )
                 self._db.execute("CREATE INDEX IF NOT EXISTS results_of ON results (attempt)")
                 if version in (1, 2):
-                    self._add_commands_and_rosters()
+                    self._upgrade_tables()
                 if version == 1:
                     self._upgrade_attempts()
                 self._db.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
@@ -300,14 +312,15 @@ class Gradebook:
 
     # -- gradebooks of earlier versions
 
-    def _add_commands_and_rosters(self) -> None:
-        self._execute("ALTER TABLE attempts ADD COLUMN command TEXT NOT NULL DEFAULT ''")
-        self._execute("ALTER TABLE attempts ADD COLUMN undone INTEGER NOT NULL DEFAULT 0")
-        self._execute("""
-            INSERT INTO rosters (lab, data, marks_column, command)
-            SELECT name, roster, roster_column, '' FROM labs
+    def _upgrade_tables(self) -> None:
+        self._execute("INSERT INTO origins SELECT id, ? FROM attempts", NO_IMPORT)
+        copy_rosters = """
+            INSERT INTO rosters (lab, data, marks_column, import_id)
+            SELECT name, roster, roster_column, ? FROM labs
             WHERE roster NOTNULL ORDER BY roster_time
-        """)
+        """
+        self._execute(copy_rosters, NO_IMPORT)
+        self._execute("DROP TABLE IF EXISTS students")
 
     def _upgrade_attempts(self) -> None:
         """Convert the attempts of version 1, without changing a mark."""
@@ -338,29 +351,47 @@ class Gradebook:
         due = self._query_value("SELECT due FROM labs WHERE name = ?", lab)
         return None if due is None else datetime.fromtimestamp(due).astimezone()
 
+    # -- imports
+
+    def begin_import(self, command: str, digest: str) -> int:
+        """Return the id for what a command adds. A repetition, with the same digest, shares it."""
+        query = "SELECT id FROM imports WHERE digest = ? AND NOT undone"
+        with self._transaction():
+            if self._query_value(query, digest) is None:
+                self._insert("imports", digest=digest, command=command, time=time.time())
+            return int(self._query_value(query, digest))
+
+    def imports(self) -> list[Import]:
+        """The imports that can be undone, the oldest first."""
+        rows = self._execute("""
+            SELECT id, command, time FROM imports WHERE NOT undone
+            AND id IN (SELECT import_id FROM origins UNION SELECT import_id FROM rosters)
+            ORDER BY id
+        """)
+        return [Import(*row) for row in rows]
+
+    def undo(self, import_id: int) -> None:
+        """Take back an import's submissions and rosters, unless another has brought them too."""
+        self._execute("UPDATE imports SET undone = 1 WHERE id = ?", import_id)
+
     # -- students
 
     def names(self) -> dict[str, str]:
         """The names of all students, by every id that they have had."""
-        query = """
-            SELECT student, json_extract(submission, '$.name') FROM attempts
-            WHERE NOT undone ORDER BY id DESC
-        """
+        query = "SELECT student, json_extract(submission, '$.name') FROM attempts ORDER BY id DESC"
         names = dict(self._execute(query))
         for roster in self._rosters().parsed.values():
             names |= {student.id: student.name for student in roster.students}
         return names
 
-    def set_roster(self, lab: str, roster: Roster, column: str, command: str = "") -> None:
+    def set_roster(self, lab: str, roster: Roster, column: str, import_id: int = NO_IMPORT) -> None:
         """Store an assignment's roster, and the header of its column for the marks.
 
         Raises:
             LabkitError: The marks of a lab and of its defence would overwrite each other.
         """
         self._check_apart_from_defence(lab, roster, column)
-        query = "SELECT data, marks_column, command FROM rosters WHERE lab = ? ORDER BY id DESC"
-        if self._execute(query, lab)[:1] != [(roster.data, column, command)]:
-            self._insert("rosters", lab=lab, data=roster.data, marks_column=column, command=command)
+        self._insert("rosters", lab=lab, data=roster.data, marks_column=column, import_id=import_id)
 
     def _check_apart_from_defence(self, name: str, roster: Roster, column: str) -> None:
         for other in self._rosters().current:
@@ -375,11 +406,11 @@ class Gradebook:
 
     def _rosters(self) -> _Rosters:
         """Return the rosters, which are parsed again only after some grader has changed them."""
-        ids = tuple(id for (id,) in self._execute("SELECT id FROM rosters ORDER BY id"))
-        if ids not in self._cached_rosters:
-            rows = self._execute("SELECT lab, data, marks_column FROM rosters ORDER BY id")
-            self._cached_rosters = {ids: _Rosters(rows)}
-        return self._cached_rosters[ids]
+        state = tuple(self._execute(f"SELECT id, {IS_UNDONE} FROM rosters ORDER BY id"))
+        if state not in self._cached_rosters:
+            query = f"SELECT lab, data, marks_column, {IS_UNDONE} FROM rosters ORDER BY id"
+            self._cached_rosters = {state: _Rosters(self._execute(query))}
+        return self._cached_rosters[state]
 
     def roster(self, lab: str) -> tuple[Roster, str] | None:
         """Return an assignment's own roster, and its column for the marks."""
@@ -410,23 +441,19 @@ class Gradebook:
         return translate
 
     def identify(self, submissions: Sequence[Submission]) -> None:
-        """Set each submission's student to the id and the name in the roster, if it lists them."""
-        latest_roster = self._rosters().latest()
-        labs = {submission.lab for submission in submissions}
-        lab_rosters = {lab: self._roster_of(lab) for lab in labs}
-
+        """Set each submission's student to their id on the class list, if they are on it."""
         for submission in submissions:
-            lab_roster = lab_rosters[submission.lab]
-            # Only the lab's own roster may be searched by LMS id: Moodle's differ between labs.
-            student = _find_by_lms_id(lab_roster, submission) if lab_roster else None
-            if student is None:
-                if any(_are_namesakes(submission, other) for other in submissions):
-                    submission.student = numbered(submission.name, submission.lms_id)
-                elif roster := lab_roster or latest_roster:
-                    student = roster.find(submission.student)
-            if student is not None:
-                submission.student = student.id
-                submission.name = student.name
+            if any(_are_namesakes(submission, other) for other in submissions):
+                submission.student = numbered(submission.name, submission.lms_id)
+        self._set_authors(submissions)
+
+    def _set_authors(self, submissions: Sequence[Submission]) -> None:
+        labs = {submission.lab for submission in submissions}
+        class_lists = {lab: self.class_list(lab) for lab in labs}
+        labs_with_roster = self._rosters().current
+        for submission in submissions:
+            is_own = submission.lab in labs_with_roster
+            submission.student = author_of(submission, class_lists[submission.lab], is_own=is_own)
 
     def _roster_of(self, lab: str) -> Roster | None:
         roster_and_column = self.roster(lab)
@@ -434,66 +461,56 @@ class Gradebook:
 
     # -- attempts
 
-    def add(self, collected: Iterable[tuple[Submission, Notebook]], command: str = "") -> None:
-        """Add submissions with their notebooks. None replaces or changes an earlier one."""
-        query = """
-            SELECT 1 FROM attempts
-            WHERE (student, lab, digest, submission, command) = (?, ?, ?, ?, ?) AND NOT undone
-        """
+    def add(
+        self, collected: Iterable[tuple[Submission, Notebook]], import_id: int = NO_IMPORT
+    ) -> None:
+        """Add the submissions that are new. None replaces or changes an earlier one."""
         with self._transaction():
             for submission, notebook in collected:
-                columns = {
-                    "student": submission.student,
-                    "lab": submission.lab,
-                    "digest": code_digest(notebook) + submission.error,
-                    "submission": msgspec.json.encode(submission).decode(),
-                    "command": command,
-                }
-                if self._query_value(query, *columns.values()):
-                    continue
-                self._insert(
-                    "attempts",
-                    **columns,
-                    legacy=Legacy.NONE,
-                    imported=time.time(),
-                    notebook=zlib.compress(json.dumps(notebook).encode()),
-                )
+                attempt = self._store(submission, notebook)
+                self._execute("INSERT OR IGNORE INTO origins VALUES (?, ?)", attempt, import_id)
 
-    def undo(self, command: str) -> bool:
-        """Take back the submissions and rosters of a command, and return whether it had added any.
-
-        Whatever another command has added too stays. So do the results, in case the work returns.
-        """
-        changes_before = self._db.total_changes
-        with self._transaction():
-            self._execute("DELETE FROM rosters WHERE command = ?", command)
-            self._execute(
-                "UPDATE attempts SET undone = 1 WHERE command = ? AND NOT undone", command
+    def _store(self, submission: Submission, notebook: Notebook) -> int:
+        """Return the id of a submission's row, which is created if need be."""
+        columns = {
+            "student": submission.student,
+            "lab": submission.lab,
+            "digest": code_digest(notebook) + submission.error,
+            "submission": msgspec.json.encode(submission).decode(),
+        }
+        query = "SELECT id FROM attempts WHERE (student, lab, digest, submission) = (?, ?, ?, ?)"
+        if not self._query_value(query, *columns.values()):
+            content = zlib.compress(json.dumps(notebook).encode())
+            self._insert(
+                "attempts", **columns, legacy=Legacy.NONE, imported=time.time(), notebook=content
             )
-        return self._db.total_changes > changes_before
+        return int(self._query_value(query, *columns.values()))
 
     def attempts(self) -> list[StoredAttempt]:
         """All attempts. A student's submissions with the same content are one attempt."""
-        query = """
-            SELECT attempts.id, student, lab, digest, submission, imported, legacy, undone,
-                max(results.id), key, verdict
-            FROM attempts LEFT JOIN results ON attempt = attempts.id
-            GROUP BY attempts.id ORDER BY attempts.id
-        """
-        translate = self.id_translator()
-        rows_by_content: dict[tuple[str, str, str], list[_AttemptRow]] = defaultdict(list)
-        for row in map(_AttemptRow._make, self._execute(query)):
-            rows_by_content[row.lab, translate(row.student, row.lab), row.digest].append(row)
+        rows = self._attempt_rows()
+        self._set_authors([row.submission for row in rows])
+        rows.sort(key=lambda row: (row.submission.lab, row.submission.student, row.id))
 
-        attempts = [
-            _as_attempt(student, rows)
-            for (_, student, _), rows in rows_by_content.items()
-            if not all(row.undone for row in rows)
-        ]
-        return sorted(
-            attempts,
-            key=lambda each: (each.submissions[0].lab, each.submissions[0].student, each.id),
-        )
+        copies: dict[tuple[str, str, str], list[_AttemptRow]] = defaultdict(list)
+        for row in rows:
+            copies[row.submission.lab, row.submission.student, row.digest].append(row)
+        return [_as_attempt(each) for each in copies.values() if any(row.counts for row in each)]
+
+    def _attempt_rows(self) -> list[_AttemptRow]:
+        # With `max`, SQLite takes the other columns of `results` from that same row.
+        query = f"""
+            SELECT attempts.id, student, digest, submission, imported, legacy,
+                attempts.id IN (SELECT attempt FROM origins WHERE NOT {IS_UNDONE}),
+                max(results.id), key, verdict
+            FROM attempts LEFT JOIN results ON attempt = attempts.id GROUP BY attempts.id
+        """
+        rows = []
+        for id, student, digest, submission_json, *other_columns in self._execute(query):
+            submission = msgspec.json.decode(submission_json, type=Submission)
+            submission.student = student  # An earlier labkit changed only this column.
+            rows.append(_AttemptRow(id, digest, submission, *other_columns))
+        return rows
 
     def notebook(self, attempt: int) -> Notebook:
         """An attempt's notebook, without outputs."""
@@ -628,9 +645,8 @@ class Gradebook:
         marks: dict[tuple[str, str], ReportedMark] = {}
         for student, lab, mark in self._execute("SELECT student, lab, mark FROM reported"):
             id = translate(student, lab)
-            if (
-                id == student or (id, lab) not in marks
-            ):  # If two ids have merged, the kept one wins.
+            is_taken = id != student and (id, lab) in marks  # The two ids have merged.
+            if not is_taken:
                 marks[id, lab] = msgspec.json.decode(mark, type=ReportedMark)
         return marks
 
@@ -724,15 +740,6 @@ def _upgraded_submission(fields: dict[str, Any]) -> Submission:
     if submission.layout != "canvas":
         submission.late = None
     return submission
-
-
-def _find_by_lms_id(roster: Roster, submission: Submission) -> Student | None:
-    """Find a submission's student by the LMS's id, if the roster comes from the same LMS."""
-    if submission.layout == roster.kind != "plain":
-        for student in roster.students:
-            if student.lms_id == submission.lms_id:
-                return student
-    return None
 
 
 def _are_namesakes(first: Submission, second: Submission) -> bool:

@@ -70,6 +70,11 @@ class Mark:
     path_in_zip: str = ""
 
     @property
+    def label(self) -> str:
+        """The student's name and id, as messages to the staff give them."""
+        return self.student if self.name in ("", self.student) else f"{self.name} ({self.student})"
+
+    @property
     def attempt(self) -> StoredAttempt | None:
         """The attempt that counts, as the gradebook holds it."""
         return self.counted.stored if self.counted else None
@@ -291,6 +296,7 @@ class _LabMarking:
 
         self._warn_of_unknown_members()
         self._share_attempts_in_groups()
+        self._note_files_with_two_authors(attempts)
         self._apply_adjustments()
         self._apply_extensions()
         self._choose_attempts()
@@ -324,6 +330,23 @@ class _LabMarking:
             for member in members:
                 self._mark_of(member).group = group
                 self._attempts[member] = attempts
+
+    def _note_files_with_two_authors(self, attempts: list[StoredAttempt]) -> None:
+        """List a file that was imported again for another student, without undoing the first."""
+        students_by_file: dict[tuple[str, str], set[str]] = defaultdict(set)
+        for attempt in attempts:
+            for submission in attempt.submissions:
+                students_by_file[submission.file, attempt.digest].add(submission.student)
+
+        for (file, _), students in sorted(students_by_file.items()):
+            marks = [self._marks[id] for id in sorted(students) if id in self._marks]
+            authors = dict.fromkeys(mark.group or mark.student for mark in marks)
+            if len(authors) > 1:
+                for mark in marks:
+                    mark.findings.append(
+                        f"the file {file} was imported for {' and for '.join(authors)}: take a "
+                        "wrong import back with --undo"
+                    )
 
     def _apply_adjustments(self) -> None:
         for row in self._policies.adjustments:

@@ -1,4 +1,4 @@
-"""Recognizes a student in several rosters, whose ids may differ.
+"""Recognizes a student in several rosters and downloads, whose ids may differ.
 
 That happens when a class moves to another LMS, or when an email address changes. A wrong link
 would give one student's work to another, whereas a missing one is listed for review. So in doubt,
@@ -8,74 +8,98 @@ two rows are two students.
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence, Set
 
+from labkit.grade.grades import Submission
 from labkit.grade.submissions.names import lower_case
-from labkit.grade.submissions.roster import Roster, Student
+from labkit.grade.submissions.roster import Roster, Student, numbered
+
+# Two lists of one class differ by the few who join or leave. Unrelated lists agree only by chance.
+MIN_OVERLAP = 0.5
+
+
+def author_of(submission: Submission, class_list: Roster | None, *, is_own: bool) -> str:
+    """Return the id of a submission's student: the one on the class list, if they are on it.
+
+    Args:
+        submission: The submission.
+        class_list: The class list, if there is one.
+        is_own: Whether that is the roster of the submission's own assignment. Only then do its
+            numbers count, since Moodle's differ between assignments.
+    """
+    if class_list is None:
+        return submission.student
+    has_numbers = is_own and submission.layout == class_list.kind and bool(submission.lms_id)
+    if has_numbers and submission.lms_id in class_list.by_lms_id:
+        return class_list.by_lms_id[submission.lms_id].id
+
+    student = class_list.find(submission.student)
+    if student is None:
+        return submission.student
+    if has_numbers and submission.student == submission.name:
+        return numbered(submission.name, submission.lms_id)  # The list has a namesake.
+    return student.id
 
 
 def link(roster: Roster, others: Sequence[Roster]) -> Roster:
-    """Return a roster that also finds its students by what other rosters call them.
+    """Return a roster that also finds its students by their ids in other rosters.
 
-    It never takes a student whom only the others list for a classmate with a similar name or login.
+    The id of somebody whom only the others list then finds nobody, however much it resembles a
+    classmate's name or login.
 
     Args:
         roster: The roster.
         others: The others. Where they disagree, a later one is believed.
     """
-    own_ids = {id: id for id in _ids(roster)}
+    own_ids: dict[str, str] = {}
     for other in others:
         own_ids |= _renamed_students(other, roster)
+    more_aliases = defaultdict(set)
+    for other_id, id in own_ids.items():
+        more_aliases[id].add(lower_case(other_id))
 
-    own_aliases = {alias for student in roster.students for alias in _aliases(student)}
-    more_aliases: dict[str, set[str]] = defaultdict(set)
-    outsiders: set[str] = set()
-    for other in others:
-        has_same_ids = _overlap(_ids(roster), _ids(other))
-        for student in other.students:
-            if student.id in own_ids:
-                more_aliases[own_ids[student.id]] |= _aliases(student) - own_aliases
-            elif has_same_ids:
-                outsiders |= _aliases(student)
-            else:
-                # The student may well be here under another id, and then the name is theirs.
-                outsiders.add(lower_case(student.id))
+    other_ids = set[str]().union(*(other.ids for other in others))
+    outsiders = set(map(lower_case, other_ids - own_ids.keys() - roster.ids))
     return Roster(roster.data, roster.name, more_aliases=more_aliases, outsiders=outsiders)
 
 
 def _renamed_students(old: Roster, new: Roster) -> dict[str, str]:
     """Return the new id of each student who has different ids in two rosters, by the old id."""
-    pairs = set()
+    gone_ids = old.ids - new.ids
+    added_ids = new.ids - old.ids
+    if not gone_ids or not added_ids:
+        return {}
+    gone = [student for student in old.students if student.id in gone_ids]
+    added = [student for student in new.students if student.id in added_ids]
+
     if old.kind == new.kind == "moodle" and _overlap(_participants(old), _participants(new)):
         # Within one assignment, a participant keeps their number.
-        new_ids = {student.lms_id: student.id for student in new.students}
-        pairs |= {
-            (each.id, new_ids[each.lms_id]) for each in old.students if each.lms_id in new_ids
-        }
-    elif not _overlap(_ids(old), _ids(new)):
-        # If most ids stay, one that is gone belongs to a student who has left.
-        pairs |= {(id, twin.id) for id in _ids(old) if (twin := new.find(id))}
-        pairs |= {(twin.id, id) for id in _ids(new) if (twin := old.find(id))}
+        twins = {each.id: new.by_lms_id.get(each.lms_id) for each in gone}
+        pairs = {(id, twin.id) for id, twin in twins.items() if twin}
+    elif _overlap(old.ids, new.ids):
+        # Most ids stay, so one that is gone probably belongs to a student who has left.
+        pairs = {(one.id, other.id) for one in gone for other in added if _are_alike(one, other)}
+    else:
+        pairs = {(id, twin.id) for id in gone_ids if (twin := new.find(id))}
+        pairs |= {(twin.id, id) for id in added_ids if (twin := old.find(id))}
 
-    shared_ids = _ids(old) & _ids(new)
     id_counts = Counter(id for pair in pairs for id in pair)
     return {
         old_id: new_id
         for old_id, new_id in pairs
-        if id_counts[old_id] == id_counts[new_id] == 1 and shared_ids.isdisjoint((old_id, new_id))
+        if old_id in gone_ids and new_id in added_ids
+        if id_counts[old_id] == id_counts[new_id] == 1
     }
 
 
+def _are_alike(first: Student, second: Student) -> bool:
+    """Whether two rows have the same name, and also a login or a number in common."""
+    other_shared_aliases = (first.aliases & second.aliases) - {lower_case(first.name)}
+    return first.name == second.name and bool(other_shared_aliases)
+
+
 def _overlap(first: Set[Hashable], second: Set[Hashable]) -> bool:
-    """Whether at least half of the smaller set is in the other."""
-    return 2 * len(first & second) >= min(len(first), len(second))
-
-
-def _ids(roster: Roster) -> set[str]:
-    return {student.id for student in roster.students}
+    """Whether much of the smaller set is in the other."""
+    return len(first & second) >= MIN_OVERLAP * min(len(first), len(second))
 
 
 def _participants(roster: Roster) -> set[tuple[str, str]]:
     return {(student.lms_id, student.name) for student in roster.students}
-
-
-def _aliases(student: Student) -> frozenset[str]:
-    return student.aliases | {lower_case(student.id)}

@@ -105,6 +105,8 @@ class Roster:
     Attributes:
         kind: "canvas", "moodle", "blackboard", "brightspace" or "plain".
         students: The students, in the order of the rows.
+        ids: Their ids.
+        by_lms_id: The students by their numbers in downloads, if the sheet has those.
 
     Raises:
         LabkitError: The file is not a class list.
@@ -140,6 +142,8 @@ class Roster:
             ]
         self._outsiders = outsiders
         self._students_by_id = {student.id: student for student in self.students}
+        self.ids = self._students_by_id.keys()
+        self.by_lms_id = {student.lms_id: student for student in self.students if student.lms_id}
 
         for id, count in Counter(student.id for student in self.students).items():
             if count > 1:
@@ -306,9 +310,8 @@ class Roster:
 
     def add_times(self, submissions: Iterable[Submission]) -> None:
         """Copy what Moodle's worksheet says about lateness to the files of the same download."""
-        participants = {student.lms_id: student for student in self.students}
         for submission in submissions:
-            student = participants.get(submission.lms_id)
+            student = self.by_lms_id.get(submission.lms_id)
             if student is not None and submission.layout == self.kind == "moodle":
                 submission.time = student.time
                 submission.late = student.late
@@ -411,8 +414,7 @@ class Roster:
     def is_same_assignment(self, column: str, other: "Roster", other_column: str) -> bool:
         """Return whether the LMS would import a column of this sheet and one of another as one."""
         if self.kind == other.kind == "moodle":  # A participant's id belongs to one assignment.
-            participants = {student.lms_id for student in self.students}
-            return any(student.lms_id in participants for student in other.students)
+            return not self.by_lms_id.keys().isdisjoint(other.by_lms_id)
         return column == other_column
 
     @property

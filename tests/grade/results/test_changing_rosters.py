@@ -1,4 +1,4 @@
-"""A student's work stays theirs when rosters change, and `--undo` takes back just one command."""
+"""A student's work stays theirs when rosters change, and `--undo` takes back just one import."""
 
 import csv
 from pathlib import Path
@@ -71,11 +71,14 @@ def record_on_paper(row: str, *options: str) -> str:
         ([moodle("7,Ann,")], moodle("7,Ann,", "9,Ann,"), "Ann", None),
         ([moodle("7,Ann,", "9,Ann,")], moodle("7,Ann,"), "Ann (7)", "Ann"),
         ([moodle("7,Ann,", "9,Ann,")], moodle("7,Ann,"), "Ann (9)", None),
+        # A new address in another assignment, and a number that is filled in or corrected.
+        ([moodle("7,Ann,a@x", "8,Bo,b@x")], moodle("17,Ann,w@x", "18,Bo,b@x"), "Ann", "w@x"),
+        (["id,login,name\n,al,Ann\n2,bl,Bo"], "id,login,name\n1,al,Ann\n2,bl,Bo", "al", "1"),
+        (["id,login,name\n9,al,Ann\n2,bl,Bo"], "id,login,name\n1,al,Ann\n2,bl,Bo", "9", "1"),
         # Somebody leaves, and a classmate's name or address is similar.
         ([moodle("7,Wang Yang,", "8,Yang Wang,")], moodle("8,Yang Wang,"), "Wang Yang", None),
         ([moodle("7,Wang Yang,", "8,Bo,")], moodle("19,Yang Wang,", "18,Bo,"), "Wang Yang", None),
         (["id,email\njo,jo@uni\nj2,jo@home"], "id,email\nj2,jo@home", "jo", None),
-        (["id,name\n1,Wang Yang\n2,Yang Wang"], "id,name\n2,Yang Wang", "Wang Yang", None),
         # A faulty roster has been corrected.
         (["id,email\n1,b@x\n2,a@x", "id,email\n1,a@x\n2,b@x"], "email\na@x\nb@x", "1", "a@x"),
         (["id,email\n1,b@x\n2,a@x"], "id,email\n1,a@x\n2,b@x", "a@x", "1"),
@@ -128,33 +131,72 @@ def test_a_defence_without_a_row_in_the_upload_is_named() -> None:
     assert "no row for Ann Lee (7)" in record_on_paper("Ann Lee (7),4", "--roster", worksheet)
 
 
-def test_undo_keeps_what_another_command_has_added_too() -> None:
+@pytest.mark.parametrize("email", ["", "ann@uni.edu"])
+@pytest.mark.parametrize("has_roster_first", [False, True])
+def test_moodles_number_tells_a_namesake_who_joins_apart(email, has_roster_first) -> None:
+    ann = f"7,Ann Lee,{email}"
+    if has_roster_first:
+        grade({moodle_file("Ann Lee", 7): 3}, roster=saved(moodle(ann)))
+    for participant, score in ((7, 3), (9, 10)):
+        file = moodle_file("Ann Lee", participant)
+        Path("in.zip").write_bytes(zipped({file: nb(str(score), "echo")}))
+        grade(None, "in.zip")
+    grade(None, "--lab", "echo", "--roster", saved(moodle(ann, "9,Ann Lee,")))
+    rows = csv.DictReader(Path("grades/upload/echo-marks.csv").read_text("utf-8-sig").splitlines())
+    assert [row["Grade"] for row in rows] == ["3", "10"]
+
+
+def test_a_file_that_was_imported_for_two_students_is_listed() -> None:
+    Path("mail.ipynb").write_bytes(nb("10", "echo"))
+    assert "to review" not in grade(None, "mail.ipynb", "--student", "ann")
+    assert "imported for ann and for bo" in grade(None, "mail.ipynb", "--student", "bo")
+    add_rows("groups", "Otters,ann,\nOtters,bo,")
+    assert "to review" not in grade()
+
+
+def test_undo_keeps_what_another_import_has_brought_too() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
     second_download = {CANVAS_ON_TIME: 9, "bo_LATE_2_12_echo.ipynb": 10}
-    grade(second_download, *WRONG_TIME, roster="export.csv")
-    said = grade(second_download, *WRONG_TIME, "--undo", roster="export.csv")
+    for _ in range(2):  # A repetition is the same import.
+        grade(second_download, *WRONG_TIME, roster="export.csv")
+    said = grade(None, "--undo", "2")
     assert uploaded() == {"Lee, Ann": "9"} and "Li, Bo (2) no longer has a mark" in said
 
     assert "0 graded" in grade(second_download, roster="export.csv")
     assert uploaded() == {"Lee, Ann": "9", "Li, Bo": "8"}
 
 
-def test_undo_takes_back_the_commands_roster_and_no_other() -> None:
+def test_undo_takes_back_the_imports_roster_and_no_other() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
-    other_section = {"cy_3_13_echo.ipynb": 4}
-    grade(other_section, roster=saved(canvas(CY)))
-    grade(other_section, "--undo", roster="export.csv")
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(CY)))
+    grade(None, "--undo", "2")
     assert uploaded() == {"Lee, Ann": "9"}
 
-    grade(other_section, roster=saved(canvas(ANN, CY)))
-    grade({CANVAS_ON_TIME: 9}, "--undo", roster=saved(canvas(ANN, BO)))
+    grade({"cy_3_13_echo.ipynb": 4}, roster=saved(canvas(ANN, CY)))
+    grade(None, "--undo", "1")
     assert uploaded() == {"Wu, Cy": "4"}
 
 
-def test_a_refused_undo_changes_nothing() -> None:
+def test_undoing_the_only_roster_asks_for_one_and_removes_no_mark() -> None:
+    Path("in.zip").write_bytes(zipped({moodle_file("Ann Lee", 7): nb("6", "echo")}))
+    grade(None, "in.zip")
+    grade(None, "--lab", "echo", "--roster", saved(moodle("7,Ann Lee,ann@uni.edu")))
+    said = grade(None, "--undo", "2")
+    assert "echo now has no roster" in said and "no longer has a mark" not in said
+
+
+def test_undo_lists_the_change_of_a_student_whose_id_returns() -> None:
+    file = moodle_file("Ann Lee", 7)
+    grade({file: 6}, roster=saved(moodle("7,Ann Lee,ann@uni.edu")))
+    grade({file: 10}, roster=saved(moodle("7,Ann Lee,lee@uni.edu", day=3)))
+    said = grade(None, "--undo", "2")
+    assert "8 -> 6" in said and "no longer has a mark" not in said
+
+
+@pytest.mark.parametrize("arguments", [["--undo"], ["--undo", "7"], ["in.zip", "--undo", "1"]])
+def test_an_undo_that_names_no_import_lists_them_and_changes_nothing(arguments) -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
-    Path("other.zip").write_bytes(zipped({"cy_3_13_echo.ipynb": nb("4", "echo")}))
-    assert "nothing was undone" in refusal("other.zip", "--roster", saved(canvas(CY)), "--undo")
+    assert "echo: in.zip --roster export.csv" in refusal(*arguments)
     grade()
     assert uploaded() == {"Lee, Ann": "9"}
 
@@ -172,7 +214,7 @@ def test_a_result_that_arrives_after_an_undo_goes_to_no_other_notebook(monkeypat
 
     def record_after_another_grader(*arguments):
         monkeypatch.setattr(Gradebook, "record", record)
-        grade(None, "wrong.ipynb", "--student", "2", "--undo")
+        grade(None, "--undo", "2")
         grade(None, "right.ipynb", "--student", "2")
         record(*arguments)
 

@@ -303,9 +303,10 @@ def test_a_time_that_was_stated_too_early_can_be_undone() -> None:
     command = ("mail.ipynb", "--student", "ann", "--handed-in")
     assert "8 -> 10" in grade(None, *command, "2027-02-02 09:00")
 
-    assert "nothing was undone" in refusal(*command, "2027-03-02 09:00", "--undo")
     assert "the earliest counts" in grade(None, *command, "2027-03-02 09:00")
-    said = grade(None, *command, "2027-02-02 09:00", "--undo")
+    listing = refusal("--undo")
+    assert re.search(r" 2 .* echo: mail.ipynb --student ann --handed-in 2027-02-02", listing)
+    said = grade(None, "--undo", "2")
     assert "10 -> 8" in said and "0 graded" in said
 
 
@@ -316,7 +317,7 @@ def test_undoing_a_wrong_student_leaves_neither_a_mark_nor_a_page() -> None:
     feedback = Path("grades", row(1)["feedback"])
     assert feedback.is_file()
 
-    assert "10 -> missing" in grade(None, "mail.ipynb", "--student", "bo", "--undo")
+    assert "10 -> missing" in grade(None, "--undo", "2")
     assert not feedback.exists() and Path("grades", row()["feedback"]).is_file()
     grade({"bo.ipynb": 3})
     assert (row()["score"], row(1)["score"]) == ("6", "3")
@@ -363,9 +364,9 @@ def feedback_zip() -> list[str]:
 
 
 def test_a_page_that_the_zip_lacks_is_named() -> None:
-    assert "not in that zip" not in grade({CANVAS_ON_TIME: 6})
     Path("mail.ipynb").write_bytes(nb("10", "echo"))
-    said = grade(None, "mail.ipynb", "--student", "bo")
+    assert "feedback pages to send yourself" in grade(None, "mail.ipynb", "--student", "bo")
+    said = grade({CANVAS_ON_TIME: 6})
     assert feedback_zip() == ["ann_1_11_feedback.html"]
     assert re.search(r"not in that zip.*\n +Bo Li \(bo\): .*bo\.html\n", said)
     assert re.search("Not in the zip.*Bo Li", Path("grades/review.html").read_text("utf-8"))
@@ -424,8 +425,7 @@ def test_a_gradebook_of_version_1_keeps_its_marks_until_a_rule_is_set() -> None:
             ALTER TABLE attempts RENAME COLUMN legacy TO current;
             UPDATE attempts SET current = id > 1, submission = json_set(
                 submission, '$.time', 1900000000.0, '$.late', json('false'));
-            ALTER TABLE attempts DROP COLUMN command; ALTER TABLE attempts DROP COLUMN undone;
-            DROP TABLE labs;
+            DROP TABLE labs; DROP TABLE imports; DROP TABLE origins;
             CREATE TABLE labs AS SELECT lab AS name, 1803963540 AS due, data AS roster,
                 marks_column AS roster_column, 0 AS roster_time FROM rosters LIMIT 1;
             DROP TABLE rosters;
