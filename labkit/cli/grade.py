@@ -184,7 +184,9 @@ def grade(**arguments: Any) -> None:
             warnings.append(unknown_time_warning(marks, lab))
         warnings += [exposure_warning(course, lab) for lab in course.labs if lab.name in shown_labs]
         # A new rule changes the marks of other assignments too.
-        shown_labs |= {mark.lab for mark in marks if _change(mark, reported_marks)}
+        changed_labs = {mark.lab for mark in marks if _change(mark, reported_marks)}
+        shown_labs |= changed_labs
+        warnings.append(_moodle_warning(book, changed_labs))
         _summarize([mark for mark in marks if mark.lab in shown_labs], reported_marks, out)
         book.set_reported(_as_reported(marks))
         attempt_ids = {attempt.id for attempt in attempts}
@@ -232,6 +234,17 @@ def _excuse_warnings(book: Gradebook, lab: str, marks: Sequence[Mark]) -> list[s
         f"{'; '.join(students)} from {lab} in the LMS itself"
     )
     return [warning]
+
+
+def _moodle_warning(book: Gradebook, changed_labs: set[str]) -> str:
+    """Warn that Moodle may skip changed marks: to it, an earlier upload is a newer change."""
+    rosters = filter(None, map(book.roster, changed_labs))
+    if not any(roster.kind == "moodle" for roster, _ in rosters):
+        return ""
+    return (
+        "when you upload changed marks, tick Moodle's \"Allow updating records that have been "
+        'modified more recently". Otherwise it keeps those that you have uploaded before'
+    )
 
 
 def _choose_seeds(

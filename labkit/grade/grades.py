@@ -1,6 +1,7 @@
 """The values that grading passes around: a submission, and the verdict on it."""
 
 from datetime import datetime
+from decimal import ROUND_HALF_UP, Decimal
 from typing import Any
 
 import msgspec
@@ -33,6 +34,12 @@ STATUS_OF = {
 }
 # The outcomes that get no score. If a submission has several, the first one decides.
 UNSCORED = tuple(outcome for outcome, status in STATUS_OF.items() if status != GRADED)
+
+
+def round_points(points: float) -> float:
+    """Round to hundredths as a person would: 2.625 becomes 2.63, whereas `round` gives 2.62."""
+    exact_points = Decimal(f"{points:.9f}")  # without the error of binary fractions
+    return float(exact_points.quantize(Decimal("0.01"), ROUND_HALF_UP))
 
 
 class Submission(msgspec.Struct, kw_only=True):

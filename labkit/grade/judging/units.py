@@ -13,7 +13,14 @@ from labkit.course.notebook.unit_work import Participation, judge_unit
 from labkit.course.program.unit_outline import Sources, outline_of, program_of
 from labkit.explore.counterexamples.counterexample_view import sentence
 from labkit.grade.confined import wire
-from labkit.grade.grades import INFRASTRUCTURE, FeedbackDetails, Grade, GradingResult, Job
+from labkit.grade.grades import (
+    INFRASTRUCTURE,
+    FeedbackDetails,
+    Grade,
+    GradingResult,
+    Job,
+    round_points,
+)
 from labkit.grade.sandboxing.budget import BudgetSpent, ResourceBudget, SubmissionLimits
 from labkit.grade.sandboxing.processes import Child, SubmissionError
 from labkit.grade.sandboxing.sandbox import Sandbox, SandboxError
@@ -62,7 +69,7 @@ def grade_units(
     verdict = Grade(
         status="ok" if all(items) else "wrong",
         message=f"{sum(items)} of {len(items)} tasks, predictions and challenges count",
-        score=round(sum(points), 2),
+        score=round_points(sum(points)),
         max=assignment.points,
         notes=notes,
         ambiguous=bool(notes),

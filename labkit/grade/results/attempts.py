@@ -13,7 +13,7 @@ import msgspec
 
 from labkit.catalog import Assignment, UnitAssignment
 from labkit.catalog.schedule import is_past
-from labkit.grade.grades import LAB_ERROR, PENDING, STATUS_OF, Grade, Submission
+from labkit.grade.grades import LAB_ERROR, PENDING, STATUS_OF, Grade, Submission, round_points
 from labkit.grade.results.gradebook import Legacy, StoredAttempt
 
 
@@ -83,11 +83,11 @@ class RatedAttempt:
             return 0.0
         if self.verdict.score is None:
             return None
-        return round(self.verdict.score * self.share, 2)
+        return round_points(self.verdict.score * self.share)
 
     def may_earn_more_than(self, points: float) -> bool:
         """Whether it has no score, and full marks for it would beat these points."""
-        return self.points is None and round(self.verdict.max * self.share, 2) > points
+        return self.points is None and round_points(self.verdict.max * self.share) > points
 
 
 def rate(
@@ -176,13 +176,13 @@ def _scaled(verdict: Grade, assignment: Assignment | None, max_points: float) ->
     factor = max_points / verdict.max if verdict.max else 1.0
 
     def scale(points: float | None) -> float | None:
-        return None if points is None else round(points * factor, 2)
+        return None if points is None else round_points(points * factor)
 
     score = scale(verdict.score)
     if score is not None and verdict.units and isinstance(assignment, UnitAssignment):
         shares = {work.unit: work.share for work in verdict.units}
         earned = [(unit.points or 0) * shares.get(unit.name, 0) for unit in assignment.units]
-        score = round(sum(earned), 2)
+        score = round_points(sum(earned))
     parts = [
         msgspec.structs.replace(part, points=scale(part.points), max=scale(part.max))
         for part in verdict.parts

@@ -208,7 +208,7 @@ def left_out_of_zip(marks: Sequence[Mark]) -> list[Mark]:
     """Return the marks whose pages an assignment's zip lacks, as for work that came by email."""
     if not any(mark.path_in_zip for mark in marks):
         return []  # There is no zip.
-    return [mark for mark in marks if mark.attempts and not mark.path_in_zip]
+    return [mark for mark in marks if mark.page and not mark.path_in_zip]
 
 
 def policies_of(book: Gradebook, course: Course) -> Policies:
@@ -380,8 +380,14 @@ class _LabMarking:
 
     def _warn_of_unused_row(self, who: str, place: str) -> None:
         ids = [id for id, mark in self._marks.items() if mark.name.lower() == who.lower()]
+        newest_roster = self._book.class_list(None)
         if ids:
             problem = f"write the student's id, {' or '.join(ids)}"
+        elif newest_roster is not None and newest_roster.find(who):
+            problem = (
+                f"{who!r} is not on the roster of {self._lab}. Give a new one: "
+                f"labkit grade --lab {self._lab} --roster FILE"
+            )
         else:
             problem = f"{self._lab} has no student {who!r}"
         self.warnings.append(f"{place}, is not used: {problem}")

@@ -116,7 +116,7 @@ def _name_pages(marks: Sequence[Mark]) -> None:
     safe_names = {mark.student: _safe_file_name(mark.student) for mark in marks}
     name_counts = Counter(name.lower() for name in safe_names.values())
     for mark in marks:
-        if mark.attempt is None and not mark.excused:
+        if mark.attempt is None and not mark.adjustments:
             continue
         name = safe_names[mark.student]
         if name_counts[name.lower()] > 1:
@@ -285,45 +285,45 @@ def _zip_name(lab: str) -> str:
 
 def _place_pages_in_zip(book: Gradebook, lab: str, marks: Sequence[Mark]) -> None:
     """Note each page's path in the lab's zip, which is for one LMS: the roster's, if possible."""
-    layouts = Counter(each.layout for mark in marks for each in _returnable_submissions(mark))
-    layout = max(sorted(layouts), key=layouts.__getitem__, default="")
+    submissions = [each for mark in marks for each in _returnable_submissions(mark)]
+    layouts = Counter(submission.layout for submission in submissions)
+    if not layouts:
+        return
+    layout = max(sorted(layouts), key=layouts.__getitem__)
     lms_ids = {}
     if roster_and_column := book.roster(lab):
         roster, _ = roster_and_column
         if roster.kind in layouts:
             layout = roster.kind
             lms_ids = {student.id: student.lms_id for student in roster.students}
+
+    example = next(submission for submission in submissions if submission.layout == layout)
     for mark in marks:
-        mark.path_in_zip = _path_in_zip(mark, layout, lms_ids.get(mark.student, ""))
+        if mark.page:
+            mark.path_in_zip = _path_in_zip(mark, example, lms_ids.get(mark.student, ""))
 
 
 def _returnable_submissions(mark: Mark) -> list[Submission]:
-    """Return the submissions to which an LMS can attach a page."""
+    """Return the student's own submissions to which an LMS can attach a page."""
     submissions = [each for attempt in mark.attempts for each in attempt.stored.submissions]
-    return [submission for submission in submissions if submission.feedback]
+    return [each for each in submissions if each.feedback and each.student == mark.student]
 
 
-def _path_in_zip(mark: Mark, layout: str, lms_id: str) -> str:
-    """Return the path at which the LMS expects a student's page, or "" if that is unknown."""
-    submissions = [each for each in _returnable_submissions(mark) if each.layout == layout]
-    if not submissions:
-        return ""
-    # The LMS attaches the page to the student's latest file, even if an earlier one counts.
-    submission = max(
-        submissions, key=lambda each: (each.student == mark.student, each.order, each.feedback)
-    )
-    if submission.student == mark.student:
-        return submission.feedback
+def _path_in_zip(mark: Mark, example: Submission, lms_id: str) -> str:
+    """Return the path at which the LMS of `example` expects a page, or "" if there is none."""
+    submissions = [each for each in _returnable_submissions(mark) if each.layout == example.layout]
+    if submissions:
+        # The LMS attaches the page to the student's latest file, even if an earlier one counts.
+        return max(submissions, key=lambda each: (each.order, each.feedback)).feedback
 
-    # Another member has handed in for the group, so the path is modelled on that member's.
-    if layout == "nbgrader":
-        _, _, inner_path = submission.feedback.partition("/")
+    # The student has uploaded nothing, so the path is modelled on a classmate's. That does not work
+    # in Canvas, which ignores a page unless it names a file of the student's own.
+    if example.layout == "nbgrader":
+        _, _, inner_path = example.feedback.partition("/")
         return f"{_safe_file_name(mark.student)}/{inner_path}"
-    if layout == "canvas" and mark.student.isdigit():
-        return f"member_{mark.student}_{submission.order:.0f}_feedback.html"
-    if layout == "moodle" and lms_id:
+    if example.layout == "moodle" and lms_id:
         name = re.sub(r"[_/\\]", " ", mark.name)
-        _, marker, ending = submission.feedback.rpartition("_assignsubmission_")
+        _, marker, ending = example.feedback.rpartition("_assignsubmission_")
         return f"{name}_{lms_id}{marker}{ending}"
     return ""
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import msgspec
 
 from labkit.errors import LabkitError
+from labkit.grade.grades import round_points
 from labkit.grade.submissions.sheets import number, read_records
 
 ADJUSTMENTS = "adjustments.csv"
@@ -91,7 +92,7 @@ class Adjustment(msgspec.Struct):
             if self.out_of in (0, max_points):
                 return text
             text += f" of {self.out_of:g}"
-        return f"{text}, which is {round(self.amount(0, max_points), 2):g} of {max_points:g}"
+        return f"{text}, which is {round_points(self.amount(0, max_points)):g} of {max_points:g}"
 
 
 def read_adjustments(file: Path, labs: Sequence[str] | None) -> list[Adjustment]:
@@ -151,4 +152,4 @@ def adjusted(
     for adjustment in adjustments:
         if not adjustment.is_override:
             change += adjustment.amount(score, max_points)
-    return round(max(0.0, score + change), 2)
+    return round_points(max(0.0, score + change))

@@ -49,7 +49,7 @@ def link(roster: Roster, others: Sequence[Roster]) -> Roster:
         roster: The roster.
         others: The others. Where they disagree, a later one is believed.
     """
-    own_ids: dict[str, str] = {}
+    own_ids = _changed_addresses(roster, others)
     for other in others:
         own_ids |= _renamed_students(other, roster)
     more_aliases = defaultdict(set)
@@ -59,6 +59,21 @@ def link(roster: Roster, others: Sequence[Roster]) -> Roster:
     other_ids = set[str]().union(*(other.ids for other in others))
     outsiders = set(map(lower_case, other_ids - own_ids.keys() - roster.ids))
     return Roster(roster.data, roster.name, more_aliases=more_aliases, outsiders=outsiders)
+
+
+def _changed_addresses(roster: Roster, others: Sequence[Roster]) -> dict[str, str]:
+    """Return the ids on a roster by other addresses that any Moodle assignment has had for them."""
+    addresses = defaultdict(set)
+    for other in others:
+        for student in other.students:
+            if other.kind == "moodle" and "@" in student.id:
+                addresses[student.lms_id, student.name].add(student.id)
+
+    own_ids: dict[str, str] = {}
+    for ids in addresses.values():
+        if len(ids) > 1 and len(listed_ids := ids & roster.ids) == 1:
+            own_ids |= dict.fromkeys(ids - listed_ids, min(listed_ids))
+    return own_ids
 
 
 def _renamed_students(old: Roster, new: Roster) -> dict[str, str]:

@@ -11,7 +11,7 @@ from datetime import datetime
 from functools import cached_property
 
 from labkit.errors import LabkitError
-from labkit.grade.grades import Submission
+from labkit.grade.grades import Submission, round_points
 from labkit.grade.submissions.names import lower_case, spellings, words
 from labkit.grade.submissions.path_times import time_in
 from labkit.grade.submissions.sheets import number, read_sheet, write_sheet
@@ -507,7 +507,7 @@ def _scaled_score(score: float, total: float, maximum: str) -> str:
     """Scale a score out of `total` to the sheet's `maximum`, and use the same decimal separator."""
     if total:
         score = score * (number(maximum) or total) / total
-    text = f"{round(score, 2):g}"
+    text = f"{round_points(score):g}"
     return text.replace(".", ",") if "," in maximum else text
 
 

@@ -1,6 +1,7 @@
 """A student's work stays theirs when rosters change, and `--undo` takes back just one import."""
 
 import csv
+import zipfile
 from pathlib import Path
 
 import pytest
@@ -73,6 +74,7 @@ def record_on_paper(row: str, *options: str) -> str:
         ([moodle("7,Ann,", "9,Ann,")], moodle("7,Ann,"), "Ann (9)", None),
         # A new address in another assignment, and a number that is filled in or corrected.
         ([moodle("7,Ann,a@x", "8,Bo,b@x")], moodle("17,Ann,w@x", "18,Bo,b@x"), "Ann", "w@x"),
+        ([moodle("7,Ann,a@x"), moodle("7,Ann,w@x")], moodle("17,Ann,w@x"), "a@x", "w@x"),
         (["id,login,name\n,al,Ann\n2,bl,Bo"], "id,login,name\n1,al,Ann\n2,bl,Bo", "al", "1"),
         (["id,login,name\n9,al,Ann\n2,bl,Bo"], "id,login,name\n1,al,Ann\n2,bl,Bo", "9", "1"),
         # Somebody leaves, and a classmate's name or address is similar.
@@ -104,6 +106,25 @@ def test_a_new_email_address_keeps_the_earlier_attempt_and_its_adjustment() -> N
     add_rows("adjustments", "ann@uni.edu,echo,add 1,,")
     said = grade({file: 10}, roster=saved(moodle("7,Ann Lee,lee@uni.edu", day=3)))
     assert uploaded() == {"Ann Lee": "10"} and "(lee@uni.edu): 9 -> 10" in said
+    assert "Allow updating records" in said and "Allow updating records" not in grade()
+
+
+def test_a_row_for_a_student_who_has_joined_since_asks_for_a_new_roster() -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN)))
+    record_on_paper("1,4", "--roster", saved(canvas(ANN, BO)))
+    add_rows("adjustments", "2,echo,excused,,")
+    assert "labkit grade --lab echo --roster FILE" in grade()
+    grade(None, "--lab", "echo", "--roster", "export.csv")
+    assert uploaded() == {"Lee, Ann": "9", "Li, Bo": "EX"}
+
+
+def test_a_mark_by_hand_without_a_submission_has_a_page_in_moodles_zip() -> None:
+    grade({moodle_file("Ann Lee", 7): 9}, roster=saved(moodle("7,Ann Lee,", "8,Bo Li,", "9,Cy,")))
+    add_rows("adjustments", "Bo Li,echo,3,Shown in the office hour,")
+    grade()
+    with zipfile.ZipFile("grades/upload/echo-feedback.zip") as archive:
+        assert len(archive.namelist()) == 2
+        assert b"office hour" in archive.read("Bo Li_8_assignsubmission_file/feedback.html")
 
 
 def test_a_group_may_be_written_in_the_ids_of_another_lms() -> None:

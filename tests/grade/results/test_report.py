@@ -62,7 +62,7 @@ def test_the_pages_escape_everything_and_a_replay_plays(page: Page, tmp_path: Pa
     assert HOSTILE in page.locator("main").inner_text()
 
 
-@pytest.mark.parametrize("status", [status for status in STATUS_OF if status != "missing"])
+@pytest.mark.parametrize("status", STATUS_OF)
 def test_every_status_is_explained_on_a_page_that_needs_no_network(status: str) -> None:
     mark = Mark("ann", "", "echo", Grade(status=status, message="it went so"))
     mark.adjustments = [Adjustment("ann", "echo", "-1", "Two days late", "Bo", 2)]

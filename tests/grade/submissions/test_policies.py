@@ -61,7 +61,8 @@ def test_each_member_gets_the_groups_mark_and_a_page_of_their_own(book: Gradeboo
     with zipfile.ZipFile(book.folder / "upload/echo-feedback.zip") as upload:
         assert b"your group, red" in upload.read("ann_1_11_feedback.html")
         assert b"Absent" not in upload.read("ann_1_11_feedback.html")
-        assert b"Absent" in upload.read("member_2_11_feedback.html")
+    assert "Absent" in read(book, "feedback/echo/2.html")
+    assert "Not in the zip" in read(book, "review.html")  # Canvas would ignore that page.
 
 
 def test_the_best_submission_of_a_group_counts(book: Gradebook) -> None:
