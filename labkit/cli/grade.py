@@ -23,7 +23,7 @@ from labkit.grade.grades import INFRASTRUCTURE, MISSING, PENDING, Submission
 from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.workers import SandboxSettings, open_pool
 from labkit.grade.results.batch import GradingJob, grade_all, stale
-from labkit.grade.results.gradebook import FILE, NO_IMPORT, Gradebook, ReportedMark, StoredAttempt
+from labkit.grade.results.gradebook import FILE, Gradebook, ReportedMark, StoredAttempt
 from labkit.grade.results.marks import (
     Mark,
     count_statuses,
@@ -40,6 +40,7 @@ from labkit.grade.review.internals import exposure_warning
 from labkit.grade.sandboxing import sandbox
 from labkit.grade.submissions.collect import Notebook, code_digest, collect
 from labkit.grade.submissions.directory import Directory
+from labkit.grade.submissions.identities import moved_aliases
 from labkit.grade.submissions.policies import Policies, create_policy_files, parse_time
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
@@ -48,6 +49,7 @@ INTERRUPTED = 130  # the shell's own status for Ctrl-C
 # The summary should fit on a terminal's screen. review.html has everything.
 MAX_LISTED_STUDENTS = 15
 MAX_LINE_LENGTH = 200
+LIST_IMPORTS = 0  # --undo without a number. The imports are numbered from 1.
 PATH = click.Path(path_type=Path)
 
 
@@ -110,7 +112,7 @@ def _refuse_due(context: click.Context, option: click.Parameter, value: str | No
     "--undo",
     type=int,
     is_flag=False,
-    flag_value=NO_IMPORT,
+    flag_value=LIST_IMPORTS,
     metavar="[NUMBER]",
     help="Take back an import, as after a wrong --student. Without a number, list the imports.",
 )
@@ -171,7 +173,8 @@ def grade(**arguments: Any) -> None:
         policies = policies_of(book, course)
         seeds = _choose_seeds(course, options, book.attempts())
         _remember_unreported_marks(book, course)
-        undo_warnings = [] if options.undo is None else _undo(book, course, options)
+        if options.undo is not None:
+            _undo(book, course, options)
         attempts = _import_submissions(book, course, options, policies)
         tasks = stale(attempts, seeds, options.seeds)
         finished = _grade_tasks(book, course, options, tasks)
@@ -195,7 +198,7 @@ def grade(**arguments: Any) -> None:
     graded_count, unchanged_count = _count_graded(attempts, tasks)
     _print(f"{graded_count} graded, {unchanged_count} unchanged. Review: {out / 'review.html'}")
     _print(f"For the projector, without names: {out / 'overview.html'}")
-    for warning in (*warnings, *undo_warnings, provisional_warning(marks)):
+    for warning in (*warnings, provisional_warning(marks)):
         if warning:
             _warn(warning)
     if not finished:
@@ -285,21 +288,19 @@ def _import_submissions(
     if not labs:
         return _attempts_to_grade(book, {each.name for each in course.assignments}, [], options)
 
-    import_id = _begin_import(book, options, labs, collected, roster)
     for lab in labs:
         if isinstance(assignment := course.assignment(lab), Lab):
             earlier_answers(assignment)  # raises if an answer that the lab needs is missing
-        lab_submissions = [submission for submission in submissions if submission.lab == lab]
-        if roster is not None:
-            roster.check(lab_submissions)
-            names = [assignment.name for assignment in course.assignments]
-            column = roster.column(lab, options.column, course_names=names)
-            book.set_roster(lab, roster, column, import_id)
-        elif roster_and_column := book.roster(lab):
-            stored_roster, _ = roster_and_column
-            stored_roster.check(lab_submissions)
-        policies.groups(lab, book.class_list(lab))  # raises if a student is in two groups
+        _check_against_roster(book, lab, submissions, roster)
+        policies.groups(lab, roster or book.class_list(lab))  # raises if a student is in two groups
 
+    import_id = _begin_import(book, options, labs, collected, roster)
+    if roster is not None:
+        names = [assignment.name for assignment in course.assignments]
+        columns = {lab: roster.column(lab, options.column, course_names=names) for lab in labs}
+        _warn_of_moved_aliases(book, roster)
+        for lab, column in columns.items():
+            book.set_roster(lab, roster, column, import_id)
     _add_times(submissions, roster, handed_in)
     book.identify(submissions)
     book.add(collected, import_id)
@@ -354,23 +355,39 @@ def _begin_import(
     return book.begin_import(command, hashlib.sha256(content).hexdigest())
 
 
-def _undo(book: Gradebook, course: Course, options: GradeOptions) -> list[str]:
-    """Take an import back and return the warnings, or else list the imports to choose from."""
+def _undo(book: Gradebook, course: Course, options: GradeOptions) -> None:
+    """Take an import back, or list the imports to choose from and exit."""
     imports = {each.id: each for each in book.imports()}
     also_imports = options.submissions or options.roster or options.student or options.handed_in
-    if options.undo not in imports or also_imports:
-        for each in imports.values():
-            _print(f"{each.id:3}  {datetime.fromtimestamp(each.time):%d %b %H:%M}  {each.command}")
-        if not imports:
-            raise LabkitError("the gradebook has no import that can be undone")
-        raise LabkitError(
-            "nothing has been undone yet. Give only the number of one of the imports above, as in "
-            f"`labkit grade --undo {max(imports)}`."
-        )
+    if options.undo in imports and not also_imports:
+        warnings = take_back(book, course, options.undo)
+        _print(f"Taken back: {imports[options.undo].command}. Upload the marks again.")
+        for warning in warnings:
+            _warn(warning)
+        return
 
-    warnings = take_back(book, course, options.undo)
-    _print(f"Taken back: {imports[options.undo].command}. Upload the marks again.")
-    return warnings
+    for each in imports.values():
+        time = datetime.fromtimestamp(each.time)
+        _print(
+            f"{each.id:3}  {time:%d %b %H:%M}  {each.command}{' (undone)' if each.undone else ''}"
+        )
+    advice = "To take an import back, run `labkit grade --undo NUMBER` with its number from above."
+    if not imports:
+        raise LabkitError("the gradebook has no import that can be undone")
+    if options.undo != LIST_IMPORTS or also_imports:
+        raise LabkitError(f"this command has undone nothing. {advice}")
+    _print(advice)
+    sys.exit(0)
+
+
+def _warn_of_moved_aliases(book: Gradebook, roster: Roster) -> None:
+    """Say so if a roster corrects another, since stored work stays with the id that it got then."""
+    previous = book.last_new_roster()
+    if previous and (aliases := moved_aliases(previous, roster)):
+        _warn(
+            f"{roster.name} gives {', '.join(aliases)} to other students than an earlier roster. "
+            "If that was wrong, take the imports since then back with --undo, and repeat them"
+        )
 
 
 def _warn_of_other_times(book: Gradebook, submissions: list[Submission]) -> None:
@@ -392,6 +409,17 @@ def _check_labs_are_unambiguous(labs: set[str], roster: Roster | None) -> None:
     # Canvas's export has a column for each lab, but Moodle's worksheet is for one assignment.
     if not labs or (roster.kind == "moodle" and len(labs) > 1):
         raise LabkitError("--roster is for one assignment: name it with --exercise")
+
+
+def _check_against_roster(
+    book: Gradebook, lab: str, submissions: list[Submission], new_roster: Roster | None
+) -> None:
+    """Check the new submissions against a lab's roster, or the stored ones if it comes alone."""
+    if new_roster is not None and not submissions:
+        submissions = [attempt.submission for attempt in book.attempts()]
+    stored_roster, _ = book.roster(lab) or (None, "")
+    if roster := new_roster or stored_roster:
+        roster.check(submission for submission in submissions if submission.lab == lab)
 
 
 def _attempts_to_grade(

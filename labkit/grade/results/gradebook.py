@@ -6,7 +6,7 @@ Each change is one transaction, so an interruption loses nothing, and several gr
 once.
 
 Attempts and defences keep the id under which they were stored. It is translated to the one in the
-lab's roster whenever they are read, so a wrong roster cannot merge two students for good.
+lab's roster whenever they are read, so a later roster changes no row.
 """
 
 import hashlib
@@ -42,6 +42,7 @@ SCHEMA_VERSION = 3  # the version of the schema, which is stored as SQLite's `us
 LOCK_TIMEOUT = 600.0  # seconds to wait for another grader
 NO_IMPORT = 0  # the `import_id` of what cannot be undone, such as the rows of an earlier labkit
 IS_UNDONE = "import_id IN (SELECT id FROM imports WHERE undone)"
+COUNTS = f"attempts.id IN (SELECT attempt FROM origins WHERE NOT {IS_UNDONE})"
 SCHEMA = (
     # Only a gradebook that began with version 1 has rows here.
     "labs (name TEXT PRIMARY KEY, due REAL)",
@@ -153,6 +154,7 @@ class Import(NamedTuple):
     id: int
     command: str
     time: float
+    undone: bool
 
 
 class _AttemptRow(NamedTuple):
@@ -227,10 +229,19 @@ class _Rosters:
         self.current = {lab: (data, column) for lab, data, column, undone in rows if not undone}
         self._linked: dict[bytes, Roster] = {}
 
+        # Where two disagree, one that was not undone is believed, and then the one given last.
+        ranked = sorted((not undone, rank, data) for rank, (_, data, _, undone) in enumerate(rows))
+        most_trusted_first = dict.fromkeys(data for _, _, data in reversed(ranked))
+        self._by_trust = [self.parsed[data] for data in reversed(most_trusted_first)]
+
+    def link(self, roster: Roster) -> Roster:
+        """Return a roster that also finds its students by their ids in these."""
+        return link(roster, self._by_trust)
+
     def linked(self, data: bytes) -> Roster:
         """Return the roster with this content, linked to the others."""
         if data not in self._linked:
-            self._linked[data] = link(self.parsed[data], list(self.parsed.values()))
+            self._linked[data] = self.link(self.parsed[data])
         return self._linked[data]
 
     def latest(self) -> Roster | None:
@@ -321,6 +332,7 @@ class Gradebook:
         """
         self._execute(copy_rosters, NO_IMPORT)
         self._execute("DROP TABLE IF EXISTS students")
+        self._execute("DROP TABLE IF EXISTS aliases")
 
     def _upgrade_attempts(self) -> None:
         """Convert the attempts of version 1, without changing a mark."""
@@ -362,10 +374,10 @@ class Gradebook:
             return int(self._query_value(query, digest))
 
     def imports(self) -> list[Import]:
-        """The imports that can be undone, the oldest first."""
+        """The imports that have added anything, the oldest first."""
         rows = self._execute("""
-            SELECT id, command, time FROM imports WHERE NOT undone
-            AND id IN (SELECT import_id FROM origins UNION SELECT import_id FROM rosters)
+            SELECT id, command, time, undone FROM imports
+            WHERE id IN (SELECT import_id FROM origins UNION SELECT import_id FROM rosters)
             ORDER BY id
         """)
         return [Import(*row) for row in rows]
@@ -378,7 +390,7 @@ class Gradebook:
 
     def names(self) -> dict[str, str]:
         """The names of all students, by every id that they have had."""
-        query = "SELECT student, json_extract(submission, '$.name') FROM attempts ORDER BY id DESC"
+        query = f"SELECT student, json_extract(submission, '$.name') FROM attempts WHERE {COUNTS}"
         names = dict(self._execute(query))
         for roster in self._rosters().parsed.values():
             names |= {student.id: student.name for student in roster.students}
@@ -422,7 +434,11 @@ class Gradebook:
 
     def read_roster(self, file: Path) -> Roster:
         """Read a new roster, which then finds its students by their ids in the stored ones too."""
-        return link(Roster(file.read_bytes(), str(file)), list(self._rosters().parsed.values()))
+        return self._rosters().link(Roster(file.read_bytes(), str(file)))
+
+    def last_new_roster(self) -> Roster | None:
+        """Return the roster that was most recently new, even if it has been undone."""
+        return next(reversed(self._rosters().parsed.values()), None)
 
     def class_list(self, lab: str | None) -> Roster | None:
         """Return the lab's own roster, or else the latest one of any lab."""
@@ -500,8 +516,7 @@ class Gradebook:
     def _attempt_rows(self) -> list[_AttemptRow]:
         # With `max`, SQLite takes the other columns of `results` from that same row.
         query = f"""
-            SELECT attempts.id, student, digest, submission, imported, legacy,
-                attempts.id IN (SELECT attempt FROM origins WHERE NOT {IS_UNDONE}),
+            SELECT attempts.id, student, digest, submission, imported, legacy, {COUNTS},
                 max(results.id), key, verdict
             FROM attempts LEFT JOIN results ON attempt = attempts.id GROUP BY attempts.id
         """

@@ -28,7 +28,7 @@ from labkit.explore.counterexamples.counterexample_view import (
     with_code,
 )
 from labkit.explore.counterexamples.help_link import folded_guide_html
-from labkit.grade.grades import FeedbackDetails
+from labkit.grade.grades import FeedbackDetails, round_points
 from labkit.grade.results.gradebook import Gradebook
 from labkit.grade.results.marks import Mark, count_statuses, left_out_of_zip
 from labkit.grade.review.internals import exposure_warning
@@ -91,7 +91,7 @@ def _environment() -> jinja2.Environment:
         undefined=jinja2.StrictUndefined,
     )
     environment.filters |= {
-        "points": lambda value: "–" if value is None else f"{value:g}",
+        "points": lambda value: "–" if value is None else f"{round_points(value):g}",
         "late_rule": describe_late_rule,
         "time": format_time,
         "percent": lambda share: f"{share:.0%}",

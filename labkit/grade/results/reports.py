@@ -66,8 +66,9 @@ def write_reports(
         _name_pages(marks)
         course_labs = [lab.name for lab in course.labs]
         marks_by_lab = _group_by_lab(marks, [each.name for each in course.assignments])
+        submissions = _returnable_submissions(book)
         for lab, lab_marks in marks_by_lab.items():
-            _place_pages_in_zip(book, lab, lab_marks)
+            _place_pages_in_zip(book, lab, lab_marks, submissions[lab])
         similar = {
             lab: _compare_programs(book, course, lab, lab_marks)
             for lab, lab_marks in marks_by_lab.items()
@@ -283,12 +284,23 @@ def _zip_name(lab: str) -> str:
     return f"upload/{lab}-feedback.zip"
 
 
-def _place_pages_in_zip(book: Gradebook, lab: str, marks: Sequence[Mark]) -> None:
+def _returnable_submissions(book: Gradebook) -> dict[str, list[Submission]]:
+    """Return the submissions to which an LMS can attach a page, by lab, the oldest first."""
+    submissions = [each for attempt in book.attempts() for each in attempt.submissions]
+    submissions_by_lab = defaultdict(list)
+    for submission in sorted(submissions, key=lambda each: (each.order, each.feedback)):
+        if submission.feedback:
+            submissions_by_lab[submission.lab].append(submission)
+    return submissions_by_lab
+
+
+def _place_pages_in_zip(
+    book: Gradebook, lab: str, marks: Sequence[Mark], submissions: Sequence[Submission]
+) -> None:
     """Note each page's path in the lab's zip, which is for one LMS: the roster's, if possible."""
-    submissions = [each for mark in marks for each in _returnable_submissions(mark)]
-    layouts = Counter(submission.layout for submission in submissions)
-    if not layouts:
+    if not submissions:
         return
+    layouts = Counter(submission.layout for submission in submissions)
     layout = max(sorted(layouts), key=layouts.__getitem__)
     lms_ids = {}
     if roster_and_column := book.roster(lab):
@@ -297,29 +309,23 @@ def _place_pages_in_zip(book: Gradebook, lab: str, marks: Sequence[Mark]) -> Non
             layout = roster.kind
             lms_ids = {student.id: student.lms_id for student in roster.students}
 
-    example = next(submission for submission in submissions if submission.layout == layout)
+    # The LMS attaches the page to the student's latest file, even if an earlier one counts.
+    latest = {each.student: each for each in submissions if each.layout == layout}
+    example = next(iter(latest.values()))
     for mark in marks:
-        if mark.page:
-            mark.path_in_zip = _path_in_zip(mark, example, lms_ids.get(mark.student, ""))
+        if mark.page and mark.student in latest:
+            mark.path_in_zip = latest[mark.student].feedback
+        elif mark.page:
+            mark.path_in_zip = _path_like(example, mark, lms_ids.get(mark.student, ""))
 
 
-def _returnable_submissions(mark: Mark) -> list[Submission]:
-    """Return the student's own submissions to which an LMS can attach a page."""
-    submissions = [each for attempt in mark.attempts for each in attempt.stored.submissions]
-    return [each for each in submissions if each.feedback and each.student == mark.student]
+def _path_like(example: Submission, mark: Mark, lms_id: str) -> str:
+    """Model the path for a student who has uploaded nothing on a classmate's, or return "".
 
-
-def _path_in_zip(mark: Mark, example: Submission, lms_id: str) -> str:
-    """Return the path at which the LMS of `example` expects a page, or "" if there is none."""
-    submissions = [each for each in _returnable_submissions(mark) if each.layout == example.layout]
-    if submissions:
-        # The LMS attaches the page to the student's latest file, even if an earlier one counts.
-        return max(submissions, key=lambda each: (each.order, each.feedback)).feedback
-
-    # The student has uploaded nothing, so the path is modelled on a classmate's. That does not work
-    # in Canvas, which ignores a page unless it names a file of the student's own.
-    if example.layout == "nbgrader":
-        _, _, inner_path = example.feedback.partition("/")
+    That does not work in Canvas, which ignores a page unless it names a file of the student's own.
+    """
+    folder, _, inner_path = example.feedback.partition("/")
+    if example.layout == "nbgrader" and folder == example.student:  # It may be a login instead.
         return f"{_safe_file_name(mark.student)}/{inner_path}"
     if example.layout == "moodle" and lms_id:
         name = re.sub(r"[_/\\]", " ", mark.name)

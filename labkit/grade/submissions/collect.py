@@ -127,6 +127,7 @@ def collect(
         submission, _ = collected[0]
         submission.student = student
         submission.lms_id = ""
+        submission.feedback = ""  # That path is the uploader's, who may be somebody else.
         # The student may have chosen the file's name, so only an admission of lateness is believed.
         submission.time = None
         submission.late = submission.late or None

@@ -61,6 +61,17 @@ def link(roster: Roster, others: Sequence[Roster]) -> Roster:
     return Roster(roster.data, roster.name, more_aliases=more_aliases, outsiders=outsiders)
 
 
+def moved_aliases(old: Roster, new: Roster) -> list[str]:
+    """Return the logins and names that have passed from a student who stays to a classmate."""
+    return [
+        alias
+        for student in old.students
+        for alias in sorted(student.aliases)
+        if student.id in new.ids and old.find(alias) is student
+        if (owner := new.find(alias)) and owner.id != student.id
+    ]
+
+
 def _changed_addresses(roster: Roster, others: Sequence[Roster]) -> dict[str, str]:
     """Return the ids on a roster by other addresses that any Moodle assignment has had for them."""
     addresses = defaultdict(set)
@@ -91,7 +102,7 @@ def _renamed_students(old: Roster, new: Roster) -> dict[str, str]:
         pairs = {(id, twin.id) for id, twin in twins.items() if twin}
     elif _overlap(old.ids, new.ids):
         # Most ids stay, so one that is gone probably belongs to a student who has left.
-        pairs = {(one.id, other.id) for one in gone for other in added if _are_alike(one, other)}
+        pairs = {(was.id, now.id) for was in gone for now in added if _are_alike(was, now)}
     else:
         pairs = {(id, twin.id) for id in gone_ids if (twin := new.find(id))}
         pairs |= {(twin.id, id) for id in added_ids if (twin := old.find(id))}

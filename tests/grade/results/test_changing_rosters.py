@@ -12,9 +12,11 @@ from labkit.grade.submissions.roster import Roster
 from tests.grade.results.test_marks import (
     CANVAS_ON_TIME,
     add_rows,
+    feedback_zip,
     grade,
     here,  # noqa: F401  (a fixture)
     refusal,
+    row,
 )
 from tests.grade.submissions.test_collect import nb, zipped
 from tests.harness.courses import labkit
@@ -49,11 +51,11 @@ def uploaded(kind: str = "marks") -> dict[str, str]:
     """Return the marks in an upload of Canvas or Moodle, by the student's name."""
     rows = list(csv.reader(Path(f"grades/upload/echo-{kind}.csv").read_text("utf-8").splitlines()))
     is_moodle = "Grade" in rows[0]
-    return {row[1 if is_moodle else 0]: row[4] for row in rows[1:]}
+    return {cells[1 if is_moodle else 0]: cells[4] for cells in rows[1:]}
 
 
-def record_on_paper(row: str, *options: str) -> str:
-    Path("marks.csv").write_text(f"student,correct,asked,lab,word\n{row},5,echo,paper 1")
+def record_on_paper(mark: str, *options: str) -> str:
+    Path("marks.csv").write_text(f"student,correct,asked,lab,word\n{mark},5,echo,paper 1")
     result = labkit("defence", "marks.csv", *options)
     assert result.exit_code == 0, result.output
     return result.output
@@ -164,7 +166,7 @@ def test_moodles_number_tells_a_namesake_who_joins_apart(email, has_roster_first
         grade(None, "in.zip")
     grade(None, "--lab", "echo", "--roster", saved(moodle(ann, "9,Ann Lee,")))
     rows = csv.DictReader(Path("grades/upload/echo-marks.csv").read_text("utf-8-sig").splitlines())
-    assert [row["Grade"] for row in rows] == ["3", "10"]
+    assert [cells["Grade"] for cells in rows] == ["3", "10"]
 
 
 def test_a_file_that_was_imported_for_two_students_is_listed() -> None:
@@ -175,6 +177,59 @@ def test_a_file_that_was_imported_for_two_students_is_listed() -> None:
     assert "to review" not in grade()
 
 
+def test_a_worksheet_that_comes_alone_must_fit_the_stored_files() -> None:
+    files = {moodle_file("Ann Lee", 7): 9, moodle_file("Bo Li", 8): 3}
+    grade(files, roster=saved(moodle("7,Ann Lee,", "8,Bo Li,")))
+    for other in (moodle("17,Ann Lee,", "18,Bo Li,"), moodle("8,Ann Lee,", "7,Bo Li,")):
+        assert "the same assignment" in refusal("--lab", "echo", "--roster", saved(other))
+
+
+def test_a_roster_that_is_refused_is_not_stored() -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN)))
+    add_rows("groups", "bo,1,")
+    assert "also names" in refusal("--lab", "echo", "--roster", saved(canvas(ANN, BO)))
+    grade()
+
+
+def test_a_roster_with_swapped_logins_is_questioned_and_once_undone_not_believed() -> None:
+    grade({"1.ipynb": 9, "2.ipynb": 3}, roster=saved("id,login\n1,ann\n2,bo"))
+    said = grade(None, "--lab", "echo", "--roster", saved("id,login\n1,bo\n2,ann"))
+    assert "gives ann, bo to other students" in said
+    grade(None, "--undo", "2")
+    grade(None, "--lab", "echo", "--roster", saved("login\nann\nbo"))
+    assert (row(0)["student"], row(0)["score"]) == ("ann", "9")
+
+
+@pytest.mark.parametrize(
+    ("files", "roster", "pages"),
+    [
+        (
+            [CANVAS_ON_TIME, "bo_2_12_echo.ipynb"],
+            canvas(ANN, BO),
+            ["ann_1_11_feedback.html", "bo_2_12_feedback.html"],
+        ),
+        (
+            [moodle_file("Otters", 5)],
+            moodle("7,Ann,ann@uni.edu", "8,Bo,bo@uni.edu"),
+            [f"{who}_assignsubmission_file/feedback.html" for who in ("Ann_7", "Bo_8")],
+        ),
+    ],
+    ids=["both-upload-the-same", "under-the-groups-name"],
+)
+def test_each_partner_has_a_page_in_the_zip(files, roster, pages) -> None:
+    Path("grades").mkdir()
+    Path("grades/groups.csv").write_text("group,student,lab\nOtters,ann,\nOtters,bo,")
+    grade(dict.fromkeys(files, 9), roster=saved(roster))
+    assert sorted(feedback_zip()) == pages
+
+
+def test_a_page_never_goes_to_the_classmate_who_uploaded_the_file() -> None:
+    grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
+    Path("ann_1_12_echo.ipynb").write_bytes(nb("4", "echo"))
+    assert "not in that zip" in grade(None, "ann_1_12_echo.ipynb", "--student", "2")
+    assert feedback_zip() == ["ann_1_11_feedback.html"]
+
+
 def test_undo_keeps_what_another_import_has_brought_too() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
     second_download = {CANVAS_ON_TIME: 9, "bo_LATE_2_12_echo.ipynb": 10}
@@ -182,6 +237,7 @@ def test_undo_keeps_what_another_import_has_brought_too() -> None:
         grade(second_download, *WRONG_TIME, roster="export.csv")
     said = grade(None, "--undo", "2")
     assert uploaded() == {"Lee, Ann": "9"} and "Li, Bo (2) no longer has a mark" in said
+    assert "changed:" not in grade(None, "--undo", "2")  # as after an interruption
 
     assert "0 graded" in grade(second_download, roster="export.csv")
     assert uploaded() == {"Lee, Ann": "9", "Li, Bo": "8"}
@@ -214,7 +270,9 @@ def test_undo_lists_the_change_of_a_student_whose_id_returns() -> None:
     assert "8 -> 6" in said and "no longer has a mark" not in said
 
 
-@pytest.mark.parametrize("arguments", [["--undo"], ["--undo", "7"], ["in.zip", "--undo", "1"]])
+@pytest.mark.parametrize(
+    "arguments", [["in.zip", "--undo"], ["--undo", "7"], ["in.zip", "--undo", "1"]]
+)
 def test_an_undo_that_names_no_import_lists_them_and_changes_nothing(arguments) -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
     assert "echo: in.zip --roster export.csv" in refusal(*arguments)

@@ -306,7 +306,7 @@ def test_a_time_that_was_stated_too_early_can_be_undone() -> None:
     assert "8 -> 10" in grade(None, *command, "2027-02-02 09:00")
 
     assert "the earliest counts" in grade(None, *command, "2027-03-02 09:00")
-    listing = refusal("--undo")
+    listing = grade(None, "--undo")
     assert re.search(r" 2 .* echo: mail.ipynb --student ann --handed-in 2027-02-02", listing)
     said = grade(None, "--undo", "2")
     assert "10 -> 8" in said and "0 graded" in said
