@@ -246,7 +246,7 @@ def _moodle_warning(book: Gradebook, changed_labs: set[str]) -> str:
         return ""
     return (
         "when you upload changed marks, tick Moodle's \"Allow updating records that have been "
-        'modified more recently". Otherwise it keeps those that you have uploaded before'
+        'modified more recently". Otherwise it may keep those that you have uploaded before'
     )
 
 
@@ -312,6 +312,10 @@ def _import_submissions(
 def _collect_submissions(
     course: Course, options: GradeOptions, directory: Directory | None
 ) -> list[tuple[Submission, Notebook]]:
+    namesakes = directory.roster.find_all(options.student) if directory and options.student else []
+    if len(namesakes) > 1:
+        ids = " or ".join(student.id for student in namesakes)
+        raise LabkitError(f"several students are called {options.student!r}: give --student {ids}")
     if options.submissions is not None:
         return collect(options.submissions, course, options.exercise, directory, options.student)
     if options.student is not None:

@@ -75,6 +75,11 @@ class Mark:
         return self.student if self.name in ("", self.student) else f"{self.name} ({self.student})"
 
     @property
+    def has_page_to_send(self) -> bool:
+        """Whether there is a feedback page, and its student has not left the class."""
+        return bool(self.page) and self.on_roster is not False
+
+    @property
     def attempt(self) -> StoredAttempt | None:
         """The attempt that counts, as the gradebook holds it."""
         return self.counted.stored if self.counted else None
@@ -208,7 +213,7 @@ def left_out_of_zip(marks: Sequence[Mark]) -> list[Mark]:
     """Return the marks whose pages an assignment's zip lacks, as for work that came by email."""
     if not any(mark.path_in_zip for mark in marks):
         return []  # There is no zip.
-    return [mark for mark in marks if mark.page and not mark.path_in_zip]
+    return [mark for mark in marks if mark.has_page_to_send and not mark.path_in_zip]
 
 
 def policies_of(book: Gradebook, course: Course) -> Policies:
@@ -450,7 +455,8 @@ def penalty_warnings(book: Gradebook, marks: Sequence[Mark], shown_labs: set[str
             effect = "is deducted in addition to" if row.is_deduction else "takes the place of"
             warnings.append(
                 f"{ADJUSTMENTS}, line {row.line} ({row.student}, {row.lab}, {row.points}) may be "
-                f"a late penalty, and it {effect} the rule in course.toml. If it is one, delete it"
+                f"a late penalty, and it {effect} the rule in course.toml. If the rule suffices, "
+                "delete it"
             )
     return warnings
 

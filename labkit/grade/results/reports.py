@@ -313,9 +313,11 @@ def _place_pages_in_zip(
     latest = {each.student: each for each in submissions if each.layout == layout}
     example = next(iter(latest.values()))
     for mark in marks:
-        if mark.page and mark.student in latest:
+        if not mark.has_page_to_send:
+            continue
+        if mark.student in latest:
             mark.path_in_zip = latest[mark.student].feedback
-        elif mark.page:
+        else:
             mark.path_in_zip = _path_like(example, mark, lms_ids.get(mark.student, ""))
 
 

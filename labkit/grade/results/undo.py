@@ -22,7 +22,7 @@ def take_back(book: Gradebook, course: Course, import_id: int) -> list[str]:
     for mark in _lost_marks(book, old_marks, marks):
         warnings.append(
             f"{mark.label} no longer has a mark for {mark.lab}. If you have uploaded one, remove "
-            "it in the LMS"
+            "it and its feedback page in the LMS"
         )
     return warnings
 

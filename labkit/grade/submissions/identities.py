@@ -63,13 +63,15 @@ def link(roster: Roster, others: Sequence[Roster]) -> Roster:
 
 def moved_aliases(old: Roster, new: Roster) -> list[str]:
     """Return the logins and names that have passed from a student who stays to a classmate."""
-    return [
-        alias
-        for student in old.students
-        for alias in sorted(student.aliases)
-        if student.id in new.ids and old.find(alias) is student
-        if (owner := new.find(alias)) and owner.id != student.id
-    ]
+    aliases = []
+    for student in old.students:
+        if student.id not in new.ids:
+            continue
+        for alias in sorted(student.aliases):
+            new_owner = new.find(alias)
+            if old.find(alias) is student and new_owner and new_owner.id != student.id:
+                aliases.append(alias)
+    return aliases
 
 
 def _changed_addresses(roster: Roster, others: Sequence[Roster]) -> dict[str, str]:

@@ -273,16 +273,21 @@ class Roster:
 
     def find(self, text: str) -> Student | None:
         """Return the student with this id, login, email address or name, if exactly one has it."""
+        matches = self.find_all(text)
+        return matches[0] if len(matches) == 1 else None
+
+    def find_all(self, text: str) -> list[Student]:
+        """Return the students with this id, or else with this login, email address or name."""
         if text in self._students_by_id:
-            return self._students_by_id[text]
+            return [self._students_by_id[text]]
         alias = lower_case(text.strip())
         if alias in self._outsiders:
-            return None
+            return []
         matches = self._students_by_alias.get(alias, [])
         # Only a name may be spelt in another way: the login `ann.lee` need not be Ann Lee's.
         if not matches and " " in text:
             matches = self._students_by_spelling.get(" ".join(words(text)), [])
-        return matches[0] if len(matches) == 1 else None
+        return matches
 
     @cached_property
     def _students_by_alias(self) -> dict[str, list[Student]]:

@@ -100,6 +100,7 @@ def test_the_work_of_a_student_who_leaves_stays_theirs() -> None:
     said = grade({moodle_file("Yang Wang", 8): 3}, roster=saved(moodle("8,Yang Wang,")))
     assert uploaded() == {"Yang Wang": "3"}
     assert "Wang Yang: the student is not on the roster" in said
+    assert len(feedback_zip()) == 1 and "not in that zip" not in said
 
 
 def test_a_new_email_address_keeps_the_earlier_attempt_and_its_adjustment() -> None:
@@ -182,6 +183,12 @@ def test_a_worksheet_that_comes_alone_must_fit_the_stored_files() -> None:
     grade(files, roster=saved(moodle("7,Ann Lee,", "8,Bo Li,")))
     for other in (moodle("17,Ann Lee,", "18,Bo Li,"), moodle("8,Ann Lee,", "7,Bo Li,")):
         assert "the same assignment" in refusal("--lab", "echo", "--roster", saved(other))
+
+
+def test_a_name_that_two_students_have_is_refused() -> None:
+    grade({moodle_file("Ann", 7): 9}, roster=saved(moodle("7,Ann,a@x", "8,Ann,b@x")))
+    Path("mail.ipynb").write_bytes(nb("10", "echo"))
+    assert "--student a@x or b@x" in refusal("mail.ipynb", "--student", "Ann")
 
 
 def test_a_roster_that_is_refused_is_not_stored() -> None:
