@@ -40,7 +40,7 @@ from labkit.grade.review.internals import exposure_warning
 from labkit.grade.sandboxing import sandbox
 from labkit.grade.submissions.collect import Notebook, code_digest, collect
 from labkit.grade.submissions.directory import Directory
-from labkit.grade.submissions.identities import moved_aliases
+from labkit.grade.submissions.identities import are_for_different_assignments, moved_aliases
 from labkit.grade.submissions.policies import Policies, create_policy_files, parse_time
 from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import CONTROL_CHARACTERS
@@ -312,10 +312,8 @@ def _import_submissions(
 def _collect_submissions(
     course: Course, options: GradeOptions, directory: Directory | None
 ) -> list[tuple[Submission, Notebook]]:
-    namesakes = directory.roster.find_all(options.student) if directory and options.student else []
-    if len(namesakes) > 1:
-        ids = " or ".join(student.id for student in namesakes)
-        raise LabkitError(f"several students are called {options.student!r}: give --student {ids}")
+    if directory is not None and options.student is not None:
+        _check_student_is_unambiguous(options.student, directory.roster)
     if options.submissions is not None:
         return collect(options.submissions, course, options.exercise, directory, options.student)
     if options.student is not None:
@@ -386,7 +384,7 @@ def _undo(book: Gradebook, course: Course, options: GradeOptions) -> None:
 
 def _warn_of_moved_aliases(book: Gradebook, roster: Roster) -> None:
     """Say so if a roster corrects another, since stored work stays with the id that it got then."""
-    previous = book.last_new_roster()
+    previous = book.last_given_roster()
     if previous and (aliases := moved_aliases(previous, roster)):
         _warn(
             f"{roster.name} gives {', '.join(aliases)} to other students than an earlier roster. "
@@ -406,6 +404,13 @@ def _warn_of_other_times(book: Gradebook, submissions: list[Submission]) -> None
             )
 
 
+def _check_student_is_unambiguous(text: str, roster: Roster) -> None:
+    namesakes = roster.find_all(text)
+    if len(namesakes) > 1:
+        ids = " or ".join(student.id for student in namesakes)
+        raise LabkitError(f"several students are called {text!r}: give --student {ids}")
+
+
 def _check_labs_are_unambiguous(labs: set[str], roster: Roster | None) -> None:
     """Refuse a roster if it is unclear which assignment it is for."""
     if roster is None:
@@ -418,12 +423,17 @@ def _check_labs_are_unambiguous(labs: set[str], roster: Roster | None) -> None:
 def _check_against_roster(
     book: Gradebook, lab: str, submissions: list[Submission], new_roster: Roster | None
 ) -> None:
-    """Check the new submissions against a lab's roster, or the stored ones if it comes alone."""
-    if new_roster is not None and not submissions:
-        submissions = [attempt.submission for attempt in book.attempts()]
+    """Check submissions against a lab's roster, and a roster that comes alone against the last."""
     stored_roster, _ = book.roster(lab) or (None, "")
     if roster := new_roster or stored_roster:
         roster.check(submission for submission in submissions if submission.lab == lab)
+    if submissions or new_roster is None or stored_roster is None:
+        return
+    if are_for_different_assignments(new_roster, stored_roster):
+        raise LabkitError(
+            f"{new_roster.name} has other participant numbers than the last worksheet of {lab}. "
+            "Give the worksheet of the same assignment, or give this one with its download."
+        )
 
 
 def _attempts_to_grade(

@@ -42,7 +42,7 @@ SCHEMA_VERSION = 3  # the version of the schema, which is stored as SQLite's `us
 LOCK_TIMEOUT = 600.0  # seconds to wait for another grader
 NO_IMPORT = 0  # the `import_id` of what cannot be undone, such as the rows of an earlier labkit
 IS_UNDONE = "import_id IN (SELECT id FROM imports WHERE undone)"
-COUNTS = f"attempts.id IN (SELECT attempt FROM origins WHERE NOT {IS_UNDONE})"
+IS_COUNTED = f"attempts.id IN (SELECT attempt FROM origins WHERE NOT {IS_UNDONE})"
 SCHEMA = (
     # Only a gradebook that began with version 1 has rows here.
     "labs (name TEXT PRIMARY KEY, due REAL)",
@@ -221,6 +221,8 @@ class _Rosters:
     Attributes:
         parsed: Each roster by its content. One that is used again does not move to the end.
         current: The content and the column of each assignment's last roster.
+        last_given: The roster that was stored last, even if it has been undone.
+        most_trusted_last: All rosters.
     """
 
     def __init__(self, rows: Sequence[tuple[str, bytes, str, bool]]):
@@ -229,14 +231,18 @@ class _Rosters:
         self.current = {lab: (data, column) for lab, data, column, undone in rows if not undone}
         self._linked: dict[bytes, Roster] = {}
 
+        self.last_given = self.parsed[rows[-1][1]] if rows else None
+
         # Where two disagree, one that was not undone is believed, and then the one given last.
-        ranked = sorted((not undone, rank, data) for rank, (_, data, _, undone) in enumerate(rows))
-        most_trusted_first = dict.fromkeys(data for _, _, data in reversed(ranked))
-        self._by_trust = [self.parsed[data] for data in reversed(most_trusted_first)]
+        trust = dict.fromkeys(contents, 0)
+        trust |= {data: rank for rank, (_, data, _, undone) in enumerate(rows, 1) if not undone}
+        self.most_trusted_last = [
+            self.parsed[data] for data in sorted(trust, key=trust.__getitem__)
+        ]
 
     def link(self, roster: Roster) -> Roster:
         """Return a roster that also finds its students by their ids in these."""
-        return link(roster, self._by_trust)
+        return link(roster, self.most_trusted_last)
 
     def linked(self, data: bytes) -> Roster:
         """Return the roster with this content, linked to the others."""
@@ -390,7 +396,10 @@ class Gradebook:
 
     def names(self) -> dict[str, str]:
         """The names of all students, by every id that they have had."""
-        query = f"SELECT student, json_extract(submission, '$.name') FROM attempts WHERE {COUNTS}"
+        query = f"""
+            SELECT student, json_extract(submission, '$.name') FROM attempts
+            WHERE {IS_COUNTED} ORDER BY id DESC
+        """
         names = dict(self._execute(query))
         for roster in self._rosters().parsed.values():
             names |= {student.id: student.name for student in roster.students}
@@ -436,9 +445,16 @@ class Gradebook:
         """Read a new roster, which then finds its students by their ids in the stored ones too."""
         return self._rosters().link(Roster(file.read_bytes(), str(file)))
 
-    def last_new_roster(self) -> Roster | None:
-        """Return the roster that was most recently new, even if it has been undone."""
-        return next(reversed(self._rosters().parsed.values()), None)
+    def last_given_roster(self) -> Roster | None:
+        """Return the roster that was stored last, even if it has been undone."""
+        return self._rosters().last_given
+
+    def id_on_any_roster(self, text: str) -> str | None:
+        """Return the id of the student whom a text names, even if they have left the class."""
+        for roster in reversed(self._rosters().most_trusted_last):
+            if student := roster.find(text):
+                return student.id
+        return None
 
     def class_list(self, lab: str | None) -> Roster | None:
         """Return the lab's own roster, or else the latest one of any lab."""
@@ -516,7 +532,7 @@ class Gradebook:
     def _attempt_rows(self) -> list[_AttemptRow]:
         # With `max`, SQLite takes the other columns of `results` from that same row.
         query = f"""
-            SELECT attempts.id, student, digest, submission, imported, legacy, {COUNTS},
+            SELECT attempts.id, student, digest, submission, imported, legacy, {IS_COUNTED},
                 max(results.id), key, verdict
             FROM attempts LEFT JOIN results ON attempt = attempts.id GROUP BY attempts.id
         """

@@ -159,7 +159,7 @@ class Mark:
         if self.excused:
             return reasons
         if self.on_roster is False:
-            reasons.append("the student is not on the roster, so no upload has this mark")
+            reasons.append("the student is not on the roster, so no upload has this mark or page")
         for file in self.submission.uncertain:
             outcome = "was graded" if self.submission.file.startswith(file) else "was not graded"
             reasons.append(f"the file {file} {outcome}: check whether it is this student's")
@@ -281,7 +281,8 @@ class _LabMarking:
         self._policies = policies
         self._names = book.names()
         self._roster = book.class_list(lab)
-        self._groups = policies.groups(lab, self._roster)
+        self._leavers: dict[str, str] = {}  # their ids, by what the policies call them
+        self._groups: dict[str, list[str]] = {}
         self._marks: dict[str, Mark] = {}
         self._attempts: dict[str, list[StoredAttempt]] = defaultdict(list)  # by student
         self.warnings: list[str] = []
@@ -299,6 +300,8 @@ class _LabMarking:
             if defence.lab == self._lab:
                 self._mark_of(defence.student).defences.append(defence)
 
+        self._find_leavers()
+        self._groups = self._policies.groups(self._lab, self._roster, self._leavers)
         self._warn_of_unknown_members()
         self._share_attempts_in_groups()
         self._note_files_with_two_authors(attempts)
@@ -319,11 +322,28 @@ class _LabMarking:
             self._marks[student] = mark
         return self._marks[student]
 
+    def _find_leavers(self) -> None:
+        """Note who has handed in and then left, since their group's mark may rest on that work."""
+        if self._roster is None:
+            return
+        texts = {row.student for row in self._policies.memberships}
+        texts |= {row.student for row in self._policies.extensions}
+        for text in texts:
+            id = None if self._roster.find_all(text) else self._book.id_on_any_roster(text)
+            if id is not None and self._attempts.get(id):
+                self._leavers[text] = id
+
     def _warn_of_unknown_members(self) -> None:
         if self._roster is None:
             return
+        newest_roster = self._book.class_list(None) or self._roster
         for row in self._policies.memberships:
-            if row.lab in ("", self._lab) and self._roster.find(row.student) is None:
+            if row.lab not in ("", self._lab) or self._roster.find(row.student):
+                continue
+            # The row of a student who has left must stay, for the labs that they have handed in.
+            was_in_class = self._book.id_on_any_roster(row.student) is not None
+            has_left = was_in_class and not newest_roster.find_all(row.student)
+            if not has_left:
                 self._warn_of_unused_row(row.student, f"{GROUPS}, line {row.line}")
 
     def _share_attempts_in_groups(self) -> None:
@@ -371,6 +391,7 @@ class _LabMarking:
 
     def _find_marks(self, who: str, place: str) -> list[Mark]:
         """Return the marks of the student or group that the row at `place` names, or else warn."""
+        who = self._leavers.get(who, who)
         if who in self._marks:
             return [self._marks[who]]
         if who in self._groups:

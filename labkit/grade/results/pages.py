@@ -76,7 +76,7 @@ EXPLANATIONS = {
     "lab error": ("No score yet", f"The lab's own code failed. {STAFF_REVIEW}"),
     "infrastructure error": ("No score yet", "Grading was interrupted, and will be repeated."),
     "excused": ("You are excused from this assignment", "You get no score for it."),
-    "missing": ("Marked by the teaching staff", "Only their entries above count."),
+    "missing": ("Marked by the teaching staff", "Only the staff's entries above count."),
     "pending": ("No score yet", "Your notebook has been received."),
 }
 

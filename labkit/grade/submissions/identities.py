@@ -61,6 +61,18 @@ def link(roster: Roster, others: Sequence[Roster]) -> Roster:
     return Roster(roster.data, roster.name, more_aliases=more_aliases, outsiders=outsiders)
 
 
+def are_for_different_assignments(first: Roster, second: Roster) -> bool:
+    """Whether two rosters are Moodle's worksheets, and most participants' numbers differ."""
+    if not first.kind == second.kind == "moodle":
+        return False
+    first_ids = {(student.lms_id, student.id) for student in first.students}
+    second_ids = {(student.lms_id, student.id) for student in second.students}
+    # A name may change, or else an email address.
+    return not (
+        _overlap(first_ids, second_ids) or _overlap(_participants(first), _participants(second))
+    )
+
+
 def moved_aliases(old: Roster, new: Roster) -> list[str]:
     """Return the logins and names that have passed from a student who stays to a classmate."""
     aliases = []

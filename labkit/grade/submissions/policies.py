@@ -3,7 +3,7 @@
 They are applied whenever marks are read, so an edit needs no grading, and deleting a row undoes it.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
@@ -57,16 +57,24 @@ class Policies:
     extensions: list[Extension]
     adjustments: list[Adjustment]
 
-    def groups(self, lab: str, roster: Roster | None) -> dict[str, list[str]]:
+    def groups(
+        self, lab: str, roster: Roster | None, leavers: Mapping[str, str] | None = None
+    ) -> dict[str, list[str]]:
         """Return the ids of each group's members in one lab, by the group's name.
 
         A student's row for this lab takes precedence over their row for every lab. Students who
-        are not on the roster are left out.
+        are not on the roster are left out, except for the `leavers`.
+
+        Args:
+            lab: The lab.
+            roster: Its class list, if there is one.
+            leavers: The ids of students who have left the class, by what the rows call them.
 
         Raises:
             LabkitError: A student is in two groups, or a group is named after an outsider.
         """
-        memberships = self._memberships_in("", roster) | self._memberships_in(lab, roster)
+        memberships = self._memberships_in("", roster, leavers or {})
+        memberships |= self._memberships_in(lab, roster, leavers or {})
         groups: dict[str, list[str]] = {}
         for student, membership in memberships.items():
             if membership.group:
@@ -81,13 +89,15 @@ class Policies:
                 )
         return groups
 
-    def _memberships_in(self, lab: str, roster: Roster | None) -> dict[str, GroupMembership]:
+    def _memberships_in(
+        self, lab: str, roster: Roster | None, leavers: Mapping[str, str]
+    ) -> dict[str, GroupMembership]:
         memberships: dict[str, GroupMembership] = {}
         for row in self.memberships:
             if row.lab != lab:
                 continue
-            id = row.student
-            if roster is not None:
+            id = leavers.get(row.student, row.student)
+            if roster is not None and row.student not in leavers:
                 student = roster.find(row.student)
                 if student is None:
                     continue

@@ -178,11 +178,22 @@ def test_a_file_that_was_imported_for_two_students_is_listed() -> None:
     assert "to review" not in grade()
 
 
-def test_a_worksheet_that_comes_alone_must_fit_the_stored_files() -> None:
+def test_a_worksheet_that_comes_alone_must_be_for_the_same_assignment() -> None:
     files = {moodle_file("Ann Lee", 7): 9, moodle_file("Bo Li", 8): 3}
     grade(files, roster=saved(moodle("7,Ann Lee,", "8,Bo Li,")))
     for other in (moodle("17,Ann Lee,", "18,Bo Li,"), moodle("8,Ann Lee,", "7,Bo Li,")):
         assert "the same assignment" in refusal("--lab", "echo", "--roster", saved(other))
+    grade(None, "--lab", "echo", "--roster", saved(moodle("7,Ann Wu,", "8,Bo Li,", "9,Cy,")))
+    assert uploaded() == {"Ann Wu": "9", "Bo Li": "3"}
+
+
+@pytest.mark.parametrize("ann", ["1", "ann@uni.edu"])
+def test_a_group_keeps_the_work_and_the_extension_of_a_member_who_leaves(ann: str) -> None:
+    grade({"ann_LATE_1_11_echo.ipynb": 9}, roster=saved(canvas(ANN, BO, CY)))
+    add_rows("groups", f"Otters,{ann},\nOtters,2,")
+    add_rows("extensions", f"{ann},echo,2027-03-04")
+    said = grade(None, "--lab", "echo", "--roster", saved(canvas(BO, CY)))
+    assert uploaded() == {"Li, Bo": "9"} and "is not used" not in said
 
 
 def test_a_name_that_two_students_have_is_refused() -> None:
@@ -203,6 +214,9 @@ def test_a_roster_with_swapped_logins_is_questioned_and_once_undone_not_believed
     said = grade(None, "--lab", "echo", "--roster", saved("id,login\n1,bo\n2,ann"))
     assert "gives ann, bo to other students" in said
     grade(None, "--undo", "2")
+    for is_warned in (True, False):
+        said = grade(None, "--lab", "echo", "--roster", saved("id,login\n1,ann\n2,bo"))
+        assert ("to other students" in said) == is_warned
     grade(None, "--lab", "echo", "--roster", saved("login\nann\nbo"))
     assert (row(0)["student"], row(0)["score"]) == ("ann", "9")
 
