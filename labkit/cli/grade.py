@@ -423,16 +423,20 @@ def _check_labs_are_unambiguous(labs: set[str], roster: Roster | None) -> None:
 def _check_against_roster(
     book: Gradebook, lab: str, submissions: list[Submission], new_roster: Roster | None
 ) -> None:
-    """Check submissions against a lab's roster, and a roster that comes alone against the last."""
+    """Check submissions against a lab's roster, and one that comes alone against what is stored."""
     stored_roster, _ = book.roster(lab) or (None, "")
+    is_alone = new_roster is not None and not submissions
+    if is_alone and stored_roster is None:
+        submissions = [attempt.submission for attempt in book.attempts()]
     if roster := new_roster or stored_roster:
         roster.check(submission for submission in submissions if submission.lab == lab)
-    if submissions or new_roster is None or stored_roster is None:
+    if not is_alone or new_roster is None or stored_roster is None:
         return
     if are_for_different_assignments(new_roster, stored_roster):
         raise LabkitError(
             f"{new_roster.name} has other participant numbers than the last worksheet of {lab}. "
-            "Give the worksheet of the same assignment, or give this one with its download."
+            "Give the worksheet of the same assignment. If the last one was wrong, take it back "
+            "with --undo first."
         )
 
 

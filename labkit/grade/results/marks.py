@@ -323,15 +323,26 @@ class _LabMarking:
         return self._marks[student]
 
     def _find_leavers(self) -> None:
-        """Note who has handed in and then left, since their group's mark may rest on that work."""
+        """Note who has left the class, if a group's mark may rest on their work or extension."""
         if self._roster is None:
             return
-        texts = {row.student for row in self._policies.memberships}
-        texts |= {row.student for row in self._policies.extensions}
+
+        def known_id(text: str) -> str:
+            return self._book.id_on_any_roster(text) or text
+
+        policies = self._policies
+        members = {self._book.id_on_any_roster(row.student) for row in policies.memberships}
+        extended = {known_id(row.student) for row in policies.extensions if row.lab == self._lab}
+        ids_in_lab = {id: id for id in extended if id in members}
+        # Work that came before any roster is stored under a name.
+        ids_in_lab |= {known_id(id): id for id in self._attempts if id not in self._roster.ids}
+
+        texts = {row.student for row in policies.memberships}
+        texts |= {row.student for row in policies.extensions}
+        texts |= {row.student for row in policies.adjustments}
         for text in texts:
-            id = None if self._roster.find_all(text) else self._book.id_on_any_roster(text)
-            if id is not None and self._attempts.get(id):
-                self._leavers[text] = id
+            if not self._roster.find_all(text) and known_id(text) in ids_in_lab:
+                self._leavers[text] = ids_in_lab[known_id(text)]
 
     def _warn_of_unknown_members(self) -> None:
         if self._roster is None:
@@ -341,7 +352,7 @@ class _LabMarking:
             if row.lab not in ("", self._lab) or self._roster.find(row.student):
                 continue
             # The row of a student who has left must stay, for the labs that they have handed in.
-            was_in_class = self._book.id_on_any_roster(row.student) is not None
+            was_in_class = row.student in self._leavers or self._book.id_on_any_roster(row.student)
             has_left = was_in_class and not newest_roster.find_all(row.student)
             if not has_left:
                 self._warn_of_unused_row(row.student, f"{GROUPS}, line {row.line}")
@@ -391,7 +402,8 @@ class _LabMarking:
 
     def _find_marks(self, who: str, place: str) -> list[Mark]:
         """Return the marks of the student or group that the row at `place` names, or else warn."""
-        who = self._leavers.get(who, who)
+        if who not in self._groups:
+            who = self._leavers.get(who, who)
         if who in self._marks:
             return [self._marks[who]]
         if who in self._groups:

@@ -196,6 +196,33 @@ def test_a_group_keeps_the_work_and_the_extension_of_a_member_who_leaves(ann: st
     assert uploaded() == {"Li, Bo": "9"} and "is not used" not in said
 
 
+def test_a_first_worksheet_that_comes_alone_must_fit_the_stored_files() -> None:
+    files = {moodle_file("Ann Lee", 7): nb("9", "echo"), moodle_file("Bo Li", 8): nb("3", "echo")}
+    Path("in.zip").write_bytes(zipped(files))
+    grade(None, "in.zip")
+    for other in (moodle("17,Ann Lee,", "18,Bo Li,"), moodle("8,Ann Lee,", "7,Bo Li,")):
+        assert "the same assignment" in refusal("--lab", "echo", "--roster", saved(other))
+
+
+def test_a_group_keeps_the_extension_of_a_leaver_who_uploaded_nothing() -> None:
+    grade({"bo_LATE_2_12_echo.ipynb": 10}, roster=saved(canvas(ANN, BO, CY)))
+    add_rows("groups", "Otters,1,\nOtters,2,")
+    add_rows("extensions", "ann@uni.edu,echo,2027-03-04")
+    grade(None, "--lab", "echo", "--roster", saved(canvas(BO, CY)))
+    assert uploaded() == {"Li, Bo": "10"}
+
+
+@pytest.mark.parametrize("was_listed", [True, False])
+def test_a_group_keeps_a_leavers_work_from_before_the_first_roster(was_listed: bool) -> None:
+    Path("in.zip").write_bytes(zipped({moodle_file("Ann Lee", 7): nb("9", "echo")}))
+    grade(None, "in.zip")
+    if was_listed:
+        grade(None, "--lab", "echo", "--roster", saved(moodle("7,Ann Lee,a@x", "8,Bo,b@x")))
+    add_rows("groups", f"Otters,{'a@x' if was_listed else 'Ann Lee'},\nOtters,b@x,")
+    grade(None, "--lab", "echo", "--roster", saved(moodle("8,Bo,b@x")))
+    assert uploaded() == {"Bo": "9"}
+
+
 def test_a_name_that_two_students_have_is_refused() -> None:
     grade({moodle_file("Ann", 7): 9}, roster=saved(moodle("7,Ann,a@x", "8,Ann,b@x")))
     Path("mail.ipynb").write_bytes(nb("10", "echo"))
