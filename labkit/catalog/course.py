@@ -16,6 +16,8 @@ import msgspec
 from labkit.errors import LabkitError
 
 FILE = "course.toml"
+# The folder of the course's source, of which a handout has only the released answers.
+SOLUTIONS = "solutions"
 # The folder in which a self-study copy keeps the answers that later labs build on.
 HIDDEN_SOLUTIONS = ".solutions"
 # The folder, beside those of the labs, in which `check` keeps the learner's code that has passed.
@@ -87,18 +89,18 @@ class Unit:
 
     @property
     def solved(self) -> Path:
-        """The solved notebook."""
-        return self.root / "solutions" / f"{self.name}.ipynb"
+        """The solved notebook, beside the worked answers and the guarantees."""
+        return self.root / SOLUTIONS / "units" / self.folder.name / f"{self.name}.ipynb"
 
     @property
     def answers(self) -> Path:
         """The worked answers to its written problems. A handout has them only once released."""
-        return self.root / "solutions" / "answers" / f"{self.name}.md"
+        return self.solved.with_name("answers.md")
 
     @property
     def guarantees(self) -> Path:
         """The searches with which `labkit audit` tests the model answers. It need not exist."""
-        return self.root / "solutions" / "guarantees" / f"{self.folder.name}.py"
+        return self.solved.with_name("guarantees.py")
 
     @property
     def folder(self) -> Path:
@@ -160,10 +162,12 @@ class Lab:
 
         A handout contains it only if the lab is released, or is built on in a self-study copy.
         """
-        hidden_path = self.root / HIDDEN_SOLUTIONS / self.folder.name / self.notebook.name
-        if hidden_path.is_file():
-            return hidden_path
-        return self.root / "solutions" / self.folder.name / self.notebook.name
+        hidden_path = self.solved_in(HIDDEN_SOLUTIONS)
+        return hidden_path if hidden_path.is_file() else self.solved_in(SOLUTIONS)
+
+    def solved_in(self, solutions: str) -> Path:
+        """Return the solved notebook's path in the folder `SOLUTIONS` or `HIDDEN_SOLUTIONS`."""
+        return self.root / solutions / "labs" / self.folder.name / self.notebook.name
 
     @property
     def package(self) -> str:

@@ -20,7 +20,7 @@ from pathlib import Path
 from types import ModuleType
 
 from labkit.catalog import cells
-from labkit.catalog.course import FILE, Course, CourseError, Lab, Unit, read_course
+from labkit.catalog.course import FILE, SOLUTIONS, Course, CourseError, Lab, Unit, read_course
 from labkit.engine.data.course_modules import COURSE_PACKAGES, ROOT_ATTRIBUTE
 
 # The environment variable that names the current course. Child processes inherit it.
@@ -218,7 +218,7 @@ def _explaining_errors(owner: Unit | Lab, file: Path) -> Iterator[None]:
 
 def _last_line_in_course(error: BaseException, root: Path) -> str | None:
     """Return the file and line of the innermost traceback frame that belongs to the course."""
-    folders = tuple(str(root / folder) for folder in ("exercises", "notebooks", "solutions"))
+    folders = tuple(str(root / folder) for folder in ("exercises", "notebooks", SOLUTIONS))
     for frame in reversed(traceback.extract_tb(error.__traceback__)):
         if frame.filename.startswith(folders):
             return f"{frame.filename}, line {frame.lineno}"

@@ -94,7 +94,7 @@ def command(
     use must exist in the reference answer, and handlers that never ran are listed.
 
     A unit's model answers are searched with the parts of its steps, and with those in
-    solutions/guarantees/. If you name no lab and no unit, all are audited.
+    solutions/units/NAME/guarantees.py. If you name no lab and no unit, all are audited.
 
     The audit searches each part's runs for a seed with which a mutant fails. With --find-seeds, it
     saves those seeds in mutants/seeds.toml, so that later audits and tests need only one run.

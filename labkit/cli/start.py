@@ -179,7 +179,7 @@ def _point_to_answers(course: Path) -> None:
     """Tell a learner who has no instructor where the unreleased worked answers are."""
     answers = [unit.answers for unit in read_course(course).units if unit.answers.is_file()]
     if answers:
-        click.echo(f"Worked answers to the units' written problems are in {answers[0].parent}.")
+        click.echo(f"The units' written problems have worked answers, such as {answers[0]}.")
 
 
 def _compare_labkit(folder: Path) -> None:

@@ -159,7 +159,7 @@ def _judge_labs(out: Path, course: Table, week: int) -> None:
     use_course(out)
     for lab in labs:
         assert load(lab["name"]).max == pytest.approx(lab["points"])
-        copies = list(out.glob(f"*/*/{lab['name']}.ipynb"))
+        copies = list(out.rglob(f"{lab['name']}.ipynb"))
         assert len(copies) == (2 if lab.get("released") else 1)
         for text in map(markdown, copies):
             assert _stated_points(text) == pytest.approx(lab["points"]), lab

@@ -4,7 +4,7 @@ import nbformat
 import pytest
 
 from labkit.course.notebook.steps import check_step, find_step
-from tests.notebooks.executor import SOLUTIONS
+from tests.harness.suites import COURSE
 
 TRAITOR = """
 class Traitor(Node):
@@ -77,7 +77,7 @@ SIGN_AGAIN = "self.send(self.other, self.sign(msg))"
 )
 def test_an_answer_gets_the_expected_feedback(step, code, expected):
     names = {"__name__": "__main__", "_ih": [code]}
-    for cell in nbformat.read(SOLUTIONS / "byzantine-faults.ipynb", as_version=4).cells:
+    for cell in nbformat.read(COURSE.unit("byzantine-faults").solved, as_version=4).cells:
         if cell.id in ("imports", "generals", "obedient", "cautious", "signed"):
             exec(cell.source, names)
     exec(code, names)

@@ -2,7 +2,6 @@
 
 import re
 from itertools import product
-from pathlib import Path
 
 import nbformat
 import pytest
@@ -18,7 +17,7 @@ from exercises.history_golf.display import SQUARES, show_map
 
 histories = reference_module(current_course().lab("history-golf")).histories
 
-UNIT = Path(__file__).parents[2] / "solutions" / "consistency.ipynb"
+UNIT = current_course().unit("consistency").solved
 
 
 def shapes(count, done=()):

@@ -4,7 +4,7 @@ import nbformat
 import pytest
 
 from labkit.course.notebook.steps import check_step, find_step
-from tests.notebooks.executor import SOLUTIONS
+from tests.harness.suites import COURSE
 
 MAC = """
 def make_tag(key, p):
@@ -73,7 +73,7 @@ def test_an_answer_gets_the_expected_feedback(answer: tuple[str, str], expected:
         "mac",
         "repeater",
     )
-    for cell in nbformat.read(SOLUTIONS / "security.ipynb", as_version=4).cells:
+    for cell in nbformat.read(COURSE.unit("security").solved, as_version=4).cells:
         if cell.id in given_cells:
             exec(cell.source, names)
     exec(code, names)

@@ -4,7 +4,7 @@ import nbformat
 import pytest
 
 from labkit.course.notebook.steps import check_step, find_step
-from tests.notebooks.executor import SOLUTIONS
+from tests.harness.suites import COURSE
 
 pytestmark = pytest.mark.usefixtures("sweep")
 
@@ -82,7 +82,7 @@ def verdict(step, gaps):
     names = {"__name__": "__main__", "_ih": [code]}
     sources = [
         cell.source
-        for cell in nbformat.read(SOLUTIONS / f"{notebook}.ipynb", 4).cells
+        for cell in nbformat.read(COURSE.unit(notebook).solved, 4).cells
         if cell.id in cells
     ]
     for source in (IMPORTS, *sources, code):

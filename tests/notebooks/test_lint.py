@@ -79,10 +79,14 @@ def outputs_in_a_learners_copy(path: Path) -> Iterator[str]:
 
 
 def dead_links(path: Path) -> Iterator[str]:
-    glossary_anchors = {entry.anchor for entry in entries()}
     text = "\n".join(cell.source for cell in read(path).cells if cell.cell_type == "markdown")
-    for file, anchor in LINK_TO_FILE.findall(text):
-        target = (path.parent / file).resolve()
+    return dead_links_in(text, path.parent)
+
+
+def dead_links_in(markdown: str, folder: Path) -> Iterator[str]:
+    glossary_anchors = {entry.anchor for entry in entries()}
+    for file, anchor in LINK_TO_FILE.findall(markdown):
+        target = (folder / file).resolve()
         if not target.exists():
             yield f"there is no {file}"
         elif target == GLOSSARY and anchor and anchor not in glossary_anchors:
@@ -103,6 +107,12 @@ def test_no_notebook_has_a_flaw(find_flaws: Callable[[Path], Iterator[str]]) -> 
     assert NOTEBOOKS
     flaws = [f"{path}: {flaw}" for path in NOTEBOOKS for flaw in find_flaws(path)]
     assert not flaws, "\n".join(flaws)
+
+
+def test_no_worked_answer_has_a_dead_link() -> None:
+    for unit in read_course(REPOSITORY).units:
+        markdown = unit.answers.read_text("utf-8")
+        assert not list(dead_links_in(markdown, unit.answers.parent)), unit.answers
 
 
 def test_the_start_page_links_to_every_notebook_and_names_the_plans_before_it_is_run() -> None:

@@ -42,5 +42,5 @@ def test_plain_code_is_accepted(source: str) -> None:
 
 def test_the_library_and_the_course_are_checked_but_not_generated_files() -> None:
     names = {file.relative_to(REPOSITORY).as_posix() for file in checked_files()}
-    assert {"labkit/node.py", "exercises/rpc/checks.py", "solutions/rpc/rpc.ipynb"} <= names
+    assert {"labkit/node.py", "exercises/rpc/checks.py", "solutions/labs/rpc/rpc.ipynb"} <= names
     assert "exercises/rpc/given.py" not in names

@@ -57,13 +57,14 @@ FILES = {
     ),
     "notebooks/support/first/steps.py": STEPS,
     "notebooks/support/first/challenges.py": CHALLENGES,
-    "solutions/answers/first.md": "# First answers\n\nA released answer.",
-    "solutions/answers/second.md": "# Second answers\n\nA withheld answer.",
-    "solutions/answers/later.md": "# Later answers\n\nA premature answer.",
+    "solutions/units/first/answers.md": "# First answers\n\nA released answer.",
+    "solutions/units/second/answers.md": "# Second answers\n\nA withheld answer.",
+    "solutions/units/later/answers.md": "# Later answers\n\nA premature answer.",
 }
 FIRST_UNIT = [
     new_markdown_cell(
-        '# First\n\nA [node](../docs/glossary.md#node). <span class="try-only">Click it.</span>'
+        "# First\n\nA [node](../../../docs/glossary.md#node). "
+        '<span class="try-only">Click it.</span>'
     ),
     new_code_cell("from labkit.course import challenge, predict, step"),
     new_code_cell('challenge("stop")'),
@@ -86,7 +87,7 @@ svg = b'<svg xmlns="http://www.w3.org/2000/svg" width="100" height="500"/>'
 figure = HTML(f'<img alt="So tall." src="data:image/svg+xml;base64,{b64encode(svg).decode()}">')
 """
 SECOND_UNIT = [
-    new_markdown_cell("# Second\n\nSee [unit first](first.ipynb)."),
+    new_markdown_cell("# Second\n\nSee [unit first](../first/first.ipynb)."),
     new_code_cell(TALL_FIGURE, metadata={"jupyter": {"source_hidden": True}}),
     *(new_code_cell("figure") for _ in range(3)),
     new_markdown_cell("\n\n".join(f"Paragraph {number}." for number in range(1, 21))),
@@ -123,7 +124,8 @@ def course(tmp_path_factory: pytest.TempPathFactory, subprocesses: None) -> Path
     labkit("lab", "new", "largest", "--course", root)
     write(root, FILES)
     for name, unit_cells in UNITS.items():
-        nbformat.write(new_notebook(cells=unit_cells), root / f"solutions/{name}.ipynb")
+        solved = root / f"solutions/units/{name}/{name}.ipynb"
+        nbformat.write(new_notebook(cells=unit_cells), solved)
     return root
 
 

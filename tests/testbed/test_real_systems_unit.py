@@ -11,7 +11,6 @@ from labkit import LabkitError
 from labkit.catalog import current_course, reference_module
 from labkit.check import timeline
 from labkit.testbed import EngineError, Etcd, Valkey
-from tests.notebooks.executor import REPOSITORY
 from notebooks.support.real_systems import steps, trials
 from notebooks.support.real_systems.experiments import register_test
 from notebooks.support.real_systems.simulated import LocalReads, Simulated
@@ -142,7 +141,7 @@ def test_other_correct_answers_pass() -> None:
 
 
 def test_the_unit_links_to_the_manual_of_the_recorded_etcd() -> None:
-    notebook = (REPOSITORY / "solutions/real-systems.ipynb").read_text(encoding="utf-8")
+    notebook = current_course().unit("real-systems").solved.read_text(encoding="utf-8")
     linked_versions = set(re.findall(r"etcd\.io/docs/v([\d.]+)/", notebook))
     recording = trials.recorded(BY_NAME["etcd"])
     (recorded_version,) = re.findall(r"etcd (\d+\.\d+)", recording.source)

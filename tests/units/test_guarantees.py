@@ -39,5 +39,5 @@ def test_the_audit_reports_a_broken_model_answer(monkeypatch):
 
 
 def test_every_file_of_guarantees_belongs_to_a_unit():
-    files = set((REPOSITORY / "solutions/guarantees").glob("*.py"))
+    files = set((REPOSITORY / "solutions/units").rglob("*.py"))
     assert files <= {unit.guarantees for unit in COURSE.units}

@@ -18,7 +18,7 @@ from typing import Any
 
 import msgspec
 
-from labkit.catalog.course import HIDDEN_SOLUTIONS, CourseError, Lab, Unit
+from labkit.catalog.course import HIDDEN_SOLUTIONS, SOLUTIONS, CourseError, Lab, Unit
 
 MANIFEST = ".labkit-handout.json"
 ORIGINALS = ".labkit/originals"
@@ -56,7 +56,7 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True):
         """
         notebooks = dict(self.notebooks)
         for path in self.files:
-            is_answer = path.startswith(("solutions/", f"{HIDDEN_SOLUTIONS}/"))
+            is_answer = path.startswith((f"{SOLUTIONS}/", f"{HIDDEN_SOLUTIONS}/"))
             if path.endswith(".ipynb") and not is_answer and path not in notebooks.values():
                 notebooks[path] = path
         return notebooks

@@ -20,6 +20,7 @@ import msgspec
 
 from labkit.authoring.result import ExerciseResult
 from labkit.catalog import find_course
+from labkit.catalog.course import SOLUTIONS
 from labkit.course.files import sealed
 from labkit.course.notebook.attacks import SavedAttack
 from labkit.course.program.kernel import is_notebook
@@ -212,7 +213,7 @@ def is_kept() -> bool:
 def _folder() -> Path | None:
     """Return the folder of the records, or None outside a course and in a solved notebook."""
     course = find_course()
-    if course is None or sealed.solved() or Path.cwd().is_relative_to(course.root / "solutions"):
+    if course is None or sealed.solved() or Path.cwd().is_relative_to(course.root / SOLUTIONS):
         return None
     return Path(os.environ.get(FOLDER_VARIABLE) or course.root / FOLDER)
 

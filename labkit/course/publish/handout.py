@@ -11,7 +11,7 @@ import tomlkit
 
 import labkit
 from labkit.catalog import Course, CourseError, Lab, Unit, cells
-from labkit.catalog.course import FILE, HIDDEN_SOLUTIONS, public_files, source_files
+from labkit.catalog.course import FILE, HIDDEN_SOLUTIONS, SOLUTIONS, public_files, source_files
 from labkit.catalog.stock import PACKAGED
 from labkit.course.files.generated import Changes, Files, refuse, update
 from labkit.course.files.manifest import (
@@ -75,11 +75,11 @@ def build(
     files |= start_notebook(course, files)
 
     answers = _labs_with_answers(course, week, self_study)
-    answer_folder = HIDDEN_SOLUTIONS if hide_answers else "solutions"
+    answer_folder = HIDDEN_SOLUTIONS if hide_answers else SOLUTIONS
     for lab in answers:
         _refuse_revealing_answer(course, lab, answers)
         exercise = files[lab.notebook.relative_to(course.root).as_posix()]
-        answer_name = f"{answer_folder}/{lab.folder.name}/{lab.notebook.name}"
+        answer_name = lab.solved_in(answer_folder).relative_to(course.root).as_posix()
         files[answer_name] = released_answer(lab, exercise)
     refuse_key(course, files)
 
@@ -176,10 +176,10 @@ def _update_zip(target: Path, files: Files, previous: Manifest | None, *, dry_ru
 
 
 def _refuse_stray_answers(target: Path, known_names: set[str]) -> None:
-    refuse_links_in(target, ["solutions"])
+    refuse_links_in(target, [SOLUTIONS])
     stray_files = [
         str(path)
-        for path in source_files(target / "solutions")
+        for path in source_files(target / SOLUTIONS)
         if path.relative_to(target).as_posix() not in known_names
     ]
     refuse("the handout holds files that may give an answer away. Remove them", stray_files)
@@ -259,7 +259,7 @@ def _with_references(course: Course, files: Files, week: int | None) -> Files:
     for name, content in files.items():
         if name.endswith(".md"):
             folder = (course.root / name).parent
-            markdown = text.with_links(content.decode(errors="surrogateescape"), folder, folder)
+            markdown = text.with_links(content.decode(errors="surrogateescape"), folder)
             pages[name] = markdown.encode(errors="surrogateescape")
     return pages
 

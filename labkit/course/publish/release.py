@@ -14,6 +14,7 @@ from typing import Any
 from labkit.authoring.labs import load
 from labkit.authoring.step_check import Repair
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
+from labkit.catalog.course import SOLUTIONS
 from labkit.catalog.schedule import check_time_zone
 from labkit.course.files.dependencies import order_problems
 from labkit.course.files.generated import (
@@ -36,7 +37,7 @@ from labkit.course.publish.text import CourseText, moved
 from labkit.course.publish.walkthrough import add_hand_in, for_learners
 from labkit.engine.data.course_modules import is_provided_module
 
-FOLDERS = ("solutions", "exercises", "notebooks")
+FOLDERS = (SOLUTIONS, "exercises", "notebooks")
 
 
 def release(course: Course, dry_run: bool = False, *, redraw: bool = False) -> Changes:

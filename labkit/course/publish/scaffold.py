@@ -10,7 +10,7 @@ from pathlib import Path
 import tomlkit
 
 from labkit.catalog import Course, CourseError, CoursePlan, Lab, Unit, read_course, use_course
-from labkit.catalog.course import FILE, PASSED, source_files
+from labkit.catalog.course import FILE, PASSED, SOLUTIONS, source_files
 from labkit.course.files import generated
 from labkit.course.files.symlinks import refuse_links
 from labkit.course.publish import handout, release
@@ -96,7 +96,7 @@ def _week_of_unit(lab: Lab, plan: CoursePlan) -> int | None:
 
 def _files_to_copy(course: Course) -> generated.Files:
     release.check_sources(course)
-    paths = [course.file, *included_files(course), *source_files(course.root / "solutions")]
+    paths = [course.file, *included_files(course), *source_files(course.root / SOLUTIONS)]
     paths += _code_files(course.root)
     files = {path.relative_to(course.root).as_posix(): path.read_bytes() for path in paths}
     for owner in course.entries:

@@ -12,10 +12,10 @@ import os
 import re
 from collections.abc import Callable
 from pathlib import Path
-from urllib.parse import urlsplit
 
 from labkit.authoring.labs import load
 from labkit.catalog import Course, Lab, Unit, cells
+from labkit.catalog.course import SOLUTIONS
 from labkit.catalog.schedule import format_hours
 from labkit.course.files.dependencies import direct_prerequisites
 
@@ -28,6 +28,7 @@ _VERBATIM = (
     r"|(?<!\\)\$(?!\s)[^$\n]+(?<!\s)\$(?!\d))"
 )
 _LINK = re.compile(_VERBATIM + r"|\[(?P<label>[^\[\]]*)\]\((?P<path>[^()\s#]+)(?P<rest>[^()]*)\)")
+_ABSOLUTE_ADDRESS = re.compile(r"<?(/|[A-Za-z][\w+.-]*:)")
 _BRACES = re.compile(_VERBATIM + r"|(?P<space> ?)\{\{(?P<content>[\s\S]+?)\}\}")
 _PROBLEMS = re.compile(r"^## Problems *$.*?(?=\s*(^##? |\Z))", re.MULTILINE | re.DOTALL)
 _MINUTES_STEP = 5  # an estimate of "24 minutes" would claim too much precision
@@ -59,24 +60,24 @@ class CourseText:
             text = self._expand(braces["content"].strip(), owner)
             return braces["space"] + text if text else ""
 
+        folder = owner.solved.parent
         expanded = _substitute(_BRACES, fill_in, markdown)
         if isinstance(owner, Unit) and owner.released:
-            link = f"[Worked answers]({_address(owner.answers, owner.notebook.parent)})"
+            link = f"[Worked answers]({_address(owner.answers, folder)})"
             expanded = _PROBLEMS.sub(lambda section: f"{section[0]}\n\n{link}", expanded)
-        return self.with_links(expanded, owner.solved.parent, owner.notebook.parent)
+        return moved(self.with_links(expanded, folder), folder, owner.notebook.parent)
 
-    def with_links(self, markdown: str, source: Path, destination: Path) -> str:
+    def with_links(self, markdown: str, folder: Path) -> str:
         """Point the links to units and labs at the learner's notebooks, if those are handed out.
 
         Args:
             markdown: The author's text.
-            source: The folder of the author's file.
-            destination: The folder of the learner's file.
+            folder: The folder to which its links are relative.
         """
-        return _substitute(_LINK, lambda link: self._reference(link, source, destination), markdown)
+        return _substitute(_LINK, lambda link: self._reference(link, folder), markdown)
 
-    def _reference(self, link: re.Match[str], source: Path, destination: Path) -> str:
-        target = _target(link, source)
+    def _reference(self, link: re.Match[str], folder: Path) -> str:
+        target = _target(link, folder)
         label = link["label"]
         if self._is_dropped(target):
             return _dropped_label(label, target)
@@ -88,11 +89,11 @@ class CourseText:
             label = label.removesuffix(entry.name) + str(entry.number)
         if not is_due(entry, self._week):
             return label
-        return f"[{label}]({_address(entry.notebook, destination)}{link['rest']})"
+        return f"[{label}]({_address(entry.notebook, folder)}{link['rest']})"
 
     def _is_dropped(self, path: Path) -> bool:
         """Return whether this is a solved notebook that `course.toml` does not list."""
-        is_solved = path.suffix == ".ipynb" and path.is_relative_to(self._course.root / "solutions")
+        is_solved = path.suffix == ".ipynb" and path.is_relative_to(self._course.root / SOLUTIONS)
         return is_solved and path not in self._entries_by_path and path.is_file()
 
     def _expand(self, content: str, owner: Unit | Lab) -> str:
@@ -146,7 +147,7 @@ class CourseText:
             if isinstance(entry, Unit) or entry.unit is None:
                 break
 
-        start_page = _address(self._course.root / START, owner.notebook.parent)
+        start_page = _address(self._course.root / START, owner.solved.parent)
         items.append(f"[Start page]({start_page}): the course map and your progress.")
         return "\n".join(f"- {item}" for item in items)
 
@@ -170,7 +171,7 @@ def moved(markdown: str, source: Path, destination: Path) -> str:
     """Adjust the relative links of a text that moves from one folder to another."""
 
     def adjust(link: re.Match[str]) -> str:
-        if urlsplit(link["path"]).scheme or link["path"].startswith("/"):
+        if _ABSOLUTE_ADDRESS.match(link["path"]):
             return link[0]
         return f"[{link['label']}]({_address(_target(link, source), destination)}{link['rest']})"
 

@@ -1,9 +1,10 @@
 """What an update tells the student."""
 
 from dataclasses import dataclass, field
-from pathlib import PurePosixPath
+from pathlib import Path
 
 from labkit.catalog import Course
+from labkit.catalog.course import SOLUTIONS
 from labkit.course.files.manifest import Manifest
 
 
@@ -73,10 +74,11 @@ class UpdateReport:
             if has_new_text or any(other.startswith(folder) for other in changed_paths):
                 self.changed.append(name)
 
+        owner_of = {unit.answers: f"unit:{unit.name}" for unit in course.units}
+        owner_of |= {lab.solved_in(SOLUTIONS): f"lab:{lab.name}" for lab in course.labs}
         for path in sorted(changed_paths):
-            if path.startswith("solutions/") and path in new.files:
-                kind = "unit" if path.endswith(".md") else "lab"
-                self.answers.append(f"{kind}:{PurePosixPath(path).stem}")
+            if Path(path) in owner_of and path in new.files:
+                self.answers.append(owner_of[Path(path)])
             elif not path.startswith(("exercises/", "notebooks/", ".")):
                 self.other_files.append(path)
 

@@ -46,7 +46,7 @@ MAX_DEFENCE_CODES = 20  # how many of a cell's last defence codes are kept
 MAX_OTHER_FILES = 10  # how many of a student's ungraded files are named
 MAX_FILES = 10  # how many files of one hand-in are graded, since each takes minutes
 # A student's folder may also hold a released answer, or a notebook that the staff has returned.
-STAFF_FILE = re.compile(r"/(solutions/\w+|[Ff]eedback[^/]*)/[^/]+$")
+STAFF_FILE = re.compile(r"/(solutions/(labs/)?\w+|[Ff]eedback[^/]*)/[^/]+$")
 
 Notebook = dict[str, Any]
 

@@ -23,7 +23,7 @@ def unit(request, tmp_path) -> Unit:
     else:
         files = {unit.notebook: [cells.without_solution(cell, errors=False) for cell in CELLS]}
     for file, sources in files.items():
-        file.parent.mkdir()
+        file.parent.mkdir(parents=True)
         code_cells = [nbformat.v4.new_code_cell(source) for source in sources]
         nbformat.write(nbformat.v4.new_notebook(cells=code_cells), file)
     return unit

@@ -31,18 +31,22 @@ LABS = [
     {"name": "second", "unit": "votes", "builds_on": ["first"]},
     {"name": "third", "unit": "shards"},
 ]
+INTRO = "solutions/units/intro/intro.ipynb"
 
 
 def solved_unit(name: str) -> nbformat.NotebookNode:
-    references = ", ".join(f"[unit {unit['name']}]({unit['name']}.ipynb)" for unit in UNITS)
+    names = [unit["name"] for unit in UNITS]
+    references = ", ".join(f"[unit {other}](../{other}/{other}.ipynb)" for other in names)
     return new_notebook(
         cells=[
             new_markdown_cell(f"# On {name}"),
-            new_markdown_cell("*About {{hours}}. {{prerequisites}}* [Terms](../terms.md#a-node)"),
+            new_markdown_cell(
+                "*About {{hours}}. {{prerequisites}}* [Terms](../../../terms.md#a-node)"
+            ),
             new_code_cell(f'predict("How many {name}?", 1, 2, answer=1)'),
             new_markdown_cell(f"<!-- answer -->\nCompare {references}."),
             new_markdown_cell("## Problems\n\n1. Why?\n\n## Next"),
-            new_markdown_cell("{{Try [the lab](third/third.ipynb).}}\n\n{{next}}"),
+            new_markdown_cell("{{Try [the lab](../../labs/third/third.ipynb).}}\n\n{{next}}"),
         ]
     )
 
@@ -59,10 +63,11 @@ def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
         units = [{**unit, "hours": 0.4} for unit in UNITS]
         labs = [{**lab, "hours": 2, "points": 10} for lab in LABS]
         write_toml(root, {"include": ["terms.md"], "units": units, "labs": labs})
-        (root / "terms.md").write_text("# A node\nSee [unit logs](solutions/logs.ipynb).")
+        (root / "terms.md").write_text("# A node\nSee [it](solutions/units/logs/logs.ipynb).")
 
         course = use_course(root)
         for unit in course.units:
+            unit.solved.parent.mkdir(parents=True)
             nbformat.write(solved_unit(unit.name), unit.solved)
         for lab in course.labs:
             replace_in(lab.solved, "{{prerequisites}}", "About {{hours}}. {{prerequisites}}")
@@ -112,14 +117,14 @@ def test_random_edits_give_a_correct_handout_or_a_named_problem(
 def test_a_reference_is_a_link_only_while_its_target_is_handed_out(course: Course) -> None:
     course = without(course, "clocks", "third")
     expected_texts = {
-        "[unit votes](votes.ipynb#On-votes)": "[unit 2](02-votes.ipynb#On-votes)",
-        "[the lab](first/first.ipynb)": "[the lab](../exercises/first/first.ipynb)",
-        "[Unit logs](logs.ipynb) has more.": "Unit 3 has more.",
-        "Use [a clock](clocks.ipynb).": "Use a clock.",
-        "[Unit clocks](clocks.ipynb)": "The unit “On clocks” (not part of this course)",
-        "Count{{, as in [unit clocks](clocks.ipynb)}}.": "Count.",
-        "Count{{, as in [unit logs](logs.ipynb)}}.": "Count, as in unit 3.",
-        "Done. {{Try `x` in [the lab](third/third.ipynb).}}": "Done.",
+        "[unit votes](../votes/votes.ipynb#On-votes)": "[unit 2](02-votes.ipynb#On-votes)",
+        "[the lab](../../labs/first/first.ipynb)": "[the lab](../exercises/first/first.ipynb)",
+        "[Unit logs](../logs/logs.ipynb) has more.": "Unit 3 has more.",
+        "Use [a clock](../clocks/clocks.ipynb).": "Use a clock.",
+        "[Unit clocks](../clocks/clocks.ipynb)": "The unit “On clocks” (not part of this course)",
+        "Count{{, as in [unit clocks](../clocks/clocks.ipynb)}}.": "Count.",
+        "Count{{, as in [unit logs](../logs/logs.ipynb)}}.": "Count, as in unit 3.",
+        "Done. {{Try `x` in [the lab](../../labs/third/third.ipynb).}}": "Done.",
         "`{{x}}`, $a^{{b}}$, `[a](logs.ipynb)`": "`{{x}}`, $a^{{b}}$, `[a](logs.ipynb)`",
         "$5 for {{hours}}, or $6": "$5 for 25 minutes, or $6",
     }
@@ -127,6 +132,15 @@ def test_a_reference_is_a_link_only_while_its_target_is_handed_out(course: Cours
     for source, expected in expected_texts.items():
         assert text.of_cell(source, course.unit("intro")) == expected
     assert "- Unit 3 (week 3): On logs." in text.of_cell("{{next}}", course.lab("second"))
+
+
+def test_other_links_lead_to_the_same_file_from_the_learners_notebook(course: Course) -> None:
+    text = CourseText(course)
+    source = "![A node](../../../docs/node.png) and [terms](../../../terms.md#a-node)"
+    for owner, root in ((course.unit("intro"), "../"), (course.lab("first"), "../../")):
+        assert text.of_cell(source, owner) == source.replace("../../../", root)
+        for address in ("https://a.org/b/../c", "<https://a.org>", "http://[", "/a", "#Next"):
+            assert text.of_cell(f"[a]({address})", owner) == f"[a]({address})"
 
 
 def test_next_follows_the_weeks_when_a_lab_is_postponed(course: Course) -> None:
@@ -148,16 +162,16 @@ def test_the_start_page_of_a_handout_does_not_claim_that_nothing_is_done(release
 def test_new_points_reach_the_notebook_and_the_released_answer(course: Course) -> None:
     replace_in(course.file, "points = 10", "points = 20\nreleased = true")
     files = handout.build(use_course(course.root), week=1)
-    for folder in ("exercises", "solutions"):
+    for folder in ("exercises", "solutions/labs"):
         assert b"| quiet | 9 |" in files[f"{folder}/first/first.ipynb"]
 
 
 @pytest.mark.usefixtures("subprocesses")
 def test_worked_answers_are_handed_out_only_when_released_and_due(course: Course) -> None:
     answers = course.unit("votes").answers
-    answers.parent.mkdir()
-    answers.write_text("Because of [unit intro](../intro.ipynb).")
-    name = "solutions/answers/votes.md"
+    answers.write_text("Because of [unit intro](../intro/intro.ipynb).")
+    course.unit("votes").guarantees.write_text("GUARANTEES = ()")
+    name = "solutions/units/votes/answers.md"
     files = handout.build(course, self_study=True)
     assert not any(b"Because of" in text or b"Worked answers" in text for text in files.values())
 
@@ -165,7 +179,8 @@ def test_worked_answers_are_handed_out_only_when_released_and_due(course: Course
     course = use_course(course.root)
     assert name not in handout.build(course, week=1)
     files = handout.build(course, week=2, hide_answers=True)
-    assert files[name] == b"Because of [unit 1](../../notebooks/01-intro.ipynb)."
+    assert [path for path in files if "solutions/" in path] == [name]
+    assert files[name] == b"Because of [unit 1](../../../notebooks/01-intro.ipynb)."
     notebook = nbformat.reads(files["notebooks/03-votes.ipynb"].decode(), as_version=4)
     assert notebook.cells[-2].source.endswith(f"Why?\n\n[Worked answers](../{name})\n\n## Next")
 
@@ -193,9 +208,9 @@ def test_a_dropped_lab_can_be_put_back_even_in_a_copy(course: Course, tmp_path: 
         ("course.toml", '["terms.md"]', "[]", "../terms.md#a-node, which is not handed out"),
         ("course.toml", "hours = 0.4", "", "'intro' has no `hours`"),
         ("terms.md", "# A node", "# Nodes", "no such heading"),
-        ("solutions/intro.ipynb", "(logs.ipynb)", "(lgos.ipynb)", "lgos.ipynb"),
-        ("solutions/intro.ipynb", "{{next}}", "{{nxet}}", "there is no field 'nxet'"),
-        ("solutions/intro.ipynb", "predict(", "import exercises.gone; predict(", "no unit or lab"),
+        (INTRO, "logs.ipynb", "lgos.ipynb", "lgos.ipynb"),
+        (INTRO, "{{next}}", "{{nxet}}", "there is no field 'nxet'"),
+        (INTRO, "predict(", "import exercises.gone; predict(", "no unit or lab"),
         (
             "exercises/first/checks.py",
             "\nMODEL",

@@ -119,7 +119,7 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
         in labkit("release", "--handout", out).output
     )
     (lab.folder / "draft.py").unlink()
-    replace_in(course.file, "include = []", 'include = ["./solutions/first"]')
+    replace_in(course.file, "include = []", 'include = ["./solutions/labs/first"]')
     assert "`include` cannot name" in labkit("release", "--handout", out).output
 
 

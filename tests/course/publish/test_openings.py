@@ -39,9 +39,10 @@ def fix():
 def unit(tmp_path: Path) -> Unit:
     """The only unit of a released course."""
     root = tmp_path / "course"
-    (root / "solutions").mkdir(parents=True)
+    root.mkdir()
     (root / "course.toml").write_text('units = [{name = "pings"}]')
     unit = use_course(root).unit("pings")
+    unit.solved.parent.mkdir(parents=True)
     unit.folder.mkdir(parents=True)
     (unit.folder / "challenges.py").write_text(CHALLENGES)
     cells = [

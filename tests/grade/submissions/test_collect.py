@@ -86,7 +86,11 @@ COUNTS = {
     "a damaged copy": ("ann", {"ann (1).ipynb": b"{", "ann.ipynb": nb()}),
     "a released answer": (
         "ann",
-        {"ann/solutions/rpc/rpc.ipynb": nb("solved"), "ann/exercises/rpc/rpc.ipynb": nb()},
+        {
+            "ann/solutions/labs/rpc/rpc.ipynb": nb("solved"),
+            "ann/solutions/rpc/rpc.ipynb": nb("solved, and kept by an update since it was run"),
+            "ann/exercises/rpc/rpc.ipynb": nb(),
+        },
     ),
     "saved as JSON": ("ann.doe", {"ann.doe.ipynb.json": nb()}),
     "without metadata": ("ann", {"ann.ipynb": nb('check("rpc")', None)}),
