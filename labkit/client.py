@@ -88,6 +88,7 @@ class Client:
         cluster: The cluster that it talks to.
         id: Its id, such as "c1".
         prepare: The cluster's function that logs a request and returns the client's process.
+        on_sent: Called when a request has been sent.
 
     Attributes:
         operations: Its requests so far, in order.
@@ -105,10 +106,13 @@ class Client:
         Number(n=42)
     """
 
-    def __init__(self, cluster: ClientHost, id: str, prepare: PrepareRequest):
+    def __init__(
+        self, cluster: ClientHost, id: str, prepare: PrepareRequest, on_sent: Callable[[], None]
+    ):
         self.id = id
         self._cluster = cluster
         self._prepare_client_process = prepare
+        self._on_sent = on_sent
         self.operations: list[Operation] = []
         self._pending: Operation | None = None
 
@@ -139,6 +143,7 @@ class Client:
         self._record(operation, "invoke", msg)
         with self._cluster.loop.running():
             process.step(self._await_reply, process, operation, timeout)
+        self._on_sent()
         return operation
 
     async def _await_reply(self, process: Any, operation: Operation, timeout: float | None) -> None:

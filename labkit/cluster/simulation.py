@@ -360,6 +360,7 @@ class Cluster(FaultInjection, display.Displayable):
                 self._activate_fault(fault)
             else:
                 self.loop.push_last(fault.time, self._activate_fault, fault)
+        self._notify_watchers()
 
     @property
     def has_scheduled_faults(self) -> bool:
@@ -581,6 +582,7 @@ class Cluster(FaultInjection, display.Displayable):
         node = self.nodes[sender]
         self._log_input("send", sender, self.check_id(to), msg)
         node.send(to, msg)
+        self._notify_watchers()
 
     # --- clients
 
@@ -595,7 +597,7 @@ class Cluster(FaultInjection, display.Displayable):
                 f"{name} is a node of this cluster: give the client a different name, such as 'c1'"
             )
         if name not in self._clients:
-            self._clients[name] = Client(self, name, self._prepare_request)
+            self._clients[name] = Client(self, name, self._prepare_request, self._notify_watchers)
         return self._clients[name]
 
     @property
@@ -641,7 +643,7 @@ class Cluster(FaultInjection, display.Displayable):
         return self.network.machines[self.check_id(id)].process is not None
 
     def watch(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Call `callback()` after every run and every fault.
+        """Call `callback()` after every run, and after every fault or message from outside.
 
         Returns:
             A function that unregisters the callback.

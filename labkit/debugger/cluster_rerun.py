@@ -25,7 +25,6 @@ from labkit.engine.trace.descriptions import brief
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.node import Node
-from labkit.view.runs import fault_label
 
 # An entry with this number comes before all others at its time, even before triggered faults.
 _FIRST_ENTRY_NUMBER = -(1 << 61)
@@ -232,7 +231,7 @@ class ClusterRerun(Rerun):
         if action in MESSAGE_ACTIONS and len(args) == 1 and isinstance(args[0], int):
             args = self._find_message(args[0]).address
         getattr(self._cluster, action)(*args, **options)
-        return fault_label(self.faults[-1])
+        return _fault_label(self.faults[-1])
 
     def _choose(self, kind: str, number: int) -> None:
         """Let the option with this key happen now."""
@@ -332,5 +331,22 @@ def _describe_input(input: Input) -> str:
 
 def _describe_fault(fault: Fault) -> str:
     if fault.when is not None:
-        return f"a fault begins to wait for its trigger: {fault_label(fault)}"
-    return f"fault: {fault_label(fault)}"
+        return f"a fault begins to wait for its trigger: {_fault_label(fault)}"
+    return f"fault: {_fault_label(fault)}"
+
+
+def _fault_label(fault: Fault) -> str:
+    """Describe a `fault` in a few words."""
+    if fault.action == "partition":
+        verb = "split one way " if fault.options.get("one_way") else "split "
+        return verb + " | ".join(" ".join(group) for group in fault.args)
+
+    options = ", ".join(f"{name} {value}" for name, value in fault.options.items())
+    if fault.action in MESSAGE_ACTIONS:
+        sender, receiver, *rest = fault.args
+        message_name = rest[0] if rest else None
+        label = f"{fault.action} {message_name or 'message'} {sender} → {receiver}"
+        return f"{label}, {options}" if options else label
+
+    label = " ".join([fault.action, *(str(arg) for arg in fault.args if arg)])
+    return f"{label}: {options}" if options else label

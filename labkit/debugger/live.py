@@ -1,6 +1,6 @@
 """A session's live view, which `debug` shows and into which a replay turns when it is taken over.
 
-The player needs its runs ahead of its cursor, so the view has reruns of its own. The session and
+The player needs its run ahead of its cursor, so the view has a rerun of its own. The session and
 the cursor follow each other: when the cursor comes to rest, the session becomes a copy of that
 moment, and when the session moves, the cursor goes there.
 """
@@ -18,7 +18,6 @@ from labkit.debugger.rerun import Intervention, Rerun, RerunMove
 from labkit.debugger.session import Session
 from labkit.debugger.status import MAX_LISTED_OPTIONS, due_text, status_of
 from labkit.display import Card
-from labkit.engine.data.kinds import Action
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.view import assets
@@ -26,12 +25,12 @@ from labkit.view.director import Director
 from labkit.view.fallback import Fallback
 from labkit.view.kernel import main_loop, shell
 from labkit.view.live import OUTCOME_DELAY, LiveView
-from labkit.view.runs import Branch, Branches, check_action, options_from_json
+from labkit.view.player_faults import PlayerFault
 from labkit.view.take_over import Offer
 
 # The notebook's variable through which the learner reaches the session that was opened last.
 SESSION_VARIABLE = "session"
-# Jupyter never frees a widget, and each view holds several clusters. So older views are closed.
+# Jupyter never frees a widget, and each view holds two clusters. So older views are closed.
 MAX_OPEN_VIEWS = 4
 # A replay rounds its times to nanoseconds.
 TIME_TOLERANCE = 1e-9
@@ -41,77 +40,17 @@ _CLOSED_NOTICE = "The live cluster is closed. Run this cell to open it again."
 _open_views: deque[SessionView] = deque()
 
 
-class RerunBranches(Branches):
-    """The runs of a session's view. Each `Branch.cluster` is a `Rerun`."""
-
-    def strike(
-        self, run_number: int, action: Action, args: list[Any], options: dict[str, Any]
-    ) -> None:
-        """Inject a fault into a run now. For a fault of one message, `args` holds its id."""
-        _strike(self[run_number].cluster, action, args, options)
-
-    def fork(  # noqa: PLR0917
-        self,
-        run_number: int,
-        time: float,
-        count: int,
-        action: Action,
-        args: list[Any],
-        options: dict[str, Any],
-    ) -> int:
-        """Fork a run after `count` events, at a virtual time, and inject a fault there."""
-        rerun = self.copy_at(run_number, count, time)
-        position = len(rerun.moves)
-        _strike(rerun, action, args, options)
-        return self._add(rerun, run_number, position)
-
-    def copy_at(self, run_number: int, count: int, time: float) -> Rerun:
-        """Return a copy of a run at the moment at which a picture shows `count` events."""
-        rerun: Rerun = self[run_number].cluster
-        position = rerun.position_at(count, time)
-        if position < len(rerun.moves):
-            time = min(time, rerun.moves[position].time)
-        return rerun.copy(position, min(time, rerun.now))
-
-    def reach(self, target: Rerun, preferred_run: int) -> int:
-        """Return a run that passes through the moment of `target`, extending or adding one."""
-        run_numbers = [preferred_run, *range(len(self))]
-        shared_counts = {
-            number: _shared_move_count(self[number].cluster.moves, target.moves)
-            for number in run_numbers
-        }
-        for number, shared_count in shared_counts.items():
-            rerun = self[number].cluster
-            missing_moves = target.moves[shared_count:]
-            if shared_count < len(rerun.moves):
-                if not missing_moves and rerun.moves[shared_count].time >= target.now:
-                    return number
-            elif not missing_moves or rerun.now <= missing_moves[0].time:
-                rerun.repeat(missing_moves, target.now)
-                return number
-
-        parent = max(shared_counts, key=shared_counts.__getitem__)
-        rerun = target.copy(len(target.moves), target.now)
-        return self._add(rerun, parent, min(shared_counts[parent], len(rerun.moves)))
-
-    def _add(self, rerun: Rerun, parent: int, position: int) -> int:
-        """Add a run that has the first `position` moves of its parent, and return its number."""
-        labels = [move.label for move in rerun.moves[position:] if move.label]
-        branch = Branch(
-            rerun,
-            parent=parent,
-            time=rerun.moves[position - 1].time if position else 0.0,
-            count=rerun.events_before(position),
-            label=labels[0] if labels else "left alone",
-        )
-        self.append(branch)
-        return len(self) - 1
+def _copy_at(rerun: Rerun, count: int, time: float) -> Rerun:
+    """Return a copy of a rerun at the moment at which a picture shows `count` events."""
+    position = rerun.position_at(count, time)
+    if position < len(rerun.moves):
+        time = min(time, rerun.moves[position].time)
+    return rerun.copy(position, min(time, rerun.now))
 
 
-def _strike(rerun: Rerun, action: Action, args: list[Any], options: dict[str, Any]) -> None:
-    check_action(action)
-    rerun.intervene(Intervention(action, tuple(args), options_from_json(options)))
-    if action == "deliver":
+def _intervene(rerun: Rerun, fault: PlayerFault) -> None:
+    rerun.intervene(Intervention(fault.action, tuple(fault.args), fault.options))
+    if fault.action == "deliver":
         rerun.advance(rerun.now)
 
 
@@ -170,12 +109,8 @@ class SessionView(LiveView):
             self._session.on_move = None
         super().close()
 
-    def _make_runs(self, cluster: Any) -> Branches:
-        self._reruns = RerunBranches(cluster)
-        return self._reruns
-
-    def _make_director(self, run: int) -> Director:
-        rerun: Rerun = self._runs[run].cluster
+    def _make_director(self) -> Director:
+        rerun: Rerun = self._cluster
         recorded_until = self._session.case.trace.now
 
         def is_as_recorded(time: float) -> bool:
@@ -186,13 +121,21 @@ class SessionView(LiveView):
 
         return Director(rerun.trace, self._focus, is_as_recorded)
 
-    def _watch(self, run: int) -> None:
-        """Do nothing: no other code has this view's reruns."""
+    def _watch(self, cluster: Any) -> None:
+        """Do nothing: no other code has this view's rerun."""
+
+    def _inject(self, fault: PlayerFault) -> None:
+        _intervene(self._cluster, fault)
+
+    def _fork(self, fork_time: float, count: int, fault: PlayerFault) -> Rerun:
+        rerun = _copy_at(self._cluster, count, fork_time)
+        _intervene(rerun, fault)
+        return rerun
 
     def answer(self, message: dict[str, Any]) -> None:
         """Handle a request from the player or from the panel."""
         kind = message.get("type")
-        if kind == "cursor":
+        if kind == "cursor" and message["run"] == self._run:
             self._send_status(self._try_action(self._follow_cursor, message))
         elif kind == "command":
             if error := self._try_action(self._obey, message):
@@ -205,8 +148,7 @@ class SessionView(LiveView):
                 self._follow_session()
 
     def _follow_cursor(self, cursor: dict[str, Any]) -> None:
-        self._shown_run = cursor["run"]
-        self._session.rerun = self._reruns.copy_at(cursor["run"], cursor["count"], cursor["time"])
+        self._session.rerun = _copy_at(self._cluster, cursor["count"], cursor["time"])
 
     def _obey(self, command: dict[str, Any]) -> None:
         session = self._session
@@ -223,12 +165,25 @@ class SessionView(LiveView):
     def _follow_session(self) -> None:
         """Move the player's cursor to the session's moment."""
         rerun = self._session.rerun
-        run = self._reruns.reach(rerun, self._shown_run)
-        self._shown_run = run
-        self._send_notice(run)
-        cursor = {"run": run, "count": len(rerun.trace), "time": rerun.now}
-        self.send({"type": "go", "runs": self._reruns.described()} | cursor)
+        self._reach(rerun)
+        self._send_notice()
+        self.send({"type": "go", "count": len(rerun.trace), "time": rerun.now})
         self._send_status()
+
+    def _reach(self, target: Rerun) -> None:
+        """Make the run on screen pass through the moment of `target`, or else replace it."""
+        shown: Rerun = self._cluster
+        shared_moves = _shared_move_count(shown.moves, target.moves)
+        missing_moves = target.moves[shared_moves:]
+        if shared_moves < len(shown.moves):
+            if not missing_moves and shown.moves[shared_moves].time >= target.now:
+                return
+        elif not missing_moves or shown.now <= missing_moves[0].time:
+            shown.repeat(missing_moves, target.now)
+            return
+
+        copy = target.copy(len(target.moves), target.now)
+        self._replace_run(copy, shared=copy.events_before(shared_moves), time=copy.now)
 
     def _send_status(self, error: str | None = None) -> None:
         session = self._session
@@ -248,29 +203,29 @@ class SessionView(LiveView):
         }
         self.send(asdict(status_of(session.case, session.rerun)) | details)
 
-    def _advance(self, run: int, target_time: float) -> None:
+    def _advance(self, target_time: float) -> None:
         """Run on, but not yet beyond the original violation, at which the animation pauses."""
-        deadline = self._session.case.deadline(self._runs[run].cluster)
-        super()._advance(run, min(target_time, deadline))
+        deadline = self._session.case.deadline(self._cluster)
+        super()._advance(min(target_time, deadline))
 
     def _send_events(
-        self, run: int, request: dict[str, Any], *, error: str | None = None, **extra: Any
+        self, request: dict[str, Any], *, error: str | None = None, **extra: Any
     ) -> None:
         # The player offers its faults as code, but they alone would not reproduce this run.
         extra["fault_count"] = 0
-        super()._send_events(run, request, error=error, **extra)
+        super()._send_events(request, error=error, **extra)
 
-    def _story(self, run: int, have: int = 0, read: int = 0) -> dict[str, Any]:
-        rerun = self._runs[run].cluster
+    def _story(self, have: int = 0, read: int = 0) -> dict[str, Any]:
+        rerun = self._cluster
         violation = self._session.case.judge(rerun).violation
         if violation is not None and len(rerun.trace) and not rerun.trace.marks:
             rerun.trace.mark(min(violation.seq, len(rerun.trace) - 1), violation.message)
             rerun.trace.marks[0] |= {"time": violation.time, "nodes": list(violation.nodes)}
-        return super()._story(run, have, read)
+        return super()._story(have, read)
 
-    def _outcome(self, run: int) -> dict[str, Any] | None:
+    def _outcome(self) -> dict[str, Any] | None:
         """Return where the animation pauses: at the violation, or when nothing more happens."""
-        rerun = self._runs[run].cluster
+        rerun = self._cluster
         if marks := rerun.trace.marks:
             time = marks[0]["time"]
             return {"from": time, "to": time, "phrases": [["{}", marks[0]["label"]]]}

@@ -3,6 +3,9 @@
 The player in the browser plays what it has, and asks the cluster to run on shortly before it gets
 to the end of that. So a slow kernel makes the picture wait but never stutter, and two views of one
 cluster never disagree.
+
+A view shows one run at a time. A fault at a past moment replaces it by a fork, because the
+notebook's cluster cannot go back. When a cell changes that cluster, it replaces the fork again.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ import traceback
 import uuid
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from contextvars import ContextVar
 from typing import Any
 
 import anywidget
@@ -24,8 +28,8 @@ from labkit.view.director import Director, Focus
 from labkit.view.director.drawing_rows import without_first_events
 from labkit.view.kernel import main_loop, shell
 from labkit.view.layout import LAYOUT_EVENTS, Place, positions
+from labkit.view.player_faults import PlayerFault, fork_with_fault, inject_now, requested_fault
 from labkit.view.replay import Replay
-from labkit.view.runs import Branches
 from labkit.view.views import chosen, chosen_layout
 from labkit.view.widget_recovery import start_widget_recovery
 from labkit.view.window import last
@@ -49,11 +53,15 @@ OUTCOME_DELAY = 0.02
 PREVIEW_EVENTS = 1_000
 PREVIEW_SECONDS = 30.0
 
+# The view that is carrying out a request of its player. Without one, a cell changes the cluster.
+_acting_view: ContextVar[LiveView | None] = ContextVar("acting_view", default=None)
+
 
 class LiveView(anywidget.AnyWidget):
     """The widget of `show_live`. It answers the player's requests on the kernel's main loop.
 
-    The cluster's own run has the number 0. The reader can fork it into further runs.
+    Each run that it shows gets the next number, from 0 on. Messages carry that number, because
+    some are still on their way when the run is replaced.
     """
 
     _esm = traitlets.Unicode().tag(sync=True)
@@ -73,13 +81,17 @@ class LiveView(anywidget.AnyWidget):
         layout: str = "full",
         focus: Focus | None = None,
     ):
-        self._cluster = cluster
         self._loop = loop
         self._focus = focus or Focus()
-        self._runs = self._make_runs(cluster)
-        self._shown_run = 0
-        self._directors: dict[int, Director] = {}  # by run
-        self._bookmarks: list[dict[str, Any]] = []
+
+        # The run on screen.
+        self._cluster = cluster
+        self._run = 0
+        self._director: Director | None = None
+        self._positions_by_nodes: dict[tuple[str, ...], list[Place]] = {}
+
+        # While a copy is shown: the time that the notebook's cluster had reached before that.
+        self._original_time: float | None = None
 
         # These apply to the first player that connects. Unless the caller chose the time, the
         # player plays on from there if the cluster has run further in the meantime.
@@ -89,10 +101,9 @@ class LiveView(anywidget.AnyWidget):
         # The focus's outcome describes the cluster as it is now, so the animation stops here.
         has_begun = cluster.now and any(cluster.trace.select("deliver", "drop"))
         self._outcome_time = cluster.now if self._focus.outcome and has_begun else None
-        self._outcomes: dict[int, dict[str, Any]] = {}  # by run, as of that time
+        self._focus_outcome: dict[str, Any] | None = None  # of the run on screen, at that time
 
         # The player is notified when other code makes a trace grow.
-        self._is_handling_request = False
         self._last_notice_time = 0.0
         self._notice_timer: asyncio.TimerHandle | None = None
 
@@ -102,11 +113,8 @@ class LiveView(anywidget.AnyWidget):
         self._recorded_state: tuple[Any, ...] = ()
         self._awaits_end_of_cell = False
 
-        header = cluster.trace.header()
-        header.pop("marks", None)
-        header |= {
-            "title": self._focus.title or header["title"],
-            "positions": self._positions(),
+        header = self._run_header() | {
+            "title": self._focus.title or cluster.trace.title,
             "run": uuid.uuid4().hex[:12],
             "layout": chosen_layout(layout),
         }
@@ -119,20 +127,21 @@ class LiveView(anywidget.AnyWidget):
         )
         if shell() is not None:
             start_widget_recovery()
-        self._unwatchers: list[Callable[[], None]] = []
-        self._watch(0)
+        self._unwatch = self._watch(cluster)
         self.on_msg(self._on_message)
 
-    def _make_runs(self, cluster: Any) -> Branches:
-        return Branches(cluster)
+    def _watch(self, cluster: Any) -> Callable[[], None] | None:
+        """Follow what other code does to the notebook's cluster. Return a function that stops."""
+        unwatch: Callable[[], None] = cluster.watch(lambda: self._on_cluster_changed(cluster))
+        return unwatch
 
-    def _make_director(self, run: int) -> Director:
-        return Director(self._runs[run].cluster.trace, self._focus)
+    def _make_director(self) -> Director:
+        return Director(self._cluster.trace, self._focus)
 
-    def _watch(self, run: int) -> None:
-        """Notify the player from now on when other code runs the cluster of a run."""
-        unwatch = self._runs[run].cluster.watch(lambda: self._on_trace_grown(run))
-        self._unwatchers.append(unwatch)
+    def _current_director(self) -> Director:
+        if self._director is None:
+            self._director = self._make_director()
+        return self._director
 
     def __repr__(self) -> str:
         node_count = len(self.header["nodes"])
@@ -146,17 +155,17 @@ class LiveView(anywidget.AnyWidget):
         self._recording_display = handle
 
     def recording(self, at: float | None = None) -> Replay:
-        """Return a replay of the run that was viewed last.
+        """Return a replay of the run on screen.
 
         It opens at the virtual time `at`, by default the current one.
         """
-        cluster = self._runs[self._shown_run].cluster
+        cluster = self._cluster
         document = last(cluster.trace, MAX_RECORDED_EVENTS)
         left_out = document.get("left_out", {"events": 0, "until": -1.0})
 
         # The live run may go on, but its recording ends here, as any other replay does.
-        story = self._story(self._shown_run)
-        phrases = self._directors[self._shown_run].default_outcome()
+        story = self._story()
+        phrases = self._current_director().default_outcome()
         if story["outcome"] is None and phrases:
             story["outcome"] = {"from": cluster.now, "phrases": phrases, "source": "summary"}
 
@@ -165,15 +174,6 @@ class LiveView(anywidget.AnyWidget):
             "positions": self._positions(),
             "title": self.header["title"],
         }
-        bookmarks = [
-            bookmark | {"count": bookmark["count"] - left_out["events"]}
-            for bookmark in self._bookmarks
-            if bookmark["count"] > left_out["events"]
-        ]
-        if bookmarks:
-            document["bookmarks"] = bookmarks
-        document |= self._runs.recorded(self._shown_run, MAX_RECORDED_EVENTS)
-
         replay = Replay(
             document,
             at=float(cluster.now if at is None else at),
@@ -215,7 +215,7 @@ class LiveView(anywidget.AnyWidget):
 
     def close(self) -> None:
         """Stop watching the cluster, and close the widget."""
-        for unwatch in getattr(self, "_unwatchers", []):  # missing if the constructor failed
+        if unwatch := getattr(self, "_unwatch", None):  # missing if the constructor failed
             unwatch()
         for timer in (self._notice_timer, self._recording_timer):
             if timer is not None:
@@ -229,58 +229,83 @@ class LiveView(anywidget.AnyWidget):
     def answer(self, message: dict[str, Any]) -> None:
         """Handle a request from the player, and send it what is new."""
         kind = message.get("type")
-        run = message.get("run") or 0
-        if not 0 <= run < len(self._runs):
-            return  # the page was opened before the kernel was restarted
-
-        if kind == "hello":
-            self._greet(run, message)
+        if message.get("run", 0) != self._run:
+            # The request is not carried out. Its player may not know yet that the run has been
+            # replaced, as after a reload of the page.
+            self._announce_run(shared=0, time=self._cluster.now)
+        elif kind == "hello":
+            self._greet(message)
         elif kind == "pull":
-            self._send_events(run, message)
+            self._send_events(message)
         elif kind == "advance":
-            error = self._try_action(self._advance, run, float(message["to"]))
-            self._send_events(run, message, error=error)
+            error = self._try_action(self._advance, float(message["to"]))
+            self._send_events(message, error=error)
         elif kind == "fault":
-            error = self._try_action(self._runs.strike, run, *_requested_fault(message))
-            self._send_events(run, message, error=error)
+            error = self._try_action(lambda: self._inject(requested_fault(message)))
+            self._send_events(message, error=error)
         elif kind == "fork":
-            self._fork(run, message)
+            if error := self._try_action(self._change_past, message):
+                self.send({"type": "refused", "error": error})
         elif kind == "settled":
-            self._shown_run = run
-            self._record_soon(message.get("at"))
-        elif kind == "bookmarks":
-            self._bookmarks = list(message.get("bookmarks") or [])
             self._record_soon(message.get("at"))
 
-    def _greet(self, run: int, request: dict[str, Any]) -> None:
+    def _greet(self, request: dict[str, Any]) -> None:
         """Answer a player that has just connected. It gets the whole story, and where to open."""
-        now = self._runs[run].cluster.now
         self._send_events(
-            run,
             request | {"captions": 0, "read": 0},
-            runs=self._runs.described(),
             stay=self._stays_at_opening,
-            open_at=now if self._open_at is None else self._open_at,
-            bookmarks=self._bookmarks,
+            open_at=self._cluster.now if self._open_at is None else self._open_at,
         )
         self._open_at = None
         self._stays_at_opening = False
 
-    def _fork(self, run: int, request: dict[str, Any]) -> None:
+    def _inject(self, fault: PlayerFault) -> None:
+        inject_now(self._cluster, fault)
+
+    def _fork(self, fork_time: float, count: int, fault: PlayerFault) -> Any:
+        """Return a copy of the run on screen that has a fault after `count` events."""
+        fork = fork_with_fault(self._cluster, fork_time, count, fault)
+        if self._original_time is None:
+            self._original_time = self._cluster.now
+        return fork
+
+    def _change_past(self, request: dict[str, Any]) -> None:
+        """Replace the run by one that has a fault at the requested moment."""
         fork_time = float(request["time"])
-        shared_event_count = int(request["count"])
-        error = self._try_action(
-            self._runs.fork, run, fork_time, shared_event_count, *_requested_fault(request)
-        )
-        if error is None:
-            run = len(self._runs) - 1
-            self._shown_run = run
-            self._watch(run)
-        self.send({"type": "forked", "run": run, "runs": self._runs.described(), "error": error})
+        count = int(request["count"])
+        fork = self._fork(fork_time, count, requested_fault(request))
+        self._replace_run(fork, shared=count, time=fork_time, count=count)
+        self._record_soon()
+
+    def _replace_run(self, cluster: Any, **details: Any) -> None:
+        """Show the run of a `cluster` from now on. The `details` are for `_announce_run`."""
+        if cluster is not self._cluster:
+            self._director = None
+        self._cluster = cluster
+        self._run += 1
+        self._focus_outcome = None
+        self._announce_run(**details)
+
+    def _announce_run(self, **details: Any) -> None:
+        """Tell the player which run to show. See `ReplacedMessage` in frontend/types.d.ts."""
+        message = {
+            "type": "replaced",
+            "run": self._run,
+            "header": self._run_header(),
+            "is_copy": self._original_time is not None,
+        }
+        self.send(message | details)
+
+    def _run_header(self) -> dict[str, Any]:
+        """Return what the player needs before a run's events. The title belongs to the view."""
+        header: dict[str, Any] = self._cluster.trace.header()
+        header.pop("marks", None)
+        del header["title"]
+        return header | {"positions": self._positions()}
 
     def _try_action(self, action: Callable[..., object], *args: Any) -> str | None:
         """Do something that the player asked for. Return the error message if it fails."""
-        self._is_handling_request = True
+        token = _acting_view.set(self)
         try:
             action(*args)
         except LabkitError as error:
@@ -289,12 +314,12 @@ class LiveView(anywidget.AnyWidget):
             traceback.print_exc()
             return f"{type(error).__name__}: {error}"
         finally:
-            self._is_handling_request = False
+            _acting_view.reset(token)
         return None
 
-    def _advance(self, run: int, target_time: float) -> None:
+    def _advance(self, target_time: float) -> None:
         """Run until the virtual time `target_time` is reached or the budget is spent."""
-        cluster = self._runs[run].cluster
+        cluster = self._cluster
         if self._outcome_time is not None and cluster.now < self._outcome_time:
             target_time = min(target_time, self._outcome_time)
         deadline = time.perf_counter() + ADVANCE_BUDGET_SECONDS
@@ -303,10 +328,10 @@ class LiveView(anywidget.AnyWidget):
             cluster.advance(min(target_time, cluster.now + step))
 
     def _send_events(
-        self, run: int, request: dict[str, Any], *, error: str | None = None, **extra: Any
+        self, request: dict[str, Any], *, error: str | None = None, **extra: Any
     ) -> None:
         """Reply to a request with the events and captions that the player does not have yet."""
-        cluster = self._runs[run].cluster
+        cluster = self._cluster
         trace = cluster.trace
         faults = cluster.faults
         start = min(request.get("have") or 0, len(trace))
@@ -316,11 +341,11 @@ class LiveView(anywidget.AnyWidget):
             extra["positions"] = self._positions()
         message = {
             "type": "events",
-            "run": run,
+            "run": self._run,
             "answers": request["type"],
             "start": start,
             "columns": columns,
-            "story": self._story(run, request.get("captions") or 0, request.get("read") or 0),
+            "story": self._story(request.get("captions") or 0, request.get("read") or 0),
             "length": len(trace),
             "now": cluster.now,
             "faults": str(faults),
@@ -331,50 +356,67 @@ class LiveView(anywidget.AnyWidget):
         self.send(message | extra)
 
     def _positions(self) -> list[Place]:
-        """Place the nodes. The result may change until the run has `LAYOUT_EVENTS` events."""
+        """Place the nodes. The result may change until the first run has `LAYOUT_EVENTS` events.
+
+        In later runs the nodes keep their places, whoever talks to whom.
+        """
         trace = self._cluster.trace
-        first_events = trace.columns(0, min(len(trace), LAYOUT_EVENTS))
-        return positions(trace.nodes, trace.edges, first_events, self._focus.groups)
+        nodes = tuple(trace.nodes)
+        if self._run == 0 or nodes not in self._positions_by_nodes:
+            first_events = trace.columns(0, min(len(trace), LAYOUT_EVENTS))
+            places = positions(trace.nodes, trace.edges, first_events, self._focus.groups)
+            self._positions_by_nodes[nodes] = places
+        return self._positions_by_nodes[nodes]
 
-    def _story(self, run: int, have: int = 0, read: int = 0) -> dict[str, Any]:
-        """Return the story of a run, without what the player has (see `Director.since`)."""
-        if run not in self._directors:
-            self._directors[run] = self._make_director(run)
-        return self._directors[run].since(have, read) | {"outcome": self._outcome(run)}
+    def _story(self, have: int = 0, read: int = 0) -> dict[str, Any]:
+        """Return the story of the run, without what the player has (see `Director.since`)."""
+        return self._current_director().since(have, read) | {"outcome": self._outcome()}
 
-    def _outcome(self, run: int) -> dict[str, Any] | None:
-        """Return a run's final outcome if nothing more can happen, or else the focus's, if any."""
-        cluster = self._runs[run].cluster
+    def _outcome(self) -> dict[str, Any] | None:
+        """Return the final outcome if nothing more can happen, or else the focus's, if any."""
+        cluster = self._cluster
         if cluster.started and not cluster.loop.heap and len(cluster.trace):
             start = cluster.trace[-1].time + OUTCOME_DELAY
             if phrases := self._focus.outcome_of(cluster):
                 return {"from": start, "phrases": phrases, "source": "focus"}
-            if phrases := self._directors[run].summary():
+            if phrases := self._current_director().summary():
                 return {"from": start, "phrases": phrases, "source": "summary"}
             return {"from": start, "phrases": [["Nothing else happens."]], "source": "silence"}
-        if cluster.now == self._outcome_time and run not in self._outcomes:
-            self._outcomes[run] = {
+        if cluster.now == self._outcome_time and self._focus_outcome is None:
+            self._focus_outcome = {
                 "from": cluster.now,
                 "to": cluster.now,
                 "phrases": self._focus.outcome_of(cluster),
             }
-        return self._outcomes.get(run)
+        return self._focus_outcome
 
-    def _on_trace_grown(self, run: int) -> None:
-        """Notify the player if other code has run the cluster, at most once in an interval."""
-        if self._is_handling_request:
+    def _on_cluster_changed(self, original: Any) -> None:
+        """Show what other code has done to the notebook's cluster."""
+        acting_view = _acting_view.get()
+        if acting_view is self:
             return
-        self._record_at_end_of_cell()
-        if time.monotonic() - self._last_notice_time >= NOTICE_INTERVAL:
-            self._send_notice(run)
-        elif self._notice_timer is None:
-            self._notice_timer = self._loop.call_later(NOTICE_INTERVAL, self._send_notice, run)
+        if self._original_time is None:
+            self._record_at_end_of_cell()
+            self._notify_soon()
+        # Another view that is playing would otherwise take the copy away as soon as it is made.
+        elif acting_view is None:
+            time_before_change = self._original_time
+            self._original_time = None
+            self._replace_run(original, shared=0, time=time_before_change)
+            self._record_at_end_of_cell()
 
-    def _send_notice(self, run: int) -> None:
+    def _notify_soon(self) -> None:
+        """Tell the player that the trace has grown, at most once in an interval."""
+        if time.monotonic() - self._last_notice_time >= NOTICE_INTERVAL:
+            self._send_notice()
+        elif self._notice_timer is None:
+            self._notice_timer = self._loop.call_later(NOTICE_INTERVAL, self._send_notice)
+
+    def _send_notice(self) -> None:
         self._notice_timer = None
         self._last_notice_time = time.monotonic()
-        cluster = self._runs[run].cluster
-        self.send({"type": "more", "run": run, "now": cluster.now, "length": len(cluster.trace)})
+        progress = {"now": self._cluster.now, "length": len(self._cluster.trace)}
+        self.send({"type": "more", "run": self._run} | progress)
 
     def _record_at_end_of_cell(self) -> None:
         """Renew the recording when the running cell ends, so that it counts as that cell's work."""
@@ -397,9 +439,7 @@ class LiveView(anywidget.AnyWidget):
     def _renew_recording(self, at: float | None) -> None:
         """Replace the recording in the notebook, unless nothing that it shows has changed."""
         self._recording_timer = None
-        now = self._runs[self._shown_run].cluster.now
-        lengths = [len(run.cluster.trace) for run in self._runs]
-        state = (self._shown_run, lengths, now, at, repr(self._bookmarks), *self.views)
+        state = (self._run, len(self._cluster.trace), self._cluster.now, at, *self.views)
         if self._recording_display is not None and state != self._recorded_state:
             self._recorded_state = state
             self._recording_display.update(self.recording(at))
@@ -420,11 +460,6 @@ def _story_of_window(story: dict[str, Any], left_out: dict[str, Any]) -> dict[st
             for node, rows in story["watched"].items()
         }
     return window
-
-
-def _requested_fault(request: dict[str, Any]) -> tuple[Any, list[Any], dict[str, Any]]:
-    """Return the action, the arguments and the options of the fault in a request."""
-    return request.get("action"), request.get("args") or [], request.get("options") or {}
 
 
 def show_live(

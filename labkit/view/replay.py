@@ -305,9 +305,6 @@ class Replay:
             # The banner of a mark takes one more line for about every 80 characters.
             longest_label = max(len(str(mark.get("label", ""))) for mark in self._marks())
             pixels += 40 + 20 * (longest_label // 80)
-        if "runs" in self.document:
-            # The tree has a row for each run, and scrolls if there are many.
-            pixels += min(150, 14 + 25 * len(self.document["runs"]))
         # The last digit must be 0, because `_FRAME_STYLE` uses it for the theme.
         return math.ceil(pixels / 10) * 10
 
@@ -326,8 +323,6 @@ class Replay:
     def _directed_document(self) -> dict[str, Any]:
         """Return the document with its story, and with what is drawn where."""
         document = dict(self.document)
-        if "runs" in document:
-            document["runs"] = [_with_rounded_times(run) for run in document["runs"]]
         # The functions of a focus may compare times with those of the trace, which must be exact.
         if self._focus == Focus():
             document = _with_rounded_times(document)
@@ -358,8 +353,6 @@ def _document_of(run: Any) -> dict[str, Any]:
 
 def _with_rounded_times(run: dict[str, Any]) -> dict[str, Any]:
     """Round the times of a run's events, so that they compress better."""
-    if "events" not in run:
-        return run
     events = run["events"]
     times = [round(time, 9) for time in events["time"]]
     due_times = [None if due is None else round(due, 6) for due in events["due"]]

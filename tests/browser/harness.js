@@ -34,11 +34,11 @@ window.FakeModel = class {
       views: options.views ?? ["cluster", "table", "spacetime"],
     };
 
-    // Each of these has one item per run.
-    this.runs = [{ run: 0, parent: null, at: 0, count: 0, what: "" }];
-    this.eventsByRun = [events];
-    this.stories = [story];
-    this.known = [known];
+    // The current run: its number, all its events and captions, and how far it has advanced.
+    this.run = 0;
+    this.events = events;
+    this.wholeStory = story;
+    this.now = known;
 
     this.listeners = new Set();
     this.sent = [];
@@ -70,7 +70,7 @@ window.FakeModel = class {
 
   send(message) {
     this.sent.push(message);
-    if (!this.answering) return;
+    if (!this.answering || message.run !== this.run) return;
 
     if (message.type === "advance") this.advance(message);
     if (message.type === "fork") {
@@ -82,34 +82,20 @@ window.FakeModel = class {
 
   /* --- The fake kernel --- */
 
-  /** The events of the original run. */
-  get events() {
-    return this.eventsByRun[0];
+  /** Return how many events are revealed. */
+  length() {
+    return this.events.time.filter((time) => time <= this.now).length;
   }
 
-  /** How far the original run has advanced. */
-  get now() {
-    return this.known[0];
-  }
-
-  set now(now) {
-    this.known[0] = now;
-  }
-
-  /** Return how many events of a run are revealed. */
-  length(run = 0) {
-    return this.eventsByRun[run].time.filter((time) => time <= this.known[run]).length;
-  }
-
-  advance({ run = 0, to }) {
-    const limit = this.slow ? this.known[run] + this.slow : Infinity;
-    this.known[run] = Math.max(this.known[run], Math.min(to, this.values.header.now, limit));
+  advance({ to }) {
+    const limit = this.slow ? this.now + this.slow : Infinity;
+    this.now = Math.max(this.now, Math.min(to, this.values.header.now, limit));
   }
 
   /** Return the new captions that have begun, and the view's last one, which may have grown. */
-  story({ run, captions: viewCaptionCount = 0 }) {
-    const { captions, ...otherParts } = this.stories[run];
-    const now = Math.max(0, this.known[run]);
+  story(viewCaptionCount = 0) {
+    const { captions, ...otherParts } = this.wholeStory;
+    const now = Math.max(0, this.now);
     const begun = captions
       .filter((caption) => caption.from < now)
       .map((caption) => ({ ...caption, to: Math.min(caption.to, now) }));
@@ -118,24 +104,24 @@ window.FakeModel = class {
   }
 
   /** Answer a request with a batch of events. `overrides` replaces fields of the answer. */
-  answer({ type, have, captions, run = 0 }, overrides = {}) {
-    const length = this.length(run);
+  answer({ type, have, captions }, overrides = {}) {
+    const length = this.length();
     const end = Math.min(length, have + MAX_BATCH_SIZE);
     const columns = {};
-    for (const [name, values] of Object.entries(this.eventsByRun[run])) {
+    for (const [name, values] of Object.entries(this.events)) {
       columns[name] = values.slice(have, end);
     }
 
-    const greeting = { open_at: this.openAt, stay: this.stay, runs: this.runs };
+    const greeting = { open_at: this.openAt, stay: this.stay };
     this.emit({
       type: "events",
-      run,
+      run: this.run,
       answers: type,
       start: have,
       columns,
-      story: this.story({ run, captions }),
+      story: this.story(captions),
       length,
-      now: Math.max(0, this.known[run]),
+      now: Math.max(0, this.now),
       faults: "Faults([])",
       fault_count: 1,
       error: null,
@@ -144,18 +130,17 @@ window.FakeModel = class {
     });
   }
 
-  answerFork({ run: parent, time, count, action, args }) {
+  answerFork({ time, count }) {
     if (!this.fork) {
-      const error = "this run cannot be forked";
-      this.emit({ type: "forked", run: parent, runs: this.runs, error });
+      this.emit({ type: "refused", error: "this run cannot be forked" });
       return;
     }
-    const run = this.runs.length;
-    this.runs = [...this.runs, { run, parent, at: time, count, what: `${action} ${args}` }];
-    this.eventsByRun.push(this.fork.events);
-    this.stories.push(this.fork.story);
-    this.known.push(this.fork.now);
-    this.emit({ type: "forked", run, runs: this.runs, error: null });
+    this.run += 1;
+    this.events = this.fork.events;
+    this.wholeStory = this.fork.story;
+    this.now = this.fork.now;
+    const { run } = this;
+    this.emit({ type: "replaced", run, header: {}, shared: count, time, count, is_copy: true });
   }
 
   /** Send a message to the view. */

@@ -37,8 +37,6 @@ def standalone_pages(page: Page, folder):
     """Open one saved page after another, and yield a selector that each must show."""
     page.goto(Replay(eventful_run()).save(folder / "replay.html").as_uri())
     yield ".lk-banner"
-    tour.compare_recorded_runs(page, folder)
-    yield ".lk-versus"
     page.goto(Replay(eventful_run(), at=0.5).save(folder / "midway.html").as_uri())
     yield ".lk-node"
 

@@ -46,8 +46,7 @@ def test_a_click_hits_its_message_on_the_full_screen(page: Page):
     root = live_page.locator(".labkit-view")
     root.press("f")
     expect(root).to_have_css("zoom", "2")
-    for key in ("Home", "m", "ArrowRight"):
-        live_page.keyboard.press(key)
+    live_page.keyboard.press("End")
     drawn(live_page)
     canvas = live_page.locator(".lk-flights")
     spot = canvas.evaluate("canvas => canvas.spots.at(-1)")

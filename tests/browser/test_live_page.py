@@ -39,8 +39,8 @@ def test_a_debugging_session_shows_a_caption_only_at_the_step_that_it_is_about(p
     expect(page.locator(".lk-caption")).to_be_visible()
 
     count = events["kind"].index("deliver", events["kind"].index("crash")) + 1
-    destination = {"type": "go", "run": 0, "count": count, "time": events["time"][count - 1]}
-    page.evaluate("go => view.model.emit({ ...go, runs: view.model.runs })", destination)
+    destination = {"type": "go", "count": count, "time": events["time"][count - 1]}
+    page.evaluate("go => view.model.emit(go)", destination)
     expect(page.locator(".lk-caption")).to_be_hidden()
     expect(page.locator(".lk-label")).to_have_count(0)
 
@@ -84,9 +84,9 @@ def test_the_picture_and_the_table_never_contradict_each_other(page: Page):
 def test_the_fork_notice_appears_when_the_fault_buttons_are_hovered(live_page: Page):
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("Home")
-    expect(live_page.locator(".lk-fault-row .lk-forks")).to_be_hidden()
+    expect(live_page.locator(".lk-fault-row .lk-past-notice")).to_be_hidden()
     live_page.hover("[data-name=split]")
-    expect(live_page.locator(".lk-fault-row .lk-forks")).to_be_visible()
+    expect(live_page.locator(".lk-fault-row .lk-past-notice")).to_be_visible()
 
 
 def test_at_most_two_advance_requests_are_unanswered(empty_page: Page):
@@ -175,18 +175,18 @@ def test_a_partition_can_be_chosen_with_the_keyboard(live_page: Page):
     assert sent_messages(live_page, "fault")[0]["args"] == [["n1", "n3"], ["n2", "n4", "n5"]]
 
 
-def test_a_fault_in_the_past_forks_a_new_run(live_page: Page):
+def test_a_fault_in_the_past_asks_for_a_fork(live_page: Page):
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("Home")
     live_page.click(".lk-node[data-node=n1] .lk-ring")
-    expect(live_page.locator(".lk-inspector small").first).to_contain_text("forks a new run")
+    expect(live_page.locator(".lk-inspector small").first).to_contain_text("replaces the future")
     live_page.click(".lk-inspector .lk-danger, .lk-inspector .lk-primary")
     assert (
         sent_messages(live_page, "fault") == []
         and sent_messages(live_page, "fork")[0]["count"] == 0
     )
     live_page.keyboard.press("l")
-    expect(live_page.locator(".lk-inspector .lk-forks")).to_have_count(0)
+    expect(live_page.locator(".lk-inspector .lk-past-notice")).to_have_count(0)
     live_page.click(".lk-danger")
     assert sent_messages(live_page, "fault")[0]["action"] == "crash"
 
@@ -239,7 +239,7 @@ def test_events_from_a_notebook_cell_play_on_from_the_cursor(page: Page):
     times = live_page.evaluate(
         """async () => {
           view.model.now = 0.95;
-          view.model.emit({ type: "more", now: 0.95, length: view.model.length() });
+          view.model.emit({ type: "more", run: 0, now: 0.95, length: view.model.length() });
           const times = [];
           while (!times.includes(0.95)) {
             await new Promise(requestAnimationFrame);
@@ -320,7 +320,7 @@ def test_two_views_on_a_page_are_independent(live_page: Page):
         "run => { window.other = mount(run, {known: 0.5, openAt: 0.5}); }",
         live_page.evaluate(
             "({...view.model.values.header, events: view.model.events, story: "
-            "view.model.stories[0]})"
+            "view.model.wholeStory})"
         ),
     )
     expect(live_page.locator(".lk-clock")).to_have_text(["0.850 s", "0.500 s"])
@@ -403,7 +403,8 @@ def test_every_view_keeps_working_while_nodes_join_and_leave(page: Page):
     )
     for now, there in ((0.9, ["n1", "n2", "n3", "n4"]), (1.4, ["n1", "n3", "n4"])):
         widget.evaluate(
-            "now => { view.model.now = now; view.model.emit({ type: 'more', now, length: 1e9 }); }",
+            "now => { view.model.now = now;"
+            " view.model.emit({ type: 'more', run: 0, now, length: 1e9 }); }",
             now,
         )
         widget.wait_for_function(

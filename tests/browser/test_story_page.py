@@ -1,7 +1,6 @@
 """The player narrates a run: captions, chapters, message labels, and the reader's questions."""
 
 import re
-from typing import Any
 
 import pytest
 from playwright.sync_api import Page, expect
@@ -174,30 +173,6 @@ def test_why_now_highlights_the_causes_in_order(raft: Page):
     causes.first.locator("button").click()
     expect(raft.locator(".lk-words")).to_contain_text("stands for election")
     expect(raft.locator(".lk-cause-number")).to_have_count(0)
-
-
-def test_what_if_in_a_recording_lists_the_consequences_of_the_message(raft: Page):
-    seek_to(raft, "n4 needs one more vote")
-    raft.click("text=What if n5's “yes, n4” is lost?")
-    expect(raft.locator(".lk-causes-list")).to_contain_text("A recording cannot be changed")
-    expect(raft.locator(".lk-causes-list")).to_contain_text("n4 becomes leader in term 1")
-
-
-def test_what_if_a_message_is_lost_plays_both_runs(page: Page):
-    whole = raft_run().trace.document()
-    open_widget(page, whole, known=0.2, openAt=0.0, stay=True, fork=whole)
-    page.set_viewport_size({"width": 1440, "height": 900})
-    seek_to(page, "n4 needs one more vote")
-    page.click("text=What if n5's “yes, n4” is lost?")
-    said: list[dict[str, Any]] = page.evaluate(
-        "view.model.sent.filter(({ type }) => type === 'fork')"
-    )
-    assert said[0]["action"] == "drop" and len(said[0]["args"]) == 1
-    expect(page.locator(".lk-twin .lk-picture")).to_have_count(2)
-    expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
-    page.wait_for_function(
-        "view.model.sent.some(({ type, run, to }) => type === 'advance' && run === 0 && to > 0.2)"
-    )
 
 
 @pytest.mark.parametrize("size", [(1440, 700), (390, 760)])

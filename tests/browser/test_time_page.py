@@ -1,4 +1,4 @@
-"""Moving through time: stepping, bookmarks, links to a moment, forks and comparisons."""
+"""Moving through time: stepping, and faults in the past and the present."""
 
 from typing import Any
 
@@ -11,7 +11,6 @@ from tests.browser.conftest import open_widget
 from tests.harness.browser import click_flight
 from tests.view.election import Raft
 from tests.view.runs import eventful_run
-from tests.view.test_runs import grown_tree
 
 
 def sent_messages(page: Page, kind: str) -> list[dict]:
@@ -29,59 +28,24 @@ def go_to_start(page: Page) -> None:
     expect(page.locator(".lk-clock")).to_have_text("0.000 s")
 
 
-def first_event_time(kind: str, fits) -> float:
-    events = eventful_run()["events"]
-    rows = zip(events["time"], events["kind"], events["node"], events["data"], strict=True)
-    return next(time for time, what, node, data in rows if what == kind and fits(node, data))
-
-
-def test_the_arrows_step_by_messages_of_one_type(live_page: Page):
+def test_the_arrows_step_forward_and_back(live_page: Page):
     go_to_start(live_page)
-    live_page.click("text=Single events")
-    live_page.select_option(".lk-unit", label="RequestVote")
-    live_page.focus(".lk-timeline")
-    live_page.keyboard.press("ArrowRight")
-    expect(live_page.locator(".lk-inspector header b")).to_have_text("RequestVote")
-    sent = first_event_time("send", lambda node, data: data["$"] == "RequestVote")
-    assert clock(live_page) == pytest.approx(sent, abs=0.001)
-    live_page.keyboard.press("ArrowRight")
-    assert clock(live_page) > sent
-    live_page.keyboard.press("ArrowLeft")
-    assert clock(live_page) == pytest.approx(sent, abs=0.001)
-
-
-def test_clicking_a_column_heading_seeks_to_the_next_change_of_its_variable(live_page: Page):
-    go_to_start(live_page)
-    live_page.click(".lk-table thead .lk-head >> text=term")
-    first_term = first_event_time("state", lambda node, data: "term" in data)
-    assert clock(live_page) == pytest.approx(first_term, abs=0.001)
-    expect(live_page.locator(".lk-unit")).to_have_value('["change",null,null,null,"term",null]')
-    before = clock(live_page)
+    live_page.keyboard.press("n")
+    start = clock(live_page)
     for _ in range(6):
         live_page.keyboard.press("ArrowRight")
-    assert clock(live_page) > before
-    expect(live_page.locator(".lk-table td.lk-changed").first).to_be_visible()
+    assert clock(live_page) > start
+    for _ in range(6):
+        live_page.keyboard.press("ArrowLeft")
+    assert clock(live_page) == start
 
 
-def test_a_variable_of_one_node_steps_by_its_own_changes_and_keeps_the_focus(live_page: Page):
-    live_page.click(".lk-node[data-node=n3] .lk-ring")
-    live_page.click("[data-attribute=role]", modifiers=["Shift"])
-    expect(live_page.locator(".lk-unit option:checked")).to_have_text("role of n3")
-    expect(live_page.locator("[data-attribute=role]")).to_be_focused()
-    expect(live_page.locator(".lk-inspector dd.lk-changed").first).to_be_visible()
-
-
-def test_stepping_to_a_future_event_advances_the_cluster(empty_page: Page):
-    empty_page.evaluate(
-        "() => { view.model.known[0] = 0.01; view.model.emit({ type: 'more', now: 0.01, length: "
-        "1 }); }"
-    )
-    expect(empty_page.locator(".lk-clock")).to_have_text("0.010 s")
-    empty_page.click("text=Single events")
-    empty_page.select_option(".lk-unit", label="messages")
-    empty_page.focus(".lk-timeline")
-    empty_page.keyboard.press("ArrowRight")
-    expect(empty_page.locator(".lk-inspector header b")).to_have_text("RequestVote")
+def test_stepping_beyond_the_end_advances_the_cluster_to_its_next_event(page: Page):
+    open_widget(page, known=0.01, openAt=0.01)
+    page.focus(".lk-timeline")
+    page.keyboard.press("ArrowRight")
+    next_time = next(time for time in eventful_run()["events"]["time"] if time > 0.01)
+    expect(page.locator(".lk-clock")).to_have_text(f"{next_time:.3f} s")
 
 
 def test_key_v_seeks_to_the_next_violation_or_reports_that_there_is_none(page: Page, tmp_path):
@@ -90,65 +54,19 @@ def test_key_v_seeks_to_the_next_violation_or_reports_that_there_is_none(page: P
     page.keyboard.press("v")
     expect(page.locator(".lk-banner.lk-here")).to_contain_text("two leaders at once")
     page.keyboard.press("v")
-    expect(page.locator(".lk-aloud")).to_have_text("No later: violations")
-
-
-def test_a_bookmark_is_named_flagged_and_sent_to_the_kernel(live_page: Page):
-    go_to_start(live_page)
-    live_page.keyboard.press("n")
-    expect(live_page.locator(".lk-clock")).not_to_have_text("0.000 s")
-    at = clock(live_page)
-    live_page.keyboard.press("b")
-    live_page.fill(".lk-popover input", "the first leader")
-    live_page.keyboard.press("Enter")
-    expect(live_page.locator(".lk-flags i")).to_have_count(1)
-    kept = sent_messages(live_page, "bookmarks")[-1]["bookmarks"]
-    assert [one["name"] for one in kept] == ["the first leader"] and kept[0][
-        "time"
-    ] == pytest.approx(at, abs=0.001)
-    go_to_start(live_page)
-    live_page.keyboard.press("]")
-    assert clock(live_page) == at
-    live_page.keyboard.press("b")
-    live_page.click("[aria-label='Delete the first leader']")
-    expect(live_page.locator(".lk-flags i")).to_have_count(0)
-    live_page.keyboard.press("Escape")
-    expect(live_page.locator(".lk-popover")).to_have_count(0)
-
-
-def test_the_link_to_a_moment_opens_it_again(page: Page, tmp_path):
-    document = eventful_run() | {"bookmarks": [{"name": "half way", "time": 0.5, "count": 40}]}
-    address = Replay(document, at=0.0).save(tmp_path / "run.html").as_uri()
-    page.goto(address)
-    page.focus(".lk-timeline")
-    page.keyboard.press("n")
-    expect(page.locator(".lk-clock")).not_to_have_text("0.000 s")
-    at = page.inner_text(".lk-clock")
-    page.keyboard.press("b")
-    expect(page.locator(".lk-bookmarks")).to_contain_text("half way")
-    link = page.inner_text(".lk-code")
-    assert link.startswith(f"{address}#t=")
-    page.goto("about:blank")
-    page.goto(link)
-    expect(page.locator(".lk-clock")).to_have_text(at)
-
-
-def test_in_a_live_view_the_link_is_code(live_page: Page):
-    live_page.focus(".lk-timeline")
-    live_page.keyboard.press("b")
-    expect(live_page.locator(".lk-code")).to_have_text("cluster.view(at=0.85)")
+    expect(page.locator(".lk-aloud")).to_have_text("No later violation")
 
 
 def test_the_question_mark_shows_all_keys_and_escape_closes_them(live_page: Page):
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("?")
-    expect(live_page.locator(".lk-popover kbd")).to_have_count(22)
+    expect(live_page.locator(".lk-popover kbd")).to_have_count(16)
     live_page.keyboard.press("Escape")
     expect(live_page.locator(".lk-popover")).to_have_count(0)
     expect(live_page.locator(".lk-timeline")).to_be_focused()
 
 
-# --- forks
+# --- faults in the past
 
 
 def forked_from(count: int) -> dict[str, Any]:
@@ -177,65 +95,55 @@ def forked(page: Page) -> Page:
     page.keyboard.press("n")
     page.click(".lk-node[data-node=n1] .lk-ring")
     page.click(".lk-inspector .lk-danger")
-    expect(page.locator(".lk-run")).to_have_count(2)
+    expect(page.locator(".lk-copy-notice")).to_contain_text("a copy of your cluster")
     return page
 
 
-def test_a_fork_opens_at_its_end_and_shares_the_earlier_events(forked: Page):
+def test_a_fork_replaces_the_run_and_shares_its_earlier_events(forked: Page):
     asked = sent_messages(forked, "fork")[0]
     assert asked["action"] == "crash" and asked["args"] == ["n1"] and asked["run"] == 0
-    expect(forked.locator(".lk-run-button[aria-pressed=true]")).to_contain_text("crash n1")
     expect(forked.locator(".lk-node.lk-down[data-node=n1]")).to_have_count(1)
     pulls = [message for message in sent_messages(forked, "pull") if message["run"] == 1]
     assert pulls[0]["have"] == asked["count"], "what both share is not sent again"
 
 
-def test_runs_can_be_switched_by_click_and_by_key(forked: Page):
-    forked.click(".lk-run-button >> text=the first run")
-    expect(forked.locator(".lk-run-button[aria-pressed=true]")).to_contain_text("the first run")
-    expect(forked.locator(".lk-run-button[aria-pressed=true]")).to_be_focused()
-    expect(forked.locator(".lk-node.lk-down[data-node=n1]")).to_have_count(0)
-    forked.keyboard.press("r")
-    expect(forked.locator(".lk-run-button[aria-pressed=true]")).to_contain_text("crash n1")
-    forked.focus(".lk-timeline")
+def test_a_fork_keeps_the_keys_and_takes_faults_at_its_end(forked: Page):
     forked.keyboard.press("End")
+    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Play")
     forked.click(".lk-node[data-node=n2] .lk-ring")
     forked.click(".lk-inspector .lk-danger")
-    assert sent_messages(forked, "fault")[-1]["run"] == 1, "at its end a fork goes on by itself"
+    assert sent_messages(forked, "fault")[-1]["run"] == 1
 
 
-def test_comparing_two_runs_shows_their_first_difference(forked: Page):
-    forked.click(".lk-run >> text=Compare")
-    words = forked.locator(".lk-versus")
-    expect(words).to_contain_text("The runs differ from event")
-    expect(words).to_contain_text("left: n1 crashes")
-    forked.click(".lk-versus >> text=Show")
-    expect(forked.locator(".lk-twin:not(.lk-other) .lk-node.lk-down[data-node=n1]")).to_have_count(
-        1
+def test_late_messages_about_a_replaced_run_change_nothing(forked: Page):
+    forked.keyboard.press("End")
+    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    end = clock(forked)
+    picture = forked.locator(".lk-story").element_handle()
+    forked.evaluate(
+        """() => {
+          const { model } = view;
+          model.emit({ type: "more", run: 0, now: 9, length: 0 });
+          model.answer({ type: "advance", have: 0 }, { run: 0, now: 9, error: "late" });
+          model.emit({ type: "replaced", run: 1, header: {}, shared: 0, time: 0, is_copy: true });
+        }"""
     )
-    expect(forked.locator(".lk-other .lk-node.lk-down")).to_have_count(0)
-    forked.click("text=End comparison")
-    expect(forked.locator(".lk-other")).to_have_count(0)
+    forked.keyboard.press("End")
+    assert clock(forked) == end
+    assert picture.evaluate("picture => picture.isConnected")
+    expect(forked.locator(".lk-alert")).to_be_hidden()
 
 
-@pytest.mark.parametrize("shown", [0, 2])
-def test_recorded_runs_can_be_switched_and_compared_without_a_kernel(page: Page, tmp_path, shown):
-    runs = grown_tree()
-    document = runs[shown].cluster.trace.document() | runs.recorded(shown, 10_000)
-    page.goto(Replay(document, at=0.7).save(tmp_path / "tree.html").as_uri())
-    expect(page.locator(".lk-run")).to_have_count(4)
-    pressed = page.locator(".lk-run-button[aria-pressed=true]")
-    expect(pressed).to_contain_text("crash n2" if shown else "the first run")
-    for number, down in ((1, ["n1"]), (3, ["n3"]), (0, []), (2, ["n1", "n2"])):
-        page.click(f".lk-run-button[data-run='{number}']")
-        expect(pressed).to_have_attribute("data-run", str(number))
-        expect(page.locator(".lk-clock")).to_have_text("0.700 s")
-        expect(page.locator(".lk-node.lk-down")).to_have_count(len(down))
-        for node in down:
-            expect(page.locator(f".lk-node.lk-down[data-node={node}]")).to_have_count(1)
-    page.locator(".lk-run", has_text="the first run").locator("text=Compare").click()
-    expect(page.locator(".lk-versus")).to_contain_text("left: n1 crashes, at 0.400 s")
-    expect(page.locator(".lk-other .lk-node.lk-down")).to_have_count(0)
+def test_a_view_that_has_missed_a_run_keeps_none_of_its_events(forked: Page):
+    forked.evaluate(
+        """() => {
+          view.model.run = 3;
+          view.model.emit({ type: "replaced", run: 3, header: {}, shared: 5, time: 0 });
+        }"""
+    )
+    expect(forked.locator(".lk-copy-notice")).to_have_count(0)
+    pulls = [message for message in sent_messages(forked, "pull") if message["run"] == 3]
+    assert pulls[0]["have"] == 0
 
 
 def test_a_failed_fork_shows_its_error(live_page: Page):

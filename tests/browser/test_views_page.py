@@ -75,7 +75,7 @@ def test_every_view_has_a_name_and_a_description_for_screen_readers(page: Page):
 
 
 @pytest.mark.parametrize("walk", [tour.beginnings, tour.steps])
-def test_walking_through_the_views_and_step_units_raises_no_error(page: Page, walk):
+def test_walking_through_the_views_and_steps_raises_no_error(page: Page, walk):
     """The `page` fixture fails the test if the page reports an error."""
     page.set_viewport_size({"width": 1100, "height": 1000})
     assert list(walk(page))

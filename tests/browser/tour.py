@@ -15,7 +15,6 @@ from labkit.view.views import names
 from tests.browser.conftest import open_widget
 from tests.view import data_runs, protocol_runs
 from tests.view.runs import eventful_run
-from tests.view.test_runs import grown_tree
 
 # Rows of: a run, the views that it suits, and the keys that lead to the moments to inspect.
 VIEWS = [
@@ -123,12 +122,8 @@ def controls(page: Page, **options: Any) -> Iterator[str]:
     page.locator(".lk-node").first.click()
     yield "one side of a partition"
     press(page, "Escape", "Escape")
-    for key in ("?", "b"):
-        press(page, key)
-        yield f"what {key} opens"
-        page.keyboard.press("Enter" if key == "b" else "Escape")
-    press(page, "b")
-    yield "a bookmark"
+    press(page, "?")
+    yield "the keys"
     page.keyboard.press("Escape")
     page.locator(".lk-fault-row [data-name=copy]").click()
     yield "the faults as Python"
@@ -143,29 +138,15 @@ def controls(page: Page, **options: Any) -> Iterator[str]:
     press(page, *["ArrowRight"] * 4)
     page.locator(".lk-node").first.click()
     page.locator(".lk-inspector .lk-danger").first.click()
-    expect(page.locator(".lk-runs")).to_be_visible()
+    expect(page.locator(".lk-copy-notice")).to_be_visible()
     settle(page)
-    yield "another run"
-    page.locator(".lk-runs .lk-tiny").first.click()
-    settle(page)
-    yield "two runs side by side"
+    yield "a copy"
 
 
 def steps(page: Page, **options: Any) -> Iterator[str]:
-    """Step backward and forward by every unit."""
+    """Step backward and forward."""
     open_widget(page, eventful_run(), known=0.1, openAt=0.1, **options)
     page.locator(".lk-doors > .lk-plain").click()
-    for unit in range(page.locator(".lk-unit option").count()):
-        page.locator(".lk-unit").select_option(index=unit)
-        yield f"by unit {unit}"
-        for key in ("ArrowLeft", "n", "ArrowRight"):
-            press(page, key)
-            yield f"{key} by unit {unit}"
-
-
-def compare_recorded_runs(page: Page, folder) -> None:
-    """Open a saved page at a fork in which n1 crashes, and compare that with the first run."""
-    runs = grown_tree()
-    document = runs[1].cluster.trace.document() | runs.recorded(1, 10_000)
-    page.goto(Replay(document, at=0.7).save(folder / "tree.html").as_uri())
-    page.locator(".lk-run").first.locator("button:not(.lk-run-button)").click()
+    for key in ("ArrowLeft", "n", "ArrowRight"):
+        press(page, key)
+        yield f"after {key}"

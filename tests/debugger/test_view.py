@@ -42,23 +42,48 @@ def test_the_session_and_the_cursor_follow_each_other(loop, sent):
     session = debug(failure("timetable"))
     view = SessionView(session, loop, opened_by="cell")
     session.back()
-    assert (sent["go"]["run"], sent["go"]["count"]) == (0, len(session.trace))
+    assert sent["go"]["count"] == len(session.trace)
+    assert "replaced" not in sent, "going back keeps the future on screen"
     assert sent["status"]["printed"] == ["0.110 s  n1 sells"]
 
     view.answer({"type": "cursor", "run": 0, "count": session.trace.count(0.03), "time": 0.03})
     assert (session.now, list(session.nodes)) == (0.03, ["n1", "n2"])
 
 
-def test_a_choice_in_the_past_branches_off_once_and_its_violation_is_marked(loop, sent):
+def test_a_choice_in_the_past_replaces_the_run_once_and_its_violation_is_marked(loop, sent):
     session = debug(failure("timetable")).back()
     view = SessionView(session, loop, opened_by="cell")
     for text in ("n2 receives Sold() from n1", "n3's timer give_away fires"):
         texts = [option.text for option in session.options()]
         view.answer({"type": "command", "name": "choose", "option": texts.index(text)})
-    assert [run["what"] for run in sent["go"]["runs"]] == ["", "n2 receives Sold() from n1"]
+    assert (sent["replaced"]["run"], sent["replaced"]["is_copy"]) == (1, False)
 
     view.answer({"type": "pull", "run": 1})
+    assert sent["events"]["columns"] == session.trace.columns()
     assert [mark["time"] for mark in sent["events"]["marks"]] == [session.now]
+
+
+def test_returning_to_the_recorded_run_replaces_the_changed_one(loop, sent):
+    session = debug(failure("timetable")).back()
+    step = session.next_step
+    view = SessionView(session, loop, opened_by="cell")
+    session.crash("n2").step()
+    changed_trace = session.trace
+    session.go_to(step).run()
+
+    shared = sent["replaced"]["shared"]
+    assert 0 < shared < len(changed_trace)
+    assert changed_trace.columns(0, shared) == session.trace.columns(0, shared)
+    view.answer({"type": "pull", "run": sent["replaced"]["run"]})
+    assert sent["events"]["columns"] == session.trace.columns()
+
+
+def test_a_cursor_in_a_replaced_run_does_not_move_the_session(loop, sent):
+    session = debug(failure("timetable")).back()
+    view = SessionView(session, loop, opened_by="cell")
+    session.crash("n2")
+    view.answer({"type": "cursor", "run": 0, "count": 0, "time": 0.0})
+    assert session.trace[-1].kind == "crash"
 
 
 def test_a_fault_by_mouse_forks_the_run_which_keeps_its_remaining_requests(loop, sent):

@@ -234,7 +234,7 @@ class Lab:
         self._wait_open(page, path.as_posix(), kernel)
         return page
 
-    def reload(self, page: Page) -> None:
+    def reload(self, page: Page, widget: str = ".labkit-widget") -> None:
         """Reload a page with a widget, discarding unsaved changes. The kernel keeps running."""
         path = page.evaluate("() => window.jupyterapp.shell.currentWidget.context.path")
         # JupyterLab logs this before labkit shows the widget after all.
@@ -242,7 +242,7 @@ class Lab:
         page.on("dialog", lambda dialog: dialog.accept())
         page.reload()
         self._wait_open(page, path, kernel=True)
-        page.locator(".labkit-widget").first.wait_for(state="attached", timeout=60_000)
+        page.locator(widget).first.wait_for(state="attached", timeout=60_000)
 
     def _wait_open(self, page: Page, path: str, kernel: bool) -> None:
         page.wait_for_function(

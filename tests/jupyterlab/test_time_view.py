@@ -1,6 +1,4 @@
-"""Time in JupyterLab: a reader goes back, does something else there, compares, and pastes what was
-done into a cell.
-"""
+"""Time in JupyterLab: a reader goes back, does something else there, and pastes it into a cell."""
 
 from playwright.sync_api import expect
 
@@ -14,8 +12,20 @@ CELLS = [
 ]
 
 
-def test_acting_in_the_past_forks_a_run_that_can_be_compared(lab):
-    path = lab.write("forks.ipynb", *CELLS)
+def run_in_kernel(page, code: str) -> None:
+    """Execute code as a cell would, without scrolling away from the view."""
+    page.evaluate(
+        """async (code) => {
+          const { kernel } = window.jupyterapp.shell.currentWidget.sessionContext.session;
+          const { content } = await kernel.requestExecute({ code }).done;
+          if (content.status !== "ok") throw new Error(content.evalue);
+        }""",
+        code,
+    )
+
+
+def test_a_fault_in_the_past_shows_a_copy_until_a_cell_changes_the_cluster(lab):
+    path = lab.write("past.ipynb", *CELLS)
     page = lab.open(path)
     lab.run_all(page)
     lab.wait_idle(page)
@@ -25,18 +35,27 @@ def test_acting_in_the_past_forks_a_run_that_can_be_compared(lab):
     expect(leader).to_have_count(1)
     first = leader.get_attribute("data-node")
     leader.locator(".lk-ring").click()
-    expect(view.locator(".lk-inspector .lk-forks")).to_be_visible()
+    expect(view.locator(".lk-inspector .lk-past-notice")).to_be_visible()
     view.locator(".lk-inspector .lk-danger").click()
-    expect(view.locator(".lk-run-button[aria-pressed=true]")).to_contain_text(f"crash {first}")
+    expect(view.locator(".lk-copy-notice")).to_be_visible()
     expect(view.locator(f".lk-node.lk-down[data-node={first}]")).to_have_count(1)
     view.locator(".lk-pace").select_option("4")
     # The new run plays until the caption of its fault has been read, and then pauses.
     expect(view.locator(".lk-play")).to_have_attribute("aria-label", "Play")
     view.locator(".lk-play").click()
     expect(view.locator(f".lk-node.lk-leader:not([data-node={first}])")).to_have_count(1)
-    view.locator(".lk-run >> text=Compare").click()
-    expect(view.locator(".lk-versus")).to_contain_text(f"left: {first} crashes")
-    expect(view.locator(f".lk-other .lk-node.lk-leader[data-node={first}]")).to_have_count(1)
+
+    lab.save(page)
+    lab.reload(page, ".labkit-live")
+    expect(view.locator(".lk-copy-notice")).to_be_visible()
+    expect(view.locator(f".lk-node.lk-down[data-node={first}]")).to_have_count(1)
+
+    run_in_kernel(page, f"assert cluster.now == 0.6 and cluster.up('{first}')")
+    expect(view.locator(".lk-copy-notice")).to_be_visible()
+    run_in_kernel(page, "cluster.run(0.05)")
+    expect(view.locator(".lk-copy-notice")).to_have_count(0)
+    expect(view.locator(".lk-clock")).to_have_text("0.650 s")
+    expect(view.locator(f".lk-node.lk-leader[data-node={first}]")).to_have_count(1)
 
 
 def test_a_manual_message_fault_can_be_pasted_into_a_cell_and_repeated(lab):

@@ -18,9 +18,7 @@ from labkit.course.notebook.challenge_game import Game
 from labkit.engine.trace.trace import Trace
 from labkit.view import assets
 from labkit.view.director import Director, Focus
-from labkit.view.layout import Place
 from labkit.view.live import ADVANCE_BUDGET_SECONDS, ADVANCE_PARTS, LiveView
-from labkit.view.runs import Branch
 
 # Real seconds. No move can be kept waiting, so this only delays the start of playback.
 PREDETERMINED_BUDGET_SECONDS = 0.5
@@ -57,7 +55,6 @@ class ChallengeView(LiveView):
 
     def __init__(self, game: Game, loop: asyncio.AbstractEventLoop):
         self._game = game
-        self._positions_by_nodes: dict[tuple[str, ...], list[Place]] = {}
         challenge = game.challenge
         super().__init__(
             game.attempt.cluster,
@@ -74,6 +71,9 @@ class ChallengeView(LiveView):
     def __repr__(self) -> str:
         return f"The challenge {self._game.challenge.name!r}"
 
+    def _watch(self, cluster: Any) -> None:
+        """Do nothing: only the learner's moves change an attempt."""
+
     # --- requests
 
     def answer(self, message: dict[str, Any]) -> None:
@@ -81,9 +81,9 @@ class ChallengeView(LiveView):
         kind = message.get("type")
         if kind == "hello":
             self._introduce_goal()
-            self._replace_run(shared=0)
+            self._show_attempt(shared=0)
             return
-        if message.get("run") != self._shown_run:
+        if message.get("run") != self._run:
             return
 
         if kind in ("pull", "advance"):
@@ -110,7 +110,7 @@ class ChallengeView(LiveView):
         else:
             game.choose_goal(request["index"])
             self._introduce_goal()
-        self._replace_run(shared)
+        self._show_attempt(shared)
 
     def _move(self, request: dict[str, Any]) -> int:
         """Make a move. Return how many events the new run shares with the old one."""
@@ -136,42 +136,29 @@ class ChallengeView(LiveView):
         has_restarted = not game.attempt.own_moves
         return 0 if has_restarted else min(request["count"], game.attempt.moves[-1].event_count)
 
-    def _replace_run(self, shared: int) -> None:
+    def _show_attempt(self, shared: int) -> None:
         """Tell the player of a new run, which begins with `shared` events of the old one."""
         game = self._game
         attempt = game.attempt
-        director = self._directors.pop(self._shown_run, None)
-        self._runs[self._shown_run].cluster = None  # Only the latest run is kept in memory.
-        self._runs.append(Branch(attempt.cluster))
-        self._shown_run += 1
         if attempt.cluster is not self._cluster:
             self._marked_moves = 0
-        elif director is not None:
-            self._directors[self._shown_run] = director
-        self._cluster = attempt.cluster
         self._focus = replace(self._focus, start=attempt.start_time)
         self._readings_sent = 0
 
-        header = attempt.cluster.trace.header()
-        header.pop("marks", None)
-        del header["title"]  # The view keeps the one that it was opened with.
-        self.send(
-            {
-                "type": "attempt",
-                "run": self._shown_run,
-                "header": header,
-                "shared": shared,
-                "time": attempt.cluster.now,
-                "is_helped": game.is_helped,
-                "is_idle": attempt.cluster.is_idle,
-                "has_new_prompt": game.has_new_prompt,
-                "remarks": [
-                    {"time": move.time, "count": move.event_count, "text": move.args[0]}
-                    for move in game.script
-                    if move.verb == "say"
-                ],
-                "notes": self._notes(),
-            }
+        remarks = [
+            {"time": move.time, "count": move.event_count, "text": move.args[0]}
+            for move in game.script
+            if move.verb == "say"
+        ]
+        self._replace_run(
+            attempt.cluster,
+            shared=shared,
+            time=attempt.cluster.now,
+            is_helped=game.is_helped,
+            is_idle=attempt.cluster.is_idle,
+            has_new_prompt=game.has_new_prompt,
+            remarks=remarks,
+            notes=self._notes(),
         )
 
     def _introduce_goal(self) -> None:
@@ -206,14 +193,7 @@ class ChallengeView(LiveView):
 
     # --- the run
 
-    def _positions(self) -> list[Place]:
-        """Keep the nodes' first places, whoever talks to whom in later attempts."""
-        nodes = tuple(self._cluster.trace.nodes)
-        if nodes not in self._positions_by_nodes:
-            self._positions_by_nodes[nodes] = super()._positions()
-        return self._positions_by_nodes[nodes]
-
-    def _advance(self, run: int, target_time: float) -> None:
+    def _advance(self, target_time: float) -> None:
         cluster = self._cluster
         budget_seconds = ADVANCE_BUDGET_SECONDS
         if self._game.challenge.speed is None and self._game.attempt.is_predetermined:
@@ -227,7 +207,7 @@ class ChallengeView(LiveView):
                 break
 
     def _send_events(
-        self, run: int, request: dict[str, Any], *, error: str | None = None, **extra: Any
+        self, request: dict[str, Any], *, error: str | None = None, **extra: Any
     ) -> None:
         game = self._game
         moves = game.attempt.moves
@@ -239,7 +219,7 @@ class ChallengeView(LiveView):
         extra["readings"] = [reading._asdict() for reading in game.readings[self._readings_sent :]]
         extra["turns"] = game.turn_times()
         self._readings_sent = len(game.readings)
-        super()._send_events(run, request, error=error, **extra)
+        super()._send_events(request, error=error, **extra)
 
     def _mark(self, move: Move) -> None:
         """Give a move a caption and a place on the timeline. A fault has both already."""
@@ -254,7 +234,7 @@ class ChallengeView(LiveView):
         mark = {"seq": move.event_count - 1, "time": move.time, "label": label, "kind": "move"}
         self._cluster.trace.marks.append(mark)
 
-    def _outcome(self, run: int) -> dict[str, Any] | None:
+    def _outcome(self) -> dict[str, Any] | None:
         stop = self._game.next_stop()
         if stop is None:
             return None

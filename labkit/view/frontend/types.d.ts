@@ -134,13 +134,13 @@ export interface RoleSpan {
   up: boolean;
 }
 
-/* --- Recordings and forks --- */
+/* --- Recordings --- */
 
 /** The document in a saved page, as labkit/view/replay.py writes it. */
 export interface Recording extends TraceHeader {
   /** The views that the menu must not offer. */
   withheld_views?: string[];
-  /** The events of the run that is shown first. */
+  /** The events of the run. */
   events: EventColumns;
   /** Where the player opens: at the event `seq`, or at `time` if that is null. */
   at: { seq: number | null; time: number };
@@ -148,54 +148,6 @@ export interface Recording extends TraceHeader {
   speed: number | null;
   /** The names of the views to open. */
   views: string[];
-  /** The saved bookmarks. */
-  bookmarks?: Bookmark[];
-  /** All runs by number, if the first one was forked. */
-  runs?: RecordedRun[];
-  /** The number of the run that is shown first. */
-  shown?: number;
-}
-
-/** One run in a tree of forks. */
-export interface RunEntry {
-  /** Its number. The original run is 0. */
-  run: number;
-  /** The run from which it was forked, or null for the original run. */
-  parent: number | null;
-  /** The time of the fork. */
-  at: number;
-  /** How many events it shares with its parent. */
-  count: number;
-  /** A description of what was done differently at the fork. */
-  what: string;
-  /** How far it has advanced, if that is known. */
-  now?: number;
-}
-
-/** A run of a recording, stored as its difference from another run. */
-export interface RecordedRun extends RunEntry {
-  /** The run that supplies its first events. */
-  base: number;
-  /** How many events the base supplies. */
-  from: number;
-  /** The remaining events. */
-  events: EventColumns;
-  /** The highlighted events. */
-  marks: Mark[];
-  /** The captions. */
-  story: Story;
-}
-
-/** A moment that the reader has named. */
-export interface Bookmark {
-  /** The name that the reader gave it. */
-  name: string;
-  /** The cursor's time. */
-  time: number;
-  /** The cursor's event count, which tells apart the steps of one instant. */
-  count: number;
-  /** The number of its run. Absent for the original run. */
-  run?: number;
 }
 
 /* --- The story, which labkit/view/director writes --- */
@@ -574,22 +526,6 @@ export type Selection =
 /** Forward or backward in time. */
 export type Direction = 1 | -1;
 
-/** What the arrow keys step by. */
-export interface Unit {
-  /** "event", "message", "change", "violation" or "bookmark". */
-  kind: string;
-  /** For messages: only those of this type. */
-  type?: string;
-  /** For messages: only those from this node to `to`. */
-  from?: string;
-  /** For messages: the receiver that goes with `from`. */
-  to?: string;
-  /** For changes: the attribute. */
-  name?: string;
-  /** For changes: only those at this node. */
-  node?: string;
-}
-
 /** One step in the causal chain that led to an event. */
 export interface Cause {
   /** The step's first event. */
@@ -664,8 +600,6 @@ export interface Handlers {
   whyNoFaults: () => string | null;
   /** Return whether a live view has a control, such as "partition". */
   offers: (control: Action | "advanced") => boolean;
-  /** Choose what the arrow keys step by, and take a step if a direction is given. */
-  stepBy: (unit: Unit, direction?: Direction) => void;
 }
 
 /** What a view needs to know besides the scene, mostly about what to highlight. */
@@ -750,24 +684,19 @@ export type LiveModel = WidgetModel<
 export type KernelMessage =
   | EventsMessage
   | MoreMessage
-  | ForkedMessage
+  | ReplacedMessage
+  | RefusedMessage
   | GoMessage
   | StatusMessage
-  | AttemptMessage
   | ChallengeMessage;
 
-/** A moment of one of the runs. */
-export interface Cursor {
-  run: number;
+/** Moves the cursor to where a debugging session stands (labkit/debugger/live.py). */
+export interface GoMessage {
+  type: "go";
+  run?: undefined;
   /** How many events have happened. */
   count: number;
   time: number;
-}
-
-/** Moves the cursor to where a debugging session stands (labkit/debugger/live.py). */
-export interface GoMessage extends Cursor {
-  type: "go";
-  runs: RunEntry[];
 }
 
 /** Describes a debugging session's moment. The texts are those of `Status` in Python. */
@@ -852,10 +781,6 @@ export interface EventsMessage {
   open_at?: number;
   /** In answer to "hello": whether the cursor stays there, instead of playing on to the end. */
   stay?: boolean;
-  /** In answer to "hello": all runs. */
-  runs?: RunEntry[];
-  /** In answer to "hello": the saved bookmarks. */
-  bookmarks?: Bookmark[];
 }
 
 /** A notice that a run has advanced without the view asking, for example in a notebook cell. */
@@ -869,15 +794,26 @@ export interface MoreMessage {
   now: number;
 }
 
-/** The answer to a request for a fork. */
-export interface ForkedMessage {
-  type: "forked";
-  /** The number of the new run. */
+/** A new run, which replaces the one on screen. */
+export interface ReplacedMessage {
+  type: "replaced";
+  /** Its number, which is one more than that of the run before it. */
   run: number;
-  /** All runs. */
-  runs: RunEntry[];
-  /** Why the fork failed. */
-  error: string | null;
+  header: TraceHeader;
+  /** How many events it shares with the run before it. */
+  shared: number;
+  /** Where the cursor goes. Without a count, all events at that time have happened. */
+  time: number;
+  count?: number;
+  /** Whether it is a copy that stands in for the notebook's own cluster. */
+  is_copy: boolean;
+}
+
+/** Says why a request has not replaced the run. */
+export interface RefusedMessage {
+  type: "refused";
+  run?: undefined;
+  error: string;
 }
 
 /** A challenge's status line, and which of its moves are possible, from a time on. */
@@ -938,14 +874,7 @@ export interface ChallengeNotes {
 }
 
 /** A new run of a challenge, which replaces the current one. */
-export interface AttemptMessage {
-  type: "attempt";
-  run: number;
-  header: TraceHeader;
-  /** How many events it shares with the run before it. */
-  shared: number;
-  /** Where the cursor goes. */
-  time: number;
+export interface AttemptMessage extends ReplacedMessage {
   /** Whether the attempt began as "Show me". */
   is_helped: boolean;
   /** Whether nothing more can happen without a move. */
@@ -962,11 +891,10 @@ export interface Rehearsal extends Pick<Story, "drawings" | "watched"> {
   clients: string[];
 }
 
-/** The other messages of a challenge: a goal begins, the notes changed, or a request failed. */
+/** The other messages of a challenge: a goal begins, or the notes have changed. */
 export type ChallengeMessage =
   & { run?: undefined }
   & (
     | { type: "offer"; offer: ChallengeOffer }
     | { type: "notes"; notes: ChallengeNotes }
-    | { type: "refused"; error: string }
   );

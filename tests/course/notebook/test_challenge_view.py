@@ -29,7 +29,7 @@ class Browser:
     def __init__(self, shown=COUNTING):
         self.game = Game(shown)
         self.view = ViewWithoutKernel(self.game)
-        self.latest = {"attempt": {"run": 0}}
+        self.latest = {"replaced": {"run": 0}}
         self.send("hello")
 
     @property
@@ -45,7 +45,7 @@ class Browser:
         return self.latest["events"]["story"]["outcome"]
 
     def send(self, kind, **fields):
-        request = {"type": kind, "run": self.latest["attempt"]["run"], "time": 0.0} | fields
+        request = {"type": kind, "run": self.latest["replaced"]["run"], "time": 0.0} | fields
         for reply in json.loads(json.dumps(self.view.ask(request))):
             self.latest[reply["type"]] = reply
 
@@ -77,7 +77,7 @@ def test_a_move_acts_at_the_moment_on_screen_and_replaces_the_later_ones():
     browser.move("press", "Ping n2", at=1.2)
 
     assert [(move.time, move.verb) for move in browser.game.attempt.moves] == [(1.2, "press")]
-    shared = browser.latest["attempt"]["shared"]
+    shared = browser.latest["replaced"]["shared"]
     assert shared == old_trace.count(1.2)
     assert browser.cluster.trace.columns(0, shared) == old_trace.columns(0, shared)
 
@@ -153,7 +153,7 @@ def test_what_a_program_prints_in_a_rehearsal_is_not_shown(capsys):
 def test_show_me_does_not_count_even_if_the_learner_joins_in():
     browser = Browser()
     browser.send("solution")
-    assert browser.latest["attempt"]["remarks"][0]["text"] == "One ping is enough."
+    assert browser.latest["replaced"]["remarks"][0]["text"] == "One ping is enough."
     browser.run_to(1.2)
     browser.move("crash", "n1")
     browser.run_to(2.0)
@@ -178,7 +178,7 @@ def test_a_parameter_that_restarts_the_cluster_says_so_and_survives_starting_aga
     browser = Browser()
     browser.run_to(3.0)
     browser.move("set", "size", 2)
-    restarted = browser.latest["attempt"]
+    restarted = browser.latest["replaced"]
     assert (restarted["shared"], len(restarted["header"]["nodes"])) == (0, 5)
     assert restarted["notes"]["notice"] == "Nodes: 5. The cluster starts again."
     browser.send("solution")
@@ -295,7 +295,7 @@ def test_an_impossible_goal_is_explained_after_three_attempts_in_which_something
         browser.move("crash", "n2")
         assert "Counts only grow" not in json.dumps(browser.latest)
         browser.send("again")
-    assert browser.latest["attempt"]["notes"]["explanation"] == "Counts only grow."
+    assert browser.latest["replaced"]["notes"]["explanation"] == "Counts only grow."
 
 
 def test_losing_with_the_default_settings_counts_as_an_attempt():
@@ -317,7 +317,7 @@ def test_an_impossible_goal_is_explained_after_many_moves():
     for _ in range(MOVES_BEFORE_EXPLANATION):
         assert not browser.game.explanation
         browser.move("press", "Ping n2")
-    assert browser.latest["attempt"]["notes"]["explanation"] == "Counts only grow."
+    assert browser.latest["replaced"]["notes"]["explanation"] == "Counts only grow."
 
 
 def test_the_closest_attempt_ends_with_the_explanation():

@@ -121,7 +121,6 @@ const ICON_PATHS = {
   copy: "M5.5 1.5h7v9h-7z M3 4.5v9h7",
   split: "M8 1v14 M1.5 5h4v6h-4z M10.5 5h4v6h-4z",
   heal: "M8 2.5v11 M2.5 8h11",
-  bookmark: "M4 2h8v12l-4-3.4L4 14z",
   close: "M3.5 3.5l9 9 M12.5 3.5l-9 9",
   expand: "M2 6V2h4 M10 2h4v4 M14 10v4h-4 M6 14H2v-4",
 };

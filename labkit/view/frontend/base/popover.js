@@ -1,4 +1,4 @@
-/* A small dialog above the player, for the key help, the bookmarks or the faults as Python. */
+/* A small dialog above the player, for the key help or the faults as Python. */
 import { button, focusedElement, html, setText } from "./dom.js";
 
 /** @import { Child } from "../types.d.ts" */
@@ -26,7 +26,7 @@ export function togglePopover(root, { name, title, content }) {
   root.append(popover);
 
   /** @type {HTMLElement | null} */
-  const firstControl = popover.querySelector("input, select, .lk-first");
+  const firstControl = popover.querySelector(".lk-first");
   (firstControl ?? popover).focus({ preventScroll: true });
 }
 
@@ -56,11 +56,10 @@ export function closeButton(onclick) {
  * Create a block of code with a button that copies it. Where the clipboard is not available, as in
  * a sandboxed frame, the button selects the code instead.
  * @param {string} code
- * @param {string} [buttonText]
  */
-export function copyableCode(code, buttonText = "Copy") {
+export function copyableCode(code) {
   const block = html("pre", { class: "lk-code", tabindex: 0, "aria-label": "Python" }, code);
-  const copyButton = button({ icon: "copy", text: buttonText, kind: "lk-first", onclick: copy });
+  const copyButton = button({ icon: "copy", text: "Copy", kind: "lk-first", onclick: copy });
 
   async function copy() {
     try {

@@ -7,16 +7,13 @@ import { isFullScreen } from "../base/full_screen.js";
 import { isNotebookKey, keystrokeOf } from "../base/notebook_keys.js";
 import { offerTakeOver } from "../player/offer.js";
 import { watchSize } from "../base/page.js";
+import { Player } from "../player/player.js";
 import { reportTakeovers } from "../base/scrolling.js";
 import { Trace } from "../data/trace.js";
-import { RunTree } from "../player/tree.js";
 import { unpack } from "../base/unpack.js";
 import { VIEWS } from "../player/views.js";
 
-/** @import { Recording, RunEntry, TraceHeader } from "../types.d.ts" */
-
-/** Matches the end of a link to a moment, such as "#t=1.25". */
-const TIME_IN_HASH = /^#t=(\d+(\.\d+)?(e-?\d+)?)$/;
+/** @import { Recording } from "../types.d.ts" */
 
 /**
  * Return the host page's colour scheme, or "" for the system's. A sandboxed iframe cannot see its
@@ -78,88 +75,51 @@ function reportNotebookKeys() {
   }, { capture: true });
 }
 
-/**
- * @param {Recording} recording
- * @returns {RunEntry[]}
- */
-function runEntries({ runs }) {
-  if (!runs) return [{ run: 0, parent: null, at: 0, count: 0, what: "" }];
-  return runs.map(({ run, parent, at, count, what, now }) => ({
-    run,
-    parent,
-    at,
-    count,
-    what,
-    now,
-  }));
-}
-
-/** The runs of a recording. One is stored in full, and the others as differences. */
-class RecordedTree extends RunTree {
+class RecordingPlayer extends Player {
   /**
    * @param {HTMLElement} root
    * @param {Recording} recording
    */
   constructor(root, recording) {
-    super(root, runEntries(recording));
-    this.recording = recording;
-    /** The run that is stored in full and shown first. */
-    this.mainRun = recording.shown ?? 0;
-    this.bookmarks = recording.bookmarks ?? [];
-    this._openPlayer(this.mainRun, { speed: recording.speed, views: recording.views });
-  }
-
-  /**
-   * @param {number} run
-   * @override
-   */
-  _createTrace(run) {
-    const { recording } = this;
-    if (run === this.mainRun) {
-      const trace = new Trace(recording);
-      trace.append(recording.events, recording.now);
-      return trace;
-    }
-    const { base, from, events, now, marks, story } = recording.runs[run];
-    /** @type {TraceHeader} */
-    const mainRunOnly = { verdict: null, left_out: null, debugger: null };
-    const trace = new Trace({ ...recording, now, marks, story, ...mainRunOnly });
-    trace.append(this.trace(base).columns(from), 0);
-    trace.append(events, now);
-    return trace;
+    const trace = new Trace(recording);
+    trace.append(recording.events, recording.now);
+    super(root, trace, { speed: recording.speed, views: recording.views });
+    this._openAt(recording.at);
   }
 
   /** Play from the start, and tell the host when the run has ended (see prediction.js). */
   playForHost() {
-    this.player.furthestTime = 0;
+    this.furthestTime = 0;
     this.isEndAwaited = true;
-    this.player.seek(0, 0);
-    this.player.play();
+    this.seek(0, 0);
+    this.play();
   }
 
   skipToEnd() {
-    this.player.pause();
-    this.player.goNow();
+    this.pause();
+    this.goNow();
   }
 
-  /** @override */
-  onDrawn() {
-    if (!this.isEndAwaited || !this.player.isOver) return;
+  /**
+   * @param {boolean} drawAll
+   * @param {number} [timestamp]
+   * @override
+   */
+  draw(drawAll, timestamp) {
+    super.draw(drawAll, timestamp);
+    if (!this.isEndAwaited || !this.isOver) return;
     this.isEndAwaited = false;
-    this.player.refresh();
+    this.refresh();
     window.parent.postMessage({ labkit: "ended" }, "*");
   }
 
-  /** Move the cursor to the time in the page's URL, or else to where the recording opens. */
-  goToOpeningMoment() {
-    const { at } = this.recording;
-    const linkedTime = TIME_IN_HASH.exec(location.hash)?.[1];
-    const record = this.player.debugger?.record;
-    const opensAtViolation = record?.violation && at.seq === record.violation.seq;
-    if (linkedTime) this.player.seek(Number(linkedTime));
-    else if (opensAtViolation) this.player.debugger.select(record.firstShownStep.number);
-    else if (at.seq !== null) this.player.goTo(at.seq);
-    else this.player.seek(at.time);
+  /** @param {Recording["at"]} moment */
+  _openAt({ seq, time }) {
+    const record = this.debugger?.record;
+    const opensAtViolation = record?.violation && seq === record.violation.seq;
+    if (opensAtViolation) this.debugger.select(record.firstShownStep.number);
+    else if (seq !== null) this.goTo(seq);
+    else this.seek(time);
   }
 }
 
@@ -179,18 +139,16 @@ async function main() {
     reportTakeovers();
   }
 
-  const tree = new RecordedTree(root, recording);
-  tree.goToOpeningMoment();
+  const player = new RecordingPlayer(root, recording);
   if (isInIframe) {
-    reportHeight(root, { fillsFrame: Boolean(tree.player.debugger) });
-    offerTakeOver(tree.player);
+    reportHeight(root, { fillsFrame: Boolean(player.debugger) });
+    offerTakeOver(player);
   }
-  window.addEventListener("hashchange", () => tree.goToOpeningMoment());
   window.addEventListener("message", ({ source, data }) => {
     if (source !== window.parent) return;
-    if (data?.labkit === "show-step") tree.player.debugger?.jumpToStep(data.step);
-    if (data?.labkit === "play") tree.playForHost();
-    if (data?.labkit === "skip") tree.skipToEnd();
+    if (data?.labkit === "show-step") player.debugger?.jumpToStep(data.step);
+    if (data?.labkit === "play") player.playForHost();
+    if (data?.labkit === "skip") player.skipToEnd();
   });
 
   // If the live view of this run is on the host page, it hides this recording (see widget.js).

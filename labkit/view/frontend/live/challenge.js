@@ -9,11 +9,11 @@ import { MESSAGE_ACTIONS } from "../base/kinds.js";
 import { clamp, TIME_EPSILON } from "../base/numbers.js";
 import { Player } from "../player/player.js";
 import { Session } from "./session.js";
-import { Trace } from "../data/trace.js";
 
 /** @import { Action } from "../base/kinds.js" */
 /** @import { PlayerOptions } from "../player/player.js" */
-/** @import { AttemptMessage, ChallengeOffer, EventsMessage, KernelMessage } from "../types.d.ts" */
+/** @import { Trace } from "../data/trace.js" */
+/** @import { AttemptMessage, ChallengeOffer, KernelMessage, TraceHeader } from "../types.d.ts" */
 /** @import { LiveModel, Reading, Selection, Value, Values } from "../types.d.ts" */
 
 // A run with more events than this takes noticeable time to replay. While it plays at a constant
@@ -301,8 +301,6 @@ export class ChallengeSession extends Session {
   _reportedStop = "";
   /** @type {Request[]} The first is with the kernel, and the others wait for its new run. */
   _requests = [];
-  /** @type {AttemptMessage | null} The new run, until all its events are here. */
-  _next = null;
   /** @type {Trace["placements"]} A goal's runs share them, so that the nodes stay in place. */
   _placements = new Map();
 
@@ -314,13 +312,11 @@ export class ChallengeSession extends Session {
     super(model, root);
     root.classList.add("lk-challenge");
     this.panel = new ChallengePanel(this);
-    model.on("msg:custom", this._receiveChallenge);
     model.on("comm_live_update", this._giveWayToSavedCopy);
   }
 
   /** @override */
   close() {
-    this.model.off("msg:custom", this._receiveChallenge);
     this.model.off("comm_live_update", this._giveWayToSavedCopy);
     super.close();
   }
@@ -428,12 +424,14 @@ export class ChallengeSession extends Session {
 
   /* --- The kernel's answers --- */
 
-  /** @type {(message: KernelMessage) => void} */
-  _receiveChallenge = (message) => {
-    if (message.type === "attempt") {
-      this._prepareRun(message);
-    } else if (message.type === "events") {
-      this._receiveEvents(message);
+  /**
+   * @param {KernelMessage} message
+   * @override
+   */
+  _receive(message) {
+    if (message.type === "events" && message.run === this._latest.run) {
+      this._readings.push(...message.readings);
+      this.turnTimes = message.turns;
     } else if (message.type === "offer") {
       this.offer = message.offer;
       this.attempt = undefined;
@@ -443,55 +441,42 @@ export class ChallengeSession extends Session {
       this.player.refresh();
     } else if (message.type === "refused") {
       this._requests = [];
-      this.player.showAlert(message.error);
-      this._pull(this.current); // The port waits for events, or takes the kernel to be gone.
+      this._pull(); // The port waits for events, or takes the kernel to be gone.
     }
-  };
+    super._receive(message);
+  }
 
-  /** @param {AttemptMessage} message */
+  /**
+   * @param {AttemptMessage} message
+   * @override
+   */
   _prepareRun(message) {
-    const { run, header, shared } = message;
-    const trace = new Trace({
-      ...this.header,
-      ...header,
-      rehearsals: this.offer.rehearsals,
-      now: 0,
-    });
-    trace.placements = this._placements;
-    // A second view of the same challenge may have missed a run.
-    if (run === this.current + 1) trace.append(this.player.trace.columns(shared));
-    this._traces.set(run, trace);
-    this._next = message;
     this._readings = [];
-    this._pull(run);
+    super._prepareRun(message);
+    this._next.trace.placements = this._placements;
   }
 
-  /** @param {EventsMessage} message */
-  _receiveEvents({ run, length, readings, turns }) {
-    if (run !== (this._next?.run ?? this.current)) return;
-    this._readings.push(...readings);
-    this.turnTimes = turns;
-    if (this._next && this.trace(run).length >= length) this._showNextRun();
+  /**
+   * @param {TraceHeader} header
+   * @override
+   */
+  _createTrace(header) {
+    return super._createTrace({ ...header, rehearsals: this.offer?.rehearsals });
   }
 
+  /** @override */
   _showNextRun() {
-    const { run, time, notes } = this._next;
-    const oldRun = this.current;
-    const { speed, paceFactor, selected } = this.player;
+    const { selected } = this.player;
     const oldFocus = focusedElement(this.root);
     const hadFocus = this.root.contains(oldFocus);
-    this.attempt = this._next;
-    this._next = null;
+    this.attempt = /** @type {AttemptMessage} */ (this._next.message);
 
-    this.player.dispose();
-    const player = this._openPlayer(run, { speed, paceFactor });
-    this._traces.delete(oldRun);
-    this._ports.delete(oldRun);
-    player.seek(time);
+    const player = this._replacePlayer();
+    player.seek(this.attempt.time);
     this._reportedStop = "";
 
     this.panel.mount(this._player);
-    this.panel.setNotes(notes);
+    this.panel.setNotes(this.attempt.notes);
     this._finishRequest();
     player.draw(true);
     if (hadFocus) this.panel.restoreFocus(oldFocus, selected);
@@ -524,7 +509,7 @@ export class ChallengeSession extends Session {
     const stopKey = `${stop?.kind} ${stop?.from}`;
     if (stop && time >= stop.from - TIME_EPSILON && stopKey !== this._reportedStop) {
       this._reportedStop = stopKey;
-      this.model.send({ type: "arrived", run: this.current });
+      this.model.send({ type: "arrived", run: this.run });
     }
   }
 }

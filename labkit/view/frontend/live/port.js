@@ -5,7 +5,6 @@
 
 /** @import { Action } from "../base/kinds.js" */
 /** @import { Player } from "../player/player.js" */
-/** @import { Session } from "./session.js" */
 /** @import { Trace } from "../data/trace.js" */
 /** @import { EventsMessage, KernelMessage, LiveModel, MoreMessage } from "../types.d.ts" */
 /** @import { Value, Values } from "../types.d.ts" */
@@ -53,7 +52,7 @@ export class KernelPort {
   /**
    * @param {LiveModel} model
    * @param {HTMLElement} root The player's root element.
-   * @param {number} run The number of the run.
+   * @param {number} run The number of the run, which the kernel raises when it replaces one.
    */
   constructor(model, root, run) {
     this.model = model;
@@ -67,15 +66,13 @@ export class KernelPort {
    */
   connect(player) {
     this.player = player;
-    this._pendingAdvances = 0;
-    this._requestedTime = 0;
-    const isFirstContact = this.run === 0 && !this._kernelLength;
+    const isFirstContact = this.run === 0;
     this._isPulling = !isFirstContact;
     this.model.on("msg:custom", this._receive);
     this.request({ type: isFirstContact ? "hello" : "pull" });
   }
 
-  /** Stop listening to the kernel until `connect` is called again. */
+  /** Stop listening to the kernel. */
   disconnect() {
     clearTimeout(this._replyTimer);
     this.model.off("msg:custom", this._receive);
@@ -89,7 +86,6 @@ export class KernelPort {
     if (this._pendingAdvances >= MAX_PENDING_ADVANCES || time <= this._requestedTime) return;
     this._requestedTime = time;
     this._pendingAdvances += 1;
-    /** @type {Session} */ (this.player.session).advanceComparedRun(time);
     this.request({ type: "advance", to: time });
   }
 
@@ -153,7 +149,7 @@ export class KernelPort {
 
   /** @type {(message: KernelMessage) => void} */
   _receive = (message) => {
-    if ((message.run ?? 0) !== this.run) return;
+    if (message.run !== this.run) return;
     if (message.type === "more") this._receiveNotice(message);
     else if (message.type === "events") this._receiveAnswer(message);
   };

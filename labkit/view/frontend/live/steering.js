@@ -7,7 +7,8 @@ import { TIME_EPSILON } from "../base/numbers.js";
 import { watchSize } from "../base/page.js";
 import { Session } from "./session.js";
 
-/** @import { Cursor, KernelMessage, LiveModel, StatusMessage } from "../types.d.ts" */
+/** @import { GoMessage, KernelMessage, LiveModel, ReplacedMessage } from "../types.d.ts" */
+/** @import { StatusMessage } from "../types.d.ts" */
 
 /** The cursor is reported once it has rested this long, because the kernel then repeats the run. */
 const REST_MILLISECONDS = 200;
@@ -123,7 +124,7 @@ function besidePlayer(element) {
 }
 
 export class SteeredSession extends Session {
-  /** @type {Cursor | null} Where the cursor must go once the kernel has sent the events. */
+  /** @type {GoMessage | null} Where the cursor must go once the kernel has sent the events. */
   _destination = null;
   /** The moment at which the kernel's session stands, or "" until it has said so. */
   _sessionKey = "";
@@ -148,12 +149,11 @@ export class SteeredSession extends Session {
       this._addFoldedPanel(leave);
     } else {
       this.panel = new SteeringPanel(command, leave);
-      // Above the player, the buttons stay under the pointer when a banner or a run is added. A
-      // full player would not fit on a laptop's screen below them.
+      // Above the player, the buttons stay under the pointer when a banner is added. A full player
+      // would not fit on a laptop's screen below them.
       if (this.header.layout === "full") root.after(besidePlayer(this.panel.element));
       else root.before(besidePlayer(this.panel.element));
     }
-    model.on("msg:custom", this._receiveSteering);
     // A view in a replay's place is not told when its cell's output is cleared.
     this._stopWatching = watchSize(root, () => {
       if (!root.isConnected) this.player.pause();
@@ -191,21 +191,18 @@ export class SteeredSession extends Session {
   close() {
     clearTimeout(this._restTimer);
     this._stopWatching();
-    this.model.off("msg:custom", this._receiveSteering);
     super.close();
   }
 
-  /**
-   * @param {number} run
-   * @override
-   */
-  _playerOptions(run) {
+  /** @override */
+  _playerOptions() {
     const isSteered = !this._isForWatching() || Boolean(this._fold?.open);
-    return { ...super._playerOptions(run), isSteered };
+    return { ...super._playerOptions(), isSteered };
   }
 
   /** @override */
   onDrawn() {
+    if (this._next) return;
     if (this._destination) this._goToDestination();
     if (this._destination || !this._sessionKey) return;
 
@@ -220,9 +217,8 @@ export class SteeredSession extends Session {
     else this.panel.setStale(false);
   }
 
-  /** @returns {Cursor} */
   _cursor() {
-    return { run: this.current, count: this.player.count, time: this.player.time };
+    return { run: this.run, count: this.player.count, time: this.player.time };
   }
 
   _cursorKey() {
@@ -257,17 +253,28 @@ export class SteeredSession extends Session {
     this.panel.setStale(false);
   }
 
-  /** @type {(message: KernelMessage) => void} */
-  _receiveSteering = (message) => {
+  /**
+   * @param {ReplacedMessage} message
+   * @override
+   */
+  _prepareRun(message) {
+    this._destination = null; // It was a moment of the run that is being replaced.
+    super._prepareRun(message);
+  }
+
+  /**
+   * @param {KernelMessage} message
+   * @override
+   */
+  _receive(message) {
+    super._receive(message);
     if (message.type === "go") {
       this._destination = message;
-      this._updateRuns(message.runs);
-      this.show(message.run);
       this.player.refresh();
     } else if (message.type === "status") {
       this.panel.draw(message);
       this.panel.setStale(!this._destination && this._cursorKey() !== this._sessionKey);
       this.player.showAlert(message.error);
     }
-  };
+  }
 }

@@ -1,6 +1,5 @@
-/* The caption beside the picture: what happens, why, and buttons for the reader's questions. */
-import { lightConeOf, relation } from "../data/causality.js";
-import { causesOf, eventOfCaption, SAME_INSTANT_SECONDS, timeInFilm } from "../data/causes.js";
+/* The caption beside the picture: what happens, why, and a button that lists the causes. */
+import { causesOf, eventOfCaption, timeInFilm } from "../data/causes.js";
 import { button, html, setChildren, setText } from "../base/dom.js";
 import { eventTime, isGap } from "../data/film.js";
 import { describeStep, formatPhrase, formatSeconds } from "../base/words.js";
@@ -10,9 +9,6 @@ import { describeStep, formatPhrase, formatSeconds } from "../base/words.js";
 
 /** A headline with more characters than this is set in smaller type. */
 const LONG_HEADLINE_LENGTH = 70;
-const MAX_CONSEQUENCES = 4;
-/** The node that holds the objects of a shared-memory program: MEMORY in labkit.shared_memory. */
-const SHARED_MEMORY_NODE = "memory";
 
 export class CaptionPanel {
   /** @type {Caption | undefined} */
@@ -38,14 +34,7 @@ export class CaptionPanel {
       kind: "lk-ask",
       onclick: () => player.toggleCauses(),
     });
-    this.whatIfButton = button({
-      text: "…",
-      title: "Drop this message and see what happens",
-      kind: "lk-ask",
-      onclick: () => player.whatIfLost(this._keyMessage()),
-    });
-    /** Lists the causes or the consequences, after a click on one of the two buttons. */
-    this.answerList = html("ol", { class: "lk-causes-list", hidden: true });
+    this.causeList = html("ol", { class: "lk-causes-list", hidden: true });
     this.problems = html("p", { class: "lk-problems", role: "alert", hidden: true });
     this.element = html(
       "div",
@@ -54,8 +43,8 @@ export class CaptionPanel {
       this.headline,
       this.explanation,
       this.readingBar,
-      html("div", { class: "lk-asks" }, this.whyButton, this.whatIfButton),
-      this.answerList,
+      html("div", { class: "lk-asks" }, this.whyButton),
+      this.causeList,
       this.problems,
     );
   }
@@ -66,7 +55,6 @@ export class CaptionPanel {
     const isViolation = caption?.kind === "violation";
     const showsOutcome = this.player.isNarrated && !isViolation && !this._shownMark();
     const outcome = showsOutcome ? film.outcomeAt(time) : null;
-    const keyMessage = isViolation || outcome ? -1 : this._keyMessage();
     this.element.hidden = this.player.isAtStep && !outcome && !this._isAboutLastStep(caption);
 
     const isOutdated = !isViolation && !outcome && this._isOutdated(caption);
@@ -74,7 +62,7 @@ export class CaptionPanel {
     this.timeSign.hidden = !this.player.playing || !isGap(film.captions[index]);
     this.readingBar.style.scale = `${this.player.unreadFraction.toFixed(3)} 1`;
 
-    const key = [film.version, index, keyMessage, isLagging, isOutdated, Boolean(outcome)].join();
+    const key = [film.version, index, isLagging, isOutdated, Boolean(outcome)].join();
     if (key === this._drawnKey && caption === this._drawnCaption) return;
     this._drawnKey = key;
 
@@ -93,14 +81,6 @@ export class CaptionPanel {
     }
 
     this.whyButton.hidden = !caption || Boolean(outcome) || eventOfCaption(trace, caption) < 0;
-    this.whatIfButton.hidden = keyMessage < 0;
-    if (keyMessage >= 0) {
-      const sender = trace.node[keyMessage];
-      const label = film.labels.get(trace.id[keyMessage]);
-      const quotedLabel = /^“.*”$/.test(label) ? label : `“${label}”`;
-      const question = formatPhrase(["What if {}'s {} is lost?", sender, quotedLabel]);
-      setText(this.whatIfButton.lastChild, question);
-    }
     this.problems.hidden = !film.problems.length;
     setText(this.problems, film.problems.join("\n"));
 
@@ -121,7 +101,7 @@ export class CaptionPanel {
 
   /** @param {Cause[]} causes The latest first. An empty list hides the answer. */
   listCauses(causes) {
-    if (!causes.length && this.answerList.hidden) return;
+    if (!causes.length && this.causeList.hidden) return;
     const items = [...causes].reverse().map(({ seq, words }) => {
       const link = button({
         text: words,
@@ -131,29 +111,8 @@ export class CaptionPanel {
       });
       return html("li", {}, link, html("small", {}, formatSeconds(this.player.trace.time[seq])));
     });
-    this.answerList.hidden = !causes.length;
-    setChildren(this.answerList, items);
-  }
-
-  /**
-   * List the first captions in the causal future of a message.
-   * @param {number} send
-   */
-  listConsequences(send) {
-    const { trace, film } = this.player;
-    const lightCone = lightConeOf(trace, send);
-    const consequences = film.captions.filter((caption) => {
-      if (caption.kind !== "step") return false;
-      const seq = eventOfCaption(trace, caption);
-      return seq > send && relation(trace, lightCone, seq) === "future";
-    });
-
-    const note = "A recording cannot be changed. These later events may depend on this message:";
-    const items = consequences
-      .slice(0, MAX_CONSEQUENCES)
-      .map((caption) => html("li", {}, formatPhrase(caption.words)));
-    this.answerList.hidden = false;
-    setChildren(this.answerList, html("li", { class: "lk-note" }, note), items);
+    this.causeList.hidden = !causes.length;
+    setChildren(this.causeList, items);
   }
 
   /**
@@ -208,33 +167,6 @@ export class CaptionPanel {
       };
     }
     return this._markCaption;
-  }
-
-  /**
-   * Choose the message that the "What if" button offers to drop, among the labelled ones in flight:
-   * the one that triggers the next caption, or else the first to arrive.
-   * @returns {number} The seq of its send, or -1 if there is none.
-   */
-  _keyMessage() {
-    const { trace, film, time, count } = this.player;
-    // Such a run's messages stand for reads and writes, which cannot be lost.
-    if (trace.nodes.includes(SHARED_MEMORY_NODE)) return -1;
-    const sends = [...trace.world(count).flying].filter((seq) => film.labels.has(trace.id[seq]));
-    if (!sends.length) return -1;
-
-    /** @param {number} send */
-    const arrivalTime = (send) => trace.time[trace.match[send]] ?? trace.due[send] ?? Infinity;
-
-    const laterCaptions = film.captions.slice(film.indexAt(time) + 1);
-    const nextCaption = laterCaptions.find((caption) => !isGap(caption));
-    if (nextCaption) {
-      const nextTime = eventTime(nextCaption);
-      const trigger = sends.find((send) =>
-        Math.abs(arrivalTime(send) - nextTime) < SAME_INSTANT_SECONDS
-      );
-      if (trigger !== undefined) return trigger;
-    }
-    return sends.reduce((first, send) => (arrivalTime(send) < arrivalTime(first) ? send : first));
   }
 
   /**

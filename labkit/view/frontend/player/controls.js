@@ -1,10 +1,10 @@
 /* The player's buttons: play, pace, the stepping toolbar, and the faults of the whole network. */
 import { button, html, icon, setAttribute, setChildren } from "../base/dom.js";
+import { pastNotice } from "./faults.js";
 import { KEY_SUMMARY, showKeyHelp } from "./keys.js";
 import { clamp } from "../base/numbers.js";
 import { copyableCode, togglePopover } from "../base/popover.js";
 import { storePreference } from "../base/preference.js";
-import { UnitMenu } from "./stepper.js";
 import { formatGroups, plural } from "../base/words.js";
 
 /** @import { Player } from "./player.js" */
@@ -44,7 +44,6 @@ export class Controls {
     this.paceMenu = createPaceMenu(player);
     this.paceMenu.addEventListener("change", () => this._applyPace());
 
-    this.unitMenu = new UnitMenu(player.trace, (unit) => player.stepBy(unit));
     this.nowButton = button({
       icon: "live",
       text: isLive ? "now" : "end",
@@ -63,13 +62,7 @@ export class Controls {
       },
       button({ icon: "back", title: "Step back (←)", onclick: () => player.step(-1) }),
       button({ icon: "forward", title: "Step forward (→)", onclick: () => player.step(1) }),
-      html("label", { class: "lk-pair" }, "by", this.unitMenu.element),
       this.nowButton,
-      button({
-        icon: "bookmark",
-        title: "Bookmarks, and a link to this moment (B)",
-        onclick: () => player.bookmarks.openDialog(),
-      }),
       button({
         text: "?",
         title: "Keys (?)",
@@ -137,7 +130,6 @@ export class Controls {
     const { player } = this;
     this._drawPlayButton();
     this.clickCheckbox.checked = player.advancesByClick;
-    if (this.isStepping) this.unitMenu.draw(player.unit);
     setAttribute(this.nowButton, "aria-pressed", player.atNow || player.drivesCluster);
     if (player.port) this._drawFaultRow();
   }
@@ -175,12 +167,11 @@ export class Controls {
     this._faultRowKey = key;
 
     const focusedName = faultRow.querySelector(":focus")?.getAttribute("data-name");
-    const forkNotice = "You are in the past: any fault that you inject forks a new run";
     setChildren(
       faultRow,
       player.isChoosingPartition ? this._partitionControls() : this._networkButtons(canHeal),
       faultCount > 0 && player.offers("advanced") && this._exportButton(),
-      isPast && html("small", { class: "lk-forks" }, forkNotice),
+      pastNotice(player),
     );
     if (focusedName) {
       /** @type {HTMLElement | null} */

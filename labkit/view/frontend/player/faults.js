@@ -137,7 +137,7 @@ export function nodeFaultControls(player, node, otherIds) {
   const folds = forms.length > 0 && html("div", { class: "lk-folds" }, forms);
   return [
     html("div", { class: "lk-row" }, buttons, networkControls),
-    forkNotice(player),
+    pastNotice(player),
     player.offers("advanced") ? fold("More faults", folds) : folds,
   ];
 }
@@ -257,7 +257,7 @@ export function linkFaultControls(player, { from, to }, settings) {
         button({ ...clogButtonOptions, onclick: () => applyFault({ clog: !settings.clog }) }),
       !isAllLinks && faultButtons(player, "link", [from, to]),
     ),
-    forkNotice(player),
+    pastNotice(player),
     isAdvanced && html("div", { class: "lk-folds" }, foldingForm(LINK_FORM, settings, applyFault)),
   ];
 }
@@ -289,14 +289,14 @@ export function messageFaultControls(player, messageId) {
     ...faultButtons(player, "message", [messageId]),
     player.offers("delay") && delayControls,
   ];
-  return [html("div", { class: "lk-row" }, controls), forkNotice(player)];
+  return [html("div", { class: "lk-row" }, controls), pastNotice(player)];
 }
 
 /** @param {Player} player */
-function forkNotice(player) {
+export function pastNotice(player) {
   if (!player.inPast()) return null;
-  const text = "This is the past: a fault injected here forks a new run";
-  return html("small", { class: "lk-forks" }, text);
+  const text = "This is the past: a fault here replaces the future on screen";
+  return html("small", { class: "lk-past-notice" }, text);
 }
 
 /**

@@ -1,13 +1,5 @@
-/* Lays out and draws the open views, alone or beside the same views of another run. */
-import {
-  button,
-  focusedElement,
-  html,
-  setAttribute,
-  setChildren,
-  setText,
-  withCodeSpans,
-} from "../base/dom.js";
+/* Lays out and draws the open views. */
+import { button, focusedElement, html, setChildren, setText, withCodeSpans } from "../base/dom.js";
 import { heightKeeper, scrollToNew, watchSize } from "../base/page.js";
 import { ViewMenu } from "./view_menu.js";
 import { FALLBACK_VIEWS, VIEWS } from "./views.js";
@@ -35,13 +27,11 @@ class ViewBox {
    * @param {Trace} options.trace
    * @param {Handlers} options.handlers
    * @param {() => void} options.onclose
-   * @param {boolean} [options.isTwin] Whether it shows the other run of a comparison.
    */
-  constructor(view, { trace, handlers, onclose, isTwin = false }) {
+  constructor(view, { trace, handlers, onclose }) {
     this.view = view;
     this.trace = trace;
     this.handlers = handlers;
-    this.isTwin = isTwin;
 
     this.emptyNotice = html("p", { class: "lk-empty" });
     /** The panel's text for screen readers. */
@@ -71,12 +61,11 @@ class ViewBox {
     this._stopWatchingSize?.();
   }
 
-  /** @param {{force?: boolean}} [options] `force` resizes the panel even if nothing has changed. */
-  resize({ force = false } = {}) {
+  resize() {
     if (!this.panel) return;
     const { clientWidth: width, clientHeight: height } = this.panel.element;
     const sizeKey = this.view.isStage ? `${width} ${height}` : `${width}`;
-    if (!width || (sizeKey === this._sizeKey && !force)) return;
+    if (!width || sizeKey === this._sizeKey) return;
     this._sizeKey = sizeKey;
     this.panel.resize?.(width);
   }
@@ -111,32 +100,13 @@ class ViewBox {
         this.handlers.refresh();
       });
     }
-    if (this.isTwin) {
-      // A page must not have two regions with the same name.
-      for (const region of this.element.querySelectorAll("[role=region]")) {
-        setAttribute(region, "role", "group");
-      }
-    }
-    this.resize({ force: true });
+    this.resize();
   }
 }
-
-/**
- * The run that is shown beside the current one.
- * @typedef {object} OtherRun
- * @property {Trace} trace
- * @property {Handlers} handlers
- * @property {string} name
- * @property {string} currentName The name of the current run.
- */
 
 export class Frame {
   /** @type {Map<string, ViewBox>} The open views by name, in order. */
   _boxes = new Map();
-  /** @type {Map<string, ViewBox>} The same views of the other run, during a comparison. */
-  _twins = new Map();
-  /** @type {OtherRun | null} */
-  _otherRun = null;
   _heightKeeper = heightKeeper();
   /** The timestamp at which all views were last drawn. */
   _lastFullDraw = -Infinity;
@@ -171,7 +141,7 @@ export class Frame {
   dispose() {
     this.menu.close();
     this._heightKeeper.disconnect();
-    for (const box of this._allBoxes()) box.dispose();
+    for (const box of this._boxes.values()) box.dispose();
   }
 
   /** Create the views again. This is needed when a node joins, since a view lists all nodes. */
@@ -182,30 +152,8 @@ export class Frame {
     this._show(names);
   }
 
-  /**
-   * Show the views of another run beside these.
-   * @param {Trace | null} trace Null ends the comparison.
-   * @param {{own: string, name: string}} runNames The names of the current run and of the other.
-   * @param {(seq: number) => void} goTo Moves the cursor to an event of the other run.
-   */
-  compare(trace, { own, name }, goTo) {
-    /** @type {Handlers} The other run can be inspected, but not changed. */
-    const handlers = {
-      ...this.handlers,
-      goTo,
-      clickNode: (id) => this.handlers.select({ type: "node", id }),
-      fault: () => {},
-      stepBy: () => {},
-      whyNoFaults: () => "this is the other run",
-    };
-    this._otherRun = trace ? { trace, handlers, name, currentName: own } : null;
-    this._twins = new Map();
-    this._show(this.names);
-  }
-
-  /** @param {{force?: boolean}} [options] As for `ViewBox.resize`. */
-  resize(options) {
-    for (const box of this._allBoxes()) box.resize(options);
+  resize() {
+    for (const box of this._boxes.values()) box.resize();
   }
 
   /**
@@ -214,23 +162,13 @@ export class Frame {
    * @param {object} options
    * @param {boolean} options.drawAll Draw the slower views even if they are not due.
    * @param {number} options.stamp The frame's timestamp in milliseconds.
-   * @param {{scene: Scene, emphasis: Emphasis, over: boolean} | null} options.otherRun What to draw
-   *   of the other run, and whether it has ended before the cursor.
    * @returns {boolean} Whether the slower views were drawn.
    */
-  draw(scene, emphasis, { drawAll, stamp, otherRun }) {
+  draw(scene, emphasis, { drawAll, stamp }) {
     const isFullDraw = drawAll || stamp - this._lastFullDraw >= SLOW_DRAW_INTERVAL_MILLISECONDS;
     if (isFullDraw) this._lastFullDraw = stamp;
 
     for (const box of this._boxes.values()) box.draw(scene, emphasis, isFullDraw);
-    if (otherRun) {
-      for (const twin of this._twins.values()) {
-        twin.draw(otherRun.scene, otherRun.emphasis, isFullDraw);
-      }
-    }
-    for (const element of [this.stage, this.element]) {
-      element.classList.toggle("lk-over", Boolean(otherRun?.over));
-    }
     if (isFullDraw) this.menu.updateButtons();
     return isFullDraw;
   }
@@ -255,10 +193,6 @@ export class Frame {
     return Boolean(box);
   }
 
-  _allBoxes() {
-    return [...this._boxes.values(), ...this._twins.values()];
-  }
-
   /**
    * Close a view, or open it below the others.
    * @param {string} name
@@ -281,70 +215,23 @@ export class Frame {
   _show(names) {
     const { trace, handlers } = this;
     const knownNames = names.filter((name) => VIEWS.has(name));
-    this._boxes = this._boxesFor(knownNames, this._boxes, { trace, handlers });
+    const existingBoxes = this._boxes;
+    this._boxes = new Map();
+    for (const name of knownNames) {
+      const options = { trace, handlers, onclose: () => this._toggle(name) };
+      this._boxes.set(name, existingBoxes.get(name) ?? new ViewBox(VIEWS.get(name), options));
+    }
 
     const boxes = [...this._boxes.values()];
     const picture = boxes.find(({ view }) => view.isStage);
     const otherBoxes = boxes.filter((box) => box !== picture);
-    this.stage.classList.toggle("lk-no-stage", !picture || Boolean(this._otherRun));
-    if (this._otherRun) {
-      this._layOutComparison(picture, otherBoxes);
-    } else {
-      for (const box of otherBoxes) this._heightKeeper.observe(box.element);
-      setChildren(this.stage, this.sidebar, picture?.element);
-      setChildren(this.element, otherBoxes.map((box) => box.element));
-    }
+    this.stage.classList.toggle("lk-no-stage", !picture);
+    for (const box of otherBoxes) this._heightKeeper.observe(box.element);
+    setChildren(this.stage, this.sidebar, picture?.element);
+    setChildren(this.element, otherBoxes.map((box) => box.element));
 
     this.resize();
     this.menu.setOpenViews(knownNames);
     handlers.refresh();
-  }
-
-  /**
-   * Return a box for each name, reusing the existing ones.
-   * @param {string[]} names
-   * @param {Map<string, ViewBox>} existingBoxes
-   * @param {{trace: Trace, handlers: Handlers, isTwin?: boolean}} options For new boxes.
-   */
-  _boxesFor(names, existingBoxes, options) {
-    /** @type {Map<string, ViewBox>} */
-    const boxes = new Map();
-    for (const name of names) {
-      const onclose = () => this._toggle(name);
-      boxes.set(
-        name,
-        existingBoxes.get(name) ?? new ViewBox(VIEWS.get(name), { ...options, onclose }),
-      );
-    }
-    return boxes;
-  }
-
-  /**
-   * Put every view beside the same view of the other run.
-   * @param {ViewBox | undefined} picture
-   * @param {ViewBox[]} otherBoxes
-   */
-  _layOutComparison(picture, otherBoxes) {
-    const { trace, handlers, name, currentName } = this._otherRun;
-    this._twins = this._boxesFor(this.names, this._twins, { trace, handlers, isTwin: true });
-
-    /** @param {ViewBox} box */
-    const withTwin = (box) => {
-      const left = html("div", { class: "lk-twin", "data-name": currentName }, box.element);
-      const right = html(
-        "div",
-        { class: "lk-twin lk-other", "data-name": name, role: "group", "aria-label": name },
-        this._twins.get(box.view.name).element,
-      );
-      return html("div", { class: "lk-twins" }, left, right);
-    };
-    const headings = html(
-      "div",
-      { class: "lk-twins lk-twin-names" },
-      html("b", { class: "lk-run-name" }, currentName),
-      html("b", { class: "lk-run-name" }, name),
-    );
-    setChildren(this.stage, this.sidebar, headings, picture && withTwin(picture));
-    setChildren(this.element, otherBoxes.map(withTwin));
   }
 }

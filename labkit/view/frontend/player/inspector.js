@@ -131,15 +131,6 @@ export class Inspector {
     return header(title, subtitle, closeButton(() => this.player.select(null)));
   }
 
-  /**
-   * Go to the next message from one node to another, and step by such messages from now on.
-   * @param {string} from
-   * @param {string} to
-   */
-  _stepByLink(from, to) {
-    this.player.stepBy({ kind: "message", from, to }, 1);
-  }
-
   /* --- A node --- */
 
   /**
@@ -182,10 +173,7 @@ export class Inspector {
     if (rowsKey !== this._nodeRowsKey) {
       this._nodeRowsKey = rowsKey;
       this._nodeCells = new Map(rows.map((row) => [row.name, this._valueCell(row, node.id)]));
-      const entries = rows.map(({ name, isAttribute }) => [
-        html("dt", {}, isAttribute ? this._attributeButton(name, node.id) : name),
-        this._nodeCells.get(name),
-      ]);
+      const entries = rows.map(({ name }) => [html("dt", {}, name), this._nodeCells.get(name)]);
       setChildren(this._nodeDetails, errorBox(node), html("dl", {}, entries));
     }
 
@@ -212,35 +200,14 @@ export class Inspector {
   }
 
   /**
-   * Create a button that goes to the next change of a node's attribute.
-   * @param {string} name
-   * @param {string} node
-   */
-  _attributeButton(name, node) {
-    return html("button", {
-      type: "button",
-      class: "lk-head",
-      "data-attribute": name,
-      title: `To the next change of ${name} of ${node} (with Shift: the previous one)`,
-      onclick: (event) =>
-        this.player.stepBy({ kind: "change", name, node }, event.shiftKey ? -1 : 1),
-    }, name);
-  }
-
-  /**
    * Give the focus to the control that has replaced a removed one.
    * @param {HTMLElement} removedControl
    */
   _focusReplacementOf(removedControl) {
-    const { attribute } = removedControl.dataset;
-    let replacement;
-    if (attribute) {
-      replacement = this.element.querySelector(`[data-attribute="${CSS.escape(attribute)}"]`);
-    } else {
-      const controls = [...this.element.querySelectorAll("button, summary")];
-      replacement = controls.find((control) => control.textContent === removedControl.textContent);
-      replacement ??= this.element.querySelector(".lk-row button");
-    }
+    const controls = [...this.element.querySelectorAll("button, summary")];
+    const replacement =
+      controls.find((control) => control.textContent === removedControl.textContent) ??
+        this.element.querySelector(".lk-row button");
     /** @type {HTMLElement} */ (replacement ?? this.element).focus({ preventScroll: true });
   }
 
@@ -272,7 +239,7 @@ export class Inspector {
         [`${to} → ${from}`, describeLinkSettings(backwardSettings)],
       ]);
       const title = this._closableHeader(`${from} – ${to}`);
-      setChildren(this.element, title, controls, settings, this._linkButtons(from, to));
+      setChildren(this.element, title, controls, settings);
     }
 
     const form = this.element.querySelector("details");
@@ -282,23 +249,6 @@ export class Inspector {
       const replacement = buttons.find(({ textContent }) => textContent === focusedText);
       replacement?.focus({ preventScroll: true });
     }
-  }
-
-  /**
-   * @param {string} from
-   * @param {string} to
-   */
-  _linkButtons(from, to) {
-    return html(
-      "div",
-      { class: "lk-row lk-jumps" },
-      button({ text: `Next message ${from} → ${to}`, onclick: () => this._stepByLink(from, to) }),
-      button({
-        text: `${to} → ${from}`,
-        title: `Next message ${to} → ${from}`,
-        onclick: () => this._stepByLink(to, from),
-      }),
-    );
   }
 
   /* --- A message --- */
@@ -329,11 +279,7 @@ export class Inspector {
     const to = trace.peer[send];
     const arrival = trace.match[send];
 
-    const buttons = [button({
-      text: `Next on ${from} → ${to}`,
-      title: "Step by the messages of this link",
-      onclick: () => this._stepByLink(from, to),
-    })];
+    const buttons = [];
     if (trace.nodes.includes(from) && trace.nodes.includes(to)) {
       buttons.push(button({
         text: "The link",

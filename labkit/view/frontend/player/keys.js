@@ -75,20 +75,6 @@ const SHORTCUTS = [
     run: (player) => player.controls.chooseClicking(!player.advancesByClick),
   },
   {
-    keys: ["e"],
-    withDebugger: false,
-    label: "E",
-    description: "step by events",
-    run: (player) => player.stepBy({ kind: "event" }),
-  },
-  {
-    keys: ["m"],
-    withDebugger: false,
-    label: "M",
-    description: "step by messages",
-    run: (player) => player.stepBy({ kind: "message" }),
-  },
-  {
     keys: ["n"],
     label: "N",
     description: "next notable change: leader, fault, error, violation",
@@ -104,25 +90,7 @@ const SHORTCUTS = [
     keys: ["v"],
     label: "V",
     description: "next violation (with Shift: the previous one)",
-    run: (player, event) => player.stepOnce({ kind: "violation" }, event.shiftKey ? -1 : 1),
-  },
-  {
-    keys: ["b"],
-    label: "B",
-    description: "bookmarks: name this moment, or go to one",
-    run: (player) => player.bookmarks.openDialog(),
-  },
-  {
-    keys: ["]"],
-    label: "]",
-    description: "next bookmark",
-    run: (player) => player.stepOnce({ kind: "bookmark" }, 1),
-  },
-  {
-    keys: ["["],
-    label: "[",
-    description: "previous bookmark",
-    run: (player) => player.stepOnce({ kind: "bookmark" }, -1),
+    run: (player, event) => player.jumpToViolation(event.shiftKey ? -1 : 1),
   },
   {
     keys: ["Home"],
@@ -150,12 +118,6 @@ const SHORTCUTS = [
     label: "−",
     description: "slower",
     run: (player) => player.controls.changePace(-1),
-  },
-  {
-    keys: ["r"],
-    label: "R",
-    description: "next run, if there are several",
-    run: (player) => player.runs?.next(),
   },
   {
     keys: ["c"],

@@ -130,7 +130,7 @@ export class Playback extends Steps {
   }
 
   /**
-   * Return whether the cursor is in the past, where injecting a fault forks a new run.
+   * Return whether the cursor is in the past, where a fault replaces the rest of the run.
    *
    * The cluster's small lead does not count while playing: the fault then takes effect a moment
    * later. A reader who has paused means the moment shown, so the lead counts if it contains a

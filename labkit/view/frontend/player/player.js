@@ -1,8 +1,6 @@
 /* The player: one time cursor that drives the picture, the caption, the timeline and all views. */
 import { Banner, findMarked } from "./banner.js";
-import { Bookmarks } from "./bookmarks.js";
 import { CaptionPanel } from "./caption.js";
-import { Comparison } from "./compare.js";
 import { Controls } from "./controls.js";
 import { Debugger } from "./debugger/debugger.js";
 import { StepRecord } from "./debugger/record.js";
@@ -19,7 +17,6 @@ import { upperBound } from "../base/numbers.js";
 import { watchSize, watchTheme, watchVisibility } from "../base/page.js";
 import { Playback } from "./playback.js";
 import { watchPreference } from "../base/preference.js";
-import { RunStrip } from "./runs.js";
 import { CHANGE_HIGHLIGHT_SECONDS, LOSS_FADE_SECONDS, NOTE_SECONDS, scene } from "../data/scene.js";
 import { Timeline } from "./timeline.js";
 import { VIEWS } from "./views.js";
@@ -29,9 +26,8 @@ import { formatPhrase } from "../base/words.js";
 /** @import { KernelPort } from "../live/port.js" */
 /** @import { Session } from "../live/session.js" */
 /** @import { Trace } from "../data/trace.js" */
-/** @import { RunTree } from "./tree.js" */
-/** @import { Bookmark, Cause, Direction, Emphasis, EventColumns, Glyph } from "../types.d.ts" */
-/** @import { Handlers, Scene, Selection, Unit, Value, Values } from "../types.d.ts" */
+/** @import { Cause, Direction, Emphasis, EventColumns, Glyph } from "../types.d.ts" */
+/** @import { Handlers, Scene, Selection, Value, Values } from "../types.d.ts" */
 
 /** The delay that the "Delay by" button suggests, in virtual seconds. */
 const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
@@ -39,18 +35,19 @@ const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
 /** A frame advances playback by at most this many real seconds, so a late frame skips nothing. */
 const MAX_FRAME_SECONDS = 0.1;
 
+const COPY_NOTICE =
+  "This is a copy of your cluster. When a cell changes the original, the view returns to it.";
+
 /**
  * @typedef {object} PlayerOptions
  * @property {KernelPort | null} [port] The connection to a live cluster. A recording has none.
- * @property {RunTree | null} [session] The tree of runs to which this run belongs.
- * @property {number} [run] This run's number in that tree.
+ * @property {Session | null} [session] The live view to which the player belongs.
+ * @property {boolean} [isCopy] Whether it shows a copy in place of the notebook's own cluster.
  * @property {boolean} [isSteered] Whether it is the view of a debugging session.
  * @property {number | null} [speed] As for `Playback`.
  * @property {number} [paceFactor] As for `Playback`.
  * @property {string[] | null} [views] The names of the views to open.
  * @property {(names: string[]) => void} [onviews] Called when the reader opens or closes a view.
- * @property {Bookmark[]} [bookmarks] The bookmarks of all runs. The player modifies this list.
- * @property {() => void} [onbookmarks] Called when the reader adds or deletes a bookmark.
  */
 
 export class Player extends Playback {
@@ -64,6 +61,8 @@ export class Player extends Playback {
   partitionSide = new Set();
   /** @type {Cause[]} The steps that led to the caption, if the reader has asked for them. */
   causes = [];
+  /** Whether a prediction waits for the run's end, which nothing may give away until then. */
+  isEndAwaited = false;
 
   /** @type {Map<string, Glyph> | null} */
   _glyphs = null;
@@ -85,10 +84,9 @@ export class Player extends Playback {
     this.paceFactor = options.paceFactor ?? 1;
     this.root = root;
     this.session = options.session ?? null;
-    this.runNumber = options.run ?? 0;
+    this.isCopy = options.isCopy ?? false;
     this.isSteered = options.isSteered ?? false;
     this.reducedMotion = matchMedia("(prefers-reduced-motion: reduce)").matches;
-    this.bookmarks = new Bookmarks(this, options.bookmarks ?? [], options.onbookmarks);
 
     this.header = new Header(trace);
     this.alert = html("div", { class: "lk-alert", role: "alert", hidden: true });
@@ -100,9 +98,6 @@ export class Player extends Playback {
     this.timeline = new Timeline(trace, (time) => this.seek(time));
     /** @type {Controls} */
     this.controls = new Controls(this);
-    /** @type {Comparison} */
-    this.comparison = new Comparison(this);
-    this.runs = this.session ? new RunStrip(this.session) : null;
     this.legend = new Legend(trace);
     this.pictureLegend = new PictureLegend(trace);
     this.liveRegion = html("div", { class: "lk-aloud", "aria-live": "polite" });
@@ -145,10 +140,6 @@ export class Player extends Playback {
     return !this.playing && (this.isSteered || Boolean(this.debugger));
   }
 
-  get _isEndAwaited() {
-    return Boolean(this.session?.isEndAwaited);
-  }
-
   /** Whether it has the switches for single events and for waiting at each caption. */
   get _hasStudyTools() {
     return !this.debugger && this.trace.layout !== "minimal" && this.offers("advanced");
@@ -169,7 +160,6 @@ export class Player extends Playback {
       fault: (action, args) => this.fault(action, args),
       whyNoFaults: () => this.whyNoFaults(),
       offers: (control) => this.offers(control),
-      stepBy: (unit, direction) => this.stepBy(unit, direction),
     };
   }
 
@@ -198,7 +188,6 @@ export class Player extends Playback {
   _animationParts() {
     const { root, frame, controls } = this;
     return [
-      this.comparison.element,
       frame.stage,
       html(
         "div",
@@ -214,8 +203,8 @@ export class Player extends Playback {
         this._hasStudyTools && [controls.stepToggle, controls.clickSwitch],
         controls.paceMenu,
       ),
+      this.isCopy && html("p", { class: "lk-copy-notice" }, COPY_NOTICE),
       controls.stepToolbar,
-      this.runs?.element,
       frame.element,
       this.legend.element,
     ];
@@ -299,7 +288,7 @@ export class Player extends Playback {
   }
 
   /**
-   * Inject a fault into the live cluster. In the past, this forks a new run.
+   * Inject a fault into the live cluster. In the past, a fork with the fault replaces the run.
    * @param {Action} action
    * @param {Value[]} args
    * @param {Values} [options]
@@ -309,7 +298,9 @@ export class Player extends Playback {
     if (reason) {
       this.showAlert(`No action was taken: ${reason}.`);
     } else if (this._needsFork(action, args)) {
-      this._fork({ action, args, options }, { compare: false });
+      this.pause();
+      this.stopChoosingPartition();
+      this.session.fork({ time: this.time, count: this.count, action, args, options });
     } else {
       this.pendingFaults.add(action, args);
       this.port.fault(action, args, options);
@@ -330,33 +321,7 @@ export class Player extends Playback {
     return send !== undefined && this.trace.match[send] >= this.count;
   }
 
-  /**
-   * Fork a new run at the cursor, which begins with a fault.
-   * @param {{action: Action, args: Value[], options: Values}} fault
-   * @param {{compare: boolean}} options Whether to play the two runs side by side.
-   */
-  _fork(fault, { compare }) {
-    this.pause();
-    this.stopChoosingPartition();
-    this.announce("A new run branches off here");
-    const session = /** @type {Session} */ (this.session); // Every live player belongs to one.
-    session.fork({ time: this.time, count: this.count, ...fault }, { compare });
-  }
-
   /* --- The reader's requests --- */
-
-  /**
-   * Show another run beside this one.
-   * @param {Trace | null} otherTrace Null ends the comparison.
-   * @param {Parameters<Comparison["setOther"]>[1]} [details]
-   */
-  compare(otherTrace, details) {
-    this.comparison.setOther(otherTrace, details);
-    this._glyphs = null;
-    if (!otherTrace && this.session) this.session.compared = null;
-    this.frame.resize({ force: true });
-    this.refresh();
-  }
 
   /** @param {boolean} isOn Whether playback waits at each caption until Next is pressed. */
   setAdvancesByClick(isOn) {
@@ -383,21 +348,6 @@ export class Player extends Playback {
   }
 
   /**
-   * Show what would happen if a message were lost. A live cluster tries it in a fork. A recording
-   * can only list the events that may depend on the message.
-   * @param {number} seq The send, or -1 for none.
-   */
-  whatIfLost(seq) {
-    if (seq < 0) return;
-    this.pause();
-    if (this.port) {
-      this._fork({ action: "drop", args: [this.trace.id[seq]], options: {} }, { compare: true });
-    } else {
-      this.captionPanel.listConsequences(seq);
-    }
-  }
-
-  /**
    * Show a sentence above the picture.
    * @param {string | null} text Null hides it.
    * @override
@@ -414,21 +364,6 @@ export class Player extends Playback {
    */
   announce(text) {
     setText(this.liveRegion, text);
-  }
-
-  /**
-   * @param {Unit} unit
-   * @param {Direction} [direction]
-   * @override
-   */
-  stepBy(unit, direction) {
-    if (this.debugger) {
-      // The debugger's arrow keys always move by steps.
-      if (direction) this.stepOnce(unit, direction);
-      return;
-    }
-    this.controls.setStepping(true); // The toolbar shows the new unit.
-    super.stepBy(unit, direction);
   }
 
   /**
@@ -452,7 +387,6 @@ export class Player extends Playback {
   /**
    * Show something in the inspector.
    * @param {Selection | null} selected
-   * @override
    */
   select(selected) {
     // A message would otherwise arrive before the reader could do anything with it.
@@ -538,7 +472,7 @@ export class Player extends Playback {
   draw(drawAll, timestamp = performance.now()) {
     const oldFocus = this._focusedPart();
     this.scene = this._sceneAtCursor();
-    this.banner.draw(this.scene, { isWithheld: this._isEndAwaited });
+    this.banner.draw(this.scene, { isWithheld: this.isEndAwaited });
     if (this.debugger) {
       this.debugger.draw();
     } else {
@@ -567,13 +501,11 @@ export class Player extends Playback {
     const drewAll = this.frame.draw(this.scene, emphasis, {
       drawAll: drawAll || hasMovedOn,
       stamp: timestamp,
-      otherRun: this.comparison.otherRunAtCursor(emphasis),
     });
     if (!drewAll) return;
 
     this.inspector.draw(this.scene, this.selected, this.controls.isStepping);
     this.controls.draw();
-    this.runs?.draw();
     this.session?.onDrawn();
     this.header.drawSummary(this.scene);
 
@@ -623,11 +555,10 @@ export class Player extends Playback {
     };
   }
 
-  /** Return the symbols of the message types in this run and in the one compared with it. */
+  /** Return the symbols of the message types in this run. */
   _currentGlyphs() {
-    const types = new Set(this.trace.types.keys());
-    for (const type of this.comparison.other?.types.keys() ?? []) types.add(type);
-    if (this._glyphs?.size !== types.size) this._glyphs = assignGlyphs(types);
+    const { types } = this.trace;
+    if (this._glyphs?.size !== types.size) this._glyphs = assignGlyphs(types.keys());
     return this._glyphs;
   }
 
@@ -653,13 +584,12 @@ export class Player extends Playback {
       );
       if (violation) time = violation.from;
     }
-    const hidesFuture = Boolean(this.port) || this._isEndAwaited;
+    const hidesFuture = Boolean(this.port) || this.isEndAwaited;
     this.timeline.draw(time, {
       now: this.trace.now,
       revealedUntil: hidesFuture ? Math.max(this.furthestTime, this.time) : Infinity,
       isOpenEnded: hidesFuture && this.furthestTime < (film.outcome?.from ?? Infinity),
     });
-    this.timeline.drawBookmarks(this.bookmarks.inCurrentRun);
   }
 
   /** Announce the outcome, and each caption that playback reaches. */

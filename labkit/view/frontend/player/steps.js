@@ -5,13 +5,11 @@
 import { eventOfCaption, timeInFilm } from "../data/causes.js";
 import { eventTime, isGap } from "../data/film.js";
 import { TIME_EPSILON } from "../base/numbers.js";
-import { describeUnit, findStop } from "./stepper.js";
 import { describeStep, formatPhrase, formatSeconds } from "../base/words.js";
 
-/** @import { Bookmarks } from "./bookmarks.js" */
 /** @import { KernelPort } from "../live/port.js" */
 /** @import { Trace } from "../data/trace.js" */
-/** @import { Direction, Selection, Unit } from "../types.d.ts" */
+/** @import { Direction } from "../types.d.ts" */
 
 // A step beyond the end of a live run advances the cluster until the step has happened. Attempt n
 // advances it by n * ADVANCE_INCREMENT_SECONDS, so the search gives up after 6.5 virtual seconds.
@@ -23,14 +21,8 @@ export class Steps {
   time = 0;
   /** How many events have happened at the cursor. */
   count = 0;
-  /** @type {Unit} What the arrow keys step by. */
-  unit = { kind: "event" };
-  /** @type {Bookmarks} Set by Player. */
-  bookmarks;
   /** How often the cluster has been advanced for the current step. 0 if no step is waiting. */
   _advanceAttempts = 0;
-  /** @type {Unit | null} The unit of the waiting step, or null if any event will do. */
-  _awaitedUnit = null;
 
   /**
    * @param {Trace} trace
@@ -41,7 +33,7 @@ export class Steps {
     this.port = port;
   }
 
-  // The subclasses implement the next six methods.
+  // The subclasses implement the next five methods.
 
   pause() {}
 
@@ -58,9 +50,6 @@ export class Steps {
    */
   seek(_time, _count) {}
 
-  /** @param {Selection | null} _selected */
-  select(_selected) {}
-
   /**
    * Pause at the end of the step that contains an event. If the kernel has not sent that event yet,
    * pause at the last one that it has sent.
@@ -74,36 +63,21 @@ export class Steps {
   }
 
   /**
-   * Take one step of the current unit.
+   * Take one step. Beyond the end of a live run, the cluster runs until one has happened.
    * @param {Direction} direction
    */
   step(direction) {
-    this.stepOnce(this.unit, direction);
-  }
-
-  /**
-   * Choose what the arrow keys step by, and take a step if a direction is given.
-   * @param {Unit} unit
-   * @param {Direction} [direction]
-   */
-  stepBy(unit, direction) {
-    this.unit = unit;
-    this.refresh();
-    if (direction) this.step(direction);
-    else this.announce(`Stepping by ${describeUnit(unit)}`);
-  }
-
-  /**
-   * Take one step of any unit, without making it the current one.
-   * @param {Unit} unit
-   * @param {Direction} direction
-   */
-  stepOnce(unit, direction) {
     this.pause();
-    if (unit.kind === "event") this._stepByEvent(direction);
-    else if (unit.kind === "bookmark") this.bookmarks.step(direction);
-    else if (unit.kind === "violation") this._stepByViolation(unit, direction);
-    else this._stepByMessageOrChange(unit, direction);
+    const count = this.trace.stepFrom(this.count, direction);
+    const isBeyondEnd = count === this.count && direction > 0;
+    if (isBeyondEnd && this.port) {
+      this._advanceAttempts = 0;
+      this._advanceCluster();
+      return;
+    }
+    if (isBeyondEnd) this.seek(this.trace.now, count);
+    else this.seek(count ? this.trace.time[count - 1] : 0, count);
+    this.announce(describeStep(this.trace, this.trace.stepAt(this.count)));
   }
 
   /**
@@ -126,6 +100,25 @@ export class Steps {
   }
 
   /**
+   * Jump to the nearest marked event, which is usually a violation.
+   * @param {Direction} direction
+   */
+  jumpToViolation(direction) {
+    this.pause();
+    const [stepStart] = this.trace.stepAt(this.count);
+    const marks = [...this.trace.marks].sort((a, b) => a.seq - b.seq);
+    const mark = direction > 0
+      ? marks.find(({ seq }) => seq >= this.count)
+      : marks.findLast(({ seq }) => seq < stepStart);
+    if (!mark) {
+      this.announce(direction > 0 ? "No later violation" : "No earlier violation");
+      return;
+    }
+    this.goTo(mark.seq);
+    this.announce(mark.label);
+  }
+
+  /**
    * Call this when the trace has grown. If a step is waiting for the cluster, this completes it,
    * advances the cluster further, or gives up.
    * @param {number} previousLength The trace's length before it grew.
@@ -133,76 +126,15 @@ export class Steps {
   resumeWaitingStep(previousLength) {
     if (!this._advanceAttempts) return;
     const { trace } = this;
-    const unit = this._awaitedUnit;
-
-    if (unit && findStop(trace, unit, previousLength, 1) >= 0) {
-      this._stopWaiting();
-      this._seekCount(previousLength);
-      this.stepOnce(unit, 1);
-    } else if (!unit && trace.length > previousLength) {
-      this._stopWaiting();
-      this.stepOnce({ kind: "event" }, 1);
+    if (trace.length > previousLength) {
+      this._advanceAttempts = 0;
+      this.step(1);
     } else if (this._advanceAttempts < MAX_ADVANCE_ATTEMPTS) {
       this._advanceCluster();
     } else {
-      const outcome = unit ? `without: ${describeUnit(unit)}` : "and nothing happened";
-      this.announce(`The cluster ran until ${formatSeconds(trace.now)} ${outcome}`);
-      this._stopWaiting();
-      this.goNow();
-    }
-  }
-
-  /** @param {Direction} direction */
-  _stepByEvent(direction) {
-    const count = this.trace.stepFrom(this.count, direction);
-    const isBeyondEnd = count === this.count && direction > 0;
-    if (isBeyondEnd && this.port) {
+      this.announce(`The cluster ran until ${formatSeconds(trace.now)} and nothing happened`);
       this._advanceAttempts = 0;
-      this._advanceCluster();
-      return;
-    }
-    if (isBeyondEnd) this.seek(this.trace.now, count);
-    else this._seekCount(count);
-    this._announceStep();
-  }
-
-  /**
-   * @param {Unit} unit
-   * @param {Direction} direction
-   */
-  _stepByViolation(unit, direction) {
-    const [stepStart] = this.trace.stepAt(this.count);
-    const seqs = this.trace.marks.map((mark) => mark.seq).sort((a, b) => a - b);
-    const target = direction > 0
-      ? seqs.find((seq) => seq >= this.count)
-      : seqs.findLast((seq) => seq < stepStart);
-    if (target === undefined) {
-      this._announceNoStop(unit, direction);
-      return;
-    }
-    this._awaitedUnit = null;
-    this.goTo(target);
-    this.announce(this.trace.marks.find((mark) => mark.seq === target).label);
-  }
-
-  /**
-   * @param {Unit} unit
-   * @param {Direction} direction
-   */
-  _stepByMessageOrChange(unit, direction) {
-    const seq = findStop(this.trace, unit, this.count, direction);
-    if (seq >= 0) {
-      this._awaitedUnit = null;
-      this.goTo(seq);
-      if (unit.kind === "message") this.select({ type: "message", id: this.trace.sendFor(seq) });
-      this._announceStep();
-    } else if (direction > 0 && this.port && !this._awaitedUnit) {
       this.goNow();
-      this._awaitedUnit = unit;
-      this._advanceAttempts = 0;
-      this._advanceCluster();
-    } else {
-      this._announceNoStop(unit, direction);
     }
   }
 
@@ -222,34 +154,8 @@ export class Steps {
       .sort((a, b) => a.seq - b.seq || a.time - b.time);
   }
 
-  /**
-   * Move the cursor to just after the first `count` events.
-   * @param {number} count
-   */
-  _seekCount(count) {
-    this.seek(count ? this.trace.time[count - 1] : 0, count);
-  }
-
   _advanceCluster() {
     this._advanceAttempts += 1;
     this.port.advance(this.trace.now + ADVANCE_INCREMENT_SECONDS * this._advanceAttempts);
-  }
-
-  _stopWaiting() {
-    this._advanceAttempts = 0;
-    this._awaitedUnit = null;
-  }
-
-  _announceStep() {
-    this.announce(describeStep(this.trace, this.trace.stepAt(this.count)));
-  }
-
-  /**
-   * @param {Unit} unit
-   * @param {Direction} direction
-   */
-  _announceNoStop(unit, direction) {
-    if (direction > 0 && this._awaitedUnit) return; // The cluster may still produce one.
-    this.announce(`No ${direction > 0 ? "later" : "earlier"}: ${describeUnit(unit)}`);
   }
 }

@@ -3,13 +3,13 @@
  * to the start of a chapter, and a drag moves the cursor.
  */
 import { SAME_INSTANT_SECONDS } from "../data/causes.js";
-import { html, setAttribute, setChildren, setText } from "../base/dom.js";
+import { html, setAttribute, setText } from "../base/dom.js";
 import { isGap } from "../data/film.js";
 import { clamp, TIME_EPSILON } from "../base/numbers.js";
 import { formatPhrase, formatSeconds } from "../base/words.js";
 
 /** @import { Trace } from "../data/trace.js" */
-/** @import { Bookmark, Chapter } from "../types.d.ts" */
+/** @import { Chapter } from "../types.d.ts" */
 
 /** The pixels that the pointer must move before a click becomes a drag. */
 const DRAG_THRESHOLD_PIXELS = 5;
@@ -27,10 +27,9 @@ export class Timeline {
   /** @type {Chapter[]} The chapters that are shown. */
   _chapters = [];
   _currentIndex = -1;
-  // These identify what the blocks, their names and the bookmarks' flags were last drawn for.
+  // These identify what the blocks and their names were last drawn for.
   _namesKey = "";
   _blocksKey = "";
-  _flagsKey = "";
 
   /**
    * @param {Trace} trace
@@ -41,7 +40,6 @@ export class Timeline {
     /** The compact layout is for reports, which have the verdict above the player. */
     this._namesViolation = layout !== "compact";
     this.seek = seek;
-    this.flags = html("div", { class: "lk-flags", "aria-hidden": "true" });
     this.track = html("div", { class: "lk-chapters" });
     this.element = html(
       "div",
@@ -53,7 +51,6 @@ export class Timeline {
         "aria-valuemin": 0,
         onscroll: () => this.replaceCutNames(),
       },
-      this.flags,
       this.track,
     );
     this._listenToPointer();
@@ -102,31 +99,6 @@ export class Timeline {
     setAttribute(this.element, "aria-valuemax", now.toFixed(3));
     setAttribute(this.element, "aria-valuenow", time.toFixed(3));
     setAttribute(this.element, "aria-valuetext", valueText);
-  }
-
-  /**
-   * Draw a small flag above the track for each bookmark.
-   * @param {Bookmark[]} bookmarks
-   */
-  drawBookmarks(bookmarks) {
-    const key = `${this._blocksKey} ${bookmarks.map(({ name, time }) => `${name}${time}`)}`;
-    if (key === this._flagsKey) return;
-    this._flagsKey = key;
-    setChildren(this.flags, bookmarks.map((bookmark) => this._createFlag(bookmark)));
-  }
-
-  /** @param {Bookmark} bookmark */
-  _createFlag({ name, time }) {
-    const position = this.film.position(time);
-    const index = this._indexAtPosition(position);
-    const block = this._block(index);
-    const isLaidOut = this.track.scrollWidth > 0;
-    if (!this._chapters[index] || !isLaidOut) return null;
-
-    const { start, seconds } = this._chapters[index];
-    const fraction = Math.min(1, (position - start) / seconds);
-    const left = block.offsetLeft + fraction * block.offsetWidth;
-    return html("i", { title: name, style: `left:${left.toFixed(1)}px` });
   }
 
   /**

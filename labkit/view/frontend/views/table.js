@@ -144,19 +144,10 @@ class StateTable {
     }
   }
 
-  /**
-   * Return a column's heading. For an attribute, it is a button that goes to its next change.
-   * @param {string} name
-   */
+  /** @param {string} name */
   _heading(name) {
-    if (name === "node") return name;
     if (name === "role" && !this._trace.attributes.includes("role")) return "status";
-    return html("button", {
-      type: "button",
-      class: "lk-head",
-      title: `To the next change of ${name}; then the arrows step by its changes`,
-      onclick: () => this._handlers.stepBy({ kind: "change", name }, 1),
-    }, name.replaceAll("_", " "));
+    return name.replaceAll("_", " ");
   }
 }
 
