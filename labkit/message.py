@@ -46,7 +46,7 @@ class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
 
     def __hash__(self) -> int:
         # msgspec's hash includes the address of the class. With that, the order of a set of
-        # messages would differ between processes, and no stand-in could have the same hash.
+        # messages would differ between processes.
         return hash(msgspec.structs.astuple(self))
 
 

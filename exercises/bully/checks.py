@@ -256,5 +256,4 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, RULES, runs=420, strict_runs=56),
     ),
-    plain_data=True,
 )

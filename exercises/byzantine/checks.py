@@ -741,5 +741,4 @@ exercise = Exercise(
         ),
         Adversary(4, MODEL, adversary, RULES, runs=400, strict_runs=20),
     ),
-    plain_data=True,
 )

@@ -393,5 +393,4 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, RULES, runs=238, strict_runs=14),
     ),
-    plain_data=True,
 )

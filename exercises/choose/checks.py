@@ -180,5 +180,4 @@ exercise = Exercise(
     parts=tuple(
         ModelCheckedPart(brief.name, brief.title, 2, partial(judge, brief)) for brief in BRIEFS
     ),
-    plain_data=True,
 )

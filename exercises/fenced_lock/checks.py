@@ -427,5 +427,4 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, FENCING_RULES, runs=574, strict_runs=21),
     ),
-    plain_data=True,
 )

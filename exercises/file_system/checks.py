@@ -502,5 +502,4 @@ exercise = Exercise(
         ),
         Adversary(4, MODEL, adversary, ALL_RULES, runs=140, strict_runs=7),
     ),
-    plain_data=True,
 )

@@ -558,5 +558,4 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, RULES, runs=469),
     ),
-    plain_data=True,
 )

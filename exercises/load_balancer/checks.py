@@ -324,5 +324,4 @@ exercise = Exercise(
             strict_runs=21,
         ),
     ),
-    plain_data=True,
 )

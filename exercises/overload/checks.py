@@ -259,5 +259,4 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, (*SERVICE_RULES, retries, amplification), runs=210),
     ),
-    plain_data=True,
 )

@@ -628,5 +628,4 @@ exercise = Exercise(
             points=3, model=MODEL, workload=adversary, rules=STORE_RULES, runs=126, strict_runs=7
         ),
     ),
-    plain_data=True,
 )

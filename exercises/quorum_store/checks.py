@@ -522,5 +522,4 @@ exercise = Exercise(
         ),
         Adversary(2.5, MODEL, adversary, RULES, runs=182, strict_runs=14),
     ),
-    plain_data=True,
 )

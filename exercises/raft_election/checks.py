@@ -445,5 +445,4 @@ exercise = Exercise(
             points=2.5, model=MODEL, workload=adversary, rules=RULES, runs=420, strict_runs=28
         ),
     ),
-    plain_data=True,
 )

@@ -605,5 +605,4 @@ exercise = Exercise(
             strict_runs=14,
         ),
     ),
-    plain_data=True,
 )

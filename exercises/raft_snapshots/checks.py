@@ -512,5 +512,4 @@ exercise = Exercise(
             strict_runs=6,
         ),
     ),
-    plain_data=True,
 )

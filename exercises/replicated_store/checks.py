@@ -660,5 +660,4 @@ exercise = Exercise(
             strict_runs=5,
         ),
     ),
-    plain_data=True,
 )

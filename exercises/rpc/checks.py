@@ -529,5 +529,4 @@ exercise = Exercise(
             points=2.5, model=MODEL, workload=adversary, rules=RULES, runs=420, strict_runs=21
         ),
     ),
-    plain_data=True,
 )

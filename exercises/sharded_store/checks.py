@@ -755,5 +755,4 @@ exercise = Exercise(
         ),
     ),
     budget=360.0,
-    plain_data=True,
 )

@@ -590,5 +590,4 @@ exercise = Exercise(
             strict_runs=7,
         ),
     ),
-    plain_data=True,
 )

@@ -524,5 +524,4 @@ exercise = Exercise(
             4, MODEL, adversary, (*RULES, rules.forgetting_after_faults), runs=420, strict_runs=21
         ),
     ),
-    plain_data=True,
 )

@@ -43,8 +43,8 @@ def shows_attributes(
     List it before the other rules, which can then rely on those attributes.
 
     Args:
-        types: The allowed types of each attribute. A missing attribute reads as None. In a lab
-            with `plain_data`, a set or a tuple is a list.
+        types: The allowed types of each attribute. A missing attribute reads as None. In a lab,
+            a set or a tuple is a list.
         of: Selects the nodes by id. By default the rule applies to all.
     """
     names = ", ".join(types)

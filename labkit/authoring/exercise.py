@@ -106,6 +106,10 @@ class _PartSoFar:
 class Exercise:
     """The checks of a lab. A lab's `checks.py` defines one, as `exercise`.
 
+    Its rules and scenarios get all values as plain data, so they need not care which classes and
+    collections a learner has chosen. A tuple or a set is a list, a member of an enum is its name, a
+    dataclass or a message is a dict, and every key is a string.
+
     Attributes:
         title: The heading of the result.
         nodes: The names that the learner defines: node classes, or plain data in lower case.
@@ -116,9 +120,6 @@ class Exercise:
             messages.
         name: The lab's name, which is set when the lab is loaded.
         model: The system model. By default it is the adversary's.
-        plain_data: Whether rules and scenarios get all values as JSON data, so that they need not
-            care which classes and collections a learner has chosen. A tuple or a set is then a
-            list, a dataclass or a message is a dict, and every key is a string.
 
     Raises:
         LabkitError: `nodes` is not a tuple of names, there is no part, two parts have the same
@@ -131,7 +132,6 @@ class Exercise:
     budget: float = 240.0
     name: str = ""
     model: SystemModel | None = None
-    plain_data: bool = False
 
     def __post_init__(self) -> None:
         if (
@@ -158,12 +158,12 @@ class Exercise:
             )
         if self.model is None and isinstance(last_part, Adversary):
             object.__setattr__(self, "model", last_part.model)
-        if self.plain_data:
-            parts = [
-                _copy_part(part, plain_data=True) if isinstance(part, Part) else part
-                for part in self.parts
-            ]
-            object.__setattr__(self, "parts", tuple(parts))
+
+        parts = [
+            _copy_part(part, form="plain") if isinstance(part, Part) else part
+            for part in self.parts
+        ]
+        object.__setattr__(self, "parts", tuple(parts))
 
     @property
     def max(self) -> float:

@@ -114,7 +114,8 @@ class Part:
             many further ones. Raise it if typical bugs show in few runs.
         shrunk: Whether a counterexample is shrunk. Set it to False if the scenario's link settings
             must not be omitted.
-        plain_data: As in `Exercise`, which sets it for all of its parts.
+        form: How the rules and the scenario get values. Do not set it: a unit's task gets the
+            nodes' "own" values, and an `Exercise` makes all of its parts "plain".
     """
 
     name: str
@@ -130,7 +131,7 @@ class Part:
     defended: bool = True
     runs: int = DEFAULT_RUNS
     shrunk: bool = True
-    plain_data: bool = False
+    form: Form = "own"
 
     @property
     def checks(self) -> tuple[Property, ...]:
@@ -167,7 +168,7 @@ class Part:
         Args:
             program: The program's cluster factory, or its classes, as in a generated test.
         """
-        build = partial(_build_answer, program, "plain" if self.plain_data else "stand-ins")
+        build = partial(_build_answer, program, self.form)
         model = self._model_of_runs()
         return Experiment(
             build,

@@ -81,6 +81,7 @@ class ClusterRerun(Rerun):
     def __init__(self, original: Trace):
         super().__init__(original)
         self._cluster = SteppedCluster(**self._arguments)
+        self._cluster.trace.form = original.form
         self._loop = self._cluster.loop
         self._cluster.observe(self)
         self.faults = self._cluster.faults

@@ -14,7 +14,7 @@ from labkit.engine.data.handlers import handled, why_none
 from labkit.engine.data.kinds import RawEvent
 from labkit.engine.runtime.disk import Store
 from labkit.engine.trace.trace import FORMAT, VERSION
-from labkit.engine.trace.trace_file import lines_of
+from labkit.engine.trace.trace_file import line_of
 from labkit.errors import LabkitError
 from labkit.node import Node
 from labkit.transport.frames import Codec, Unreadable, modules_of
@@ -143,7 +143,7 @@ class TraceFile:
         self._file.write(json.dumps(header) + "\n")
 
     def record(self, event: RawEvent) -> None:
-        self._file.write(lines_of(event))
+        self._file.write(line_of(event))
 
     def flush(self) -> None:
         self._file.flush()

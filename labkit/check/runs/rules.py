@@ -101,8 +101,8 @@ class Rule:
     need not occur in every run. Otherwise checking a run raises an error that suggests a name. In a
     lab, `labkit audit` checks them against the model answer instead of each learner's program.
 
-    In a lab, instances of the program's classes are stand-ins. Compare them with `==`, because `is`
-    and `isinstance` are false for them, even for a member of an enum.
+    In `explore` and in a unit's task, a rule sees the nodes' own values. In a lab it sees plain
+    data, as `Exercise` describes.
 
     Args:
         title: The rule's name, as learners see it.

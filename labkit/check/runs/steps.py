@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from labkit.check.runs.names import mention
-from labkit.engine.data.changes import Abbreviated, Form, NodeState, apply, read
+from labkit.engine.data.changes import Form, NodeState, apply, read
 from labkit.engine.data.kinds import (
     EFFECT_KINDS,
     MESSAGE_KINDS,
@@ -23,14 +23,12 @@ from labkit.engine.data.kinds import (
     SIDE_EFFECT_KINDS,
     EventKind,
 )
-from labkit.engine.data.portable import with_stand_ins
 from labkit.engine.data.values import plain
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import WIDTH, Trace
 
 _encode = msgspec.msgpack.Encoder().encode
 
-_SAME_IN_EVERY_FORM = frozenset({str, bool, type(None)})
 # The kinds of event that begin a step, each with the step's `cause`.
 _CAUSES: dict[EventKind, str] = {"start": "boot", "deliver": "message", "timer": "timer"}
 # The events that are yielded with their envelope. A "wait" keeps its reason.
@@ -135,15 +133,10 @@ class Envelope(msgspec.Struct, eq=False):
 
     def __getitem__(self, name: str) -> Any:
         message = self.message
-        if type(message) is Abbreviated and self.form != "plain":
-            message = message.exact
-        is_dict = type(message) is dict or type(message) is Abbreviated
-        value = message.get(name) if is_dict else getattr(message, name, None)
+        value = message.get(name) if type(message) is dict else getattr(message, name, None)
         if value is None:
             mention("field", name)
-        if self.form == "own" or type(value) in _SAME_IN_EVERY_FORM:
-            return value
-        return plain(value) if self.form == "plain" else with_stand_ins(value, name)
+        return plain(value) if self.form == "plain" else value
 
     def __repr__(self) -> str:
         return f"<{self.sender} -> {self.receiver} at {self.time:.3f} s: {self.message!r}>"
@@ -289,7 +282,7 @@ class Call(msgspec.Struct, eq=False):
 def kind_of(message: Any) -> str:
     """Return the class name of a message in a trace, where it may be an object or a dict."""
     kind = type(message)
-    return message.get("$", "") if kind is dict or kind is Abbreviated else kind.__name__
+    return message.get("$", "") if kind is dict else kind.__name__
 
 
 def message_fields(message: Any, form: Form) -> Fields:
@@ -297,11 +290,8 @@ def message_fields(message: Any, form: Form) -> Fields:
     if form == "plain":
         return MessageFields(plain(message))
     if isinstance(message, dict):
-        return MessageFields(read(message, form))
-    fields = {"$": kind_of(message), **msgspec.structs.asdict(message)}
-    if form == "stand-ins":
-        fields = {name: with_stand_ins(value, name) for name, value in fields.items()}
-    return MessageFields(fields)
+        return MessageFields(message)
+    return MessageFields({"$": kind_of(message), **msgspec.structs.asdict(message)})
 
 
 def read_steps(trace: Trace, form: Form | None = None) -> Iterator[Step | Event]:

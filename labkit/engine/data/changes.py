@@ -2,7 +2,7 @@
 
 An event's data is JSON, which the picture shows, the digest covers and a file holds. JSON cannot
 tell a tuple from a list, or the key 1 from "1". So data with anything but scalars is `Abbreviated`,
-and has the exact values attached. Rules read those.
+and has the exact values attached. A lab's rules read the JSON, and all other rules those values.
 """
 
 from __future__ import annotations
@@ -14,16 +14,15 @@ from contextlib import suppress
 from types import MemberDescriptorType
 from typing import Any, Literal
 
-from labkit.engine.data import portable
+from labkit.engine.data.opaque import Opaque
 from labkit.engine.data.snapshots import Snapshot, deep_snapshot, flat_snapshot, is_same
-from labkit.engine.data.stand_ins import Opaque
 from labkit.engine.data.values import ObjectState, is_shown, object_state, plain
 from labkit.errors import Unreadable
 from labkit.message import MAX_INT, MIN_INT
 
-# How rules get the values of a run: as instances of the program's "own" classes, with "stand-ins"
-# in place of those, or as "plain" JSON data.
-Form = Literal["own", "stand-ins", "plain"]
+# How rules get the values of a run: as the node's "own" values, or as "plain" JSON data. A lab's
+# rules get plain data, because the grader's referee does not have the program's classes.
+Form = Literal["own", "plain"]
 
 _ABSENT: Any = object()
 _ALWAYS_EXACT_TYPES = frozenset({str, bool, type(None)})
@@ -61,12 +60,7 @@ def read(data: dict[str, Any], form: Form) -> dict[Any, Any]:
     """Return the values in the data of an event."""
     if form == "plain" or type(data) is not Abbreviated:
         return data
-    if form == "own":
-        return data.exact
-    return {
-        portable.with_stand_ins(key, "a key"): portable.with_stand_ins(value, str(key))
-        for key, value in data.exact.items()
-    }
+    return data.exact
 
 
 def apply(attributes: dict[str, Any], data: dict[str, Any], form: Form) -> dict[str, Any]:
@@ -75,11 +69,10 @@ def apply(attributes: dict[str, Any], data: dict[str, Any], form: Form) -> dict[
         attributes.update(data)
         return data
 
-    values = read(data, form)
-    attributes.update(values)
+    attributes.update(data.exact)
     for name in data.deleted:
         attributes.pop(name, None)
-    return values
+    return data.exact
 
 
 def renamed(data: dict[str, Any], rename: Callable[[str], str | None]) -> dict[str, Any]:
@@ -103,28 +96,6 @@ def merged(first: dict[str, Any], second: dict[str, Any]) -> dict[str, Any]:
     return Abbreviated(first | second, read(first, "own") | read(second, "own"), deleted_names)
 
 
-def encode_exact(data: Abbreviated) -> list[Any]:
-    """Return what is attached to an event's data, as JSON data of its own."""
-    pairs = [[portable.encode(key), portable.encode(value)] for key, value in data.exact.items()]
-    return [pairs, list(data.deleted)]
-
-
-def with_exact(data: dict[str, Any], encoded: Any) -> Abbreviated:
-    """Attach the result of `encode_exact` to an event's data, as stand-ins.
-
-    Raises:
-        ValueError: `encode_exact` never returns this.
-    """
-    try:
-        pairs, deleted_names = encoded
-        keys = [portable.decode(key, "a key") for key, _ in pairs]
-        values = [portable.decode(pair[1], str(key)) for key, pair in zip(keys, pairs, strict=True)]
-        exact = dict(zip(keys, values, strict=True))
-        return Abbreviated(data, exact, tuple(map(str, deleted_names)))
-    except (TypeError, Unreadable) as error:
-        raise ValueError(f"invalid exact values: {error}") from None
-
-
 class NodeState(dict[str, Any]):
     """A node's public attributes. Reading a private or an opaque one raises `Unreadable`."""
 
@@ -141,7 +112,7 @@ class NodeState(dict[str, Any]):
     def _check_missing(self, name: Any) -> None:
         """Raise `Unreadable` if the node may well have what a missing name stands for."""
         owner, dot, inner_name = str(name).rpartition(".")
-        if dot and owner in self:
+        if dot and hasattr(super().get(owner), inner_name):
             raise Unreadable(f"`{name}` is inside an attribute: read state[{owner!r}].{inner_name}")
         if inner_name.startswith("_"):
             raise Unreadable(

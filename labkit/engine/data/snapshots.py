@@ -28,7 +28,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from labkit.engine.data import records
-from labkit.engine.data.stand_ins import Defaults, Opaque
+from labkit.engine.data.opaque import Opaque
 from labkit.engine.data.values import SCALARS
 from labkit.message import Message
 
@@ -66,6 +66,18 @@ _CACHE_SIZE = 10_000
 
 # Follows the contents of each mutable object in a `Snapshot`, so that none can pass for another's.
 _SEPARATOR = (object(),)
+
+
+class Defaults(defaultdict[Any, Any]):
+    """The snapshot of a `defaultdict`. Reading a missing key does not add that key."""
+
+    def __missing__(self, key: Any) -> Any:
+        if self.default_factory is None:
+            raise KeyError(key)
+        return self.default_factory()
+
+    def __repr__(self) -> str:
+        return dict.__repr__(self)
 
 
 class Layout(NamedTuple):

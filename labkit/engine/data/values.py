@@ -21,7 +21,7 @@ import msgspec
 from msgspec.structs import asdict, astuple
 
 from labkit.engine.data import records
-from labkit.engine.data.stand_ins import Member, Opaque, Record
+from labkit.engine.data.opaque import Opaque
 from labkit.errors import LabkitError
 from labkit.message import MAX_INT, MIN_INT, Message
 
@@ -152,10 +152,8 @@ def _plain_struct(value: msgspec.Struct) -> dict[str, Any]:
 
 def _plain_object(value: Any) -> Any:
     """Convert a value of one of the rarer types."""
-    if type(value) is bytes:
+    if type(value) is bytes or type(value) is Opaque:
         return repr(value)
-    if isinstance(value, Opaque | Record | Member):
-        return _plain_stand_in(value)
     if isinstance(value, enum.Enum):
         return records.member_name(value)
     if type(value) in records.TEXT_TYPES:
@@ -172,12 +170,6 @@ def _plain_object(value: Any) -> Any:
     if _is_collection(value):
         return [plain(item) for item in value]
     return f"<{type(value).__name__}>"
-
-
-def _plain_stand_in(value: Opaque | Record | Member) -> Any:
-    if isinstance(value, Record):
-        return {"$": Record.class_of(value).name} | _plain_dict(vars(value))
-    return value.name if isinstance(value, Member) else repr(value)
 
 
 def _is_immutable(value: Any) -> bool:

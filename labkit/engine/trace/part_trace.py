@@ -6,7 +6,7 @@ from typing import Any
 
 from msgspec.structs import asdict
 
-from labkit.engine.data.changes import Abbreviated, read, renamed
+from labkit.engine.data.changes import read, renamed
 from labkit.engine.data.kinds import CLIENT_KINDS, MESSAGE_KINDS, SENDING_KINDS
 from labkit.engine.data.part_messages import kind_for, origin
 from labkit.engine.trace.trace import Event, Trace
@@ -91,8 +91,7 @@ def _strip_prefix(message: Any, prefix: str) -> Any:
         name = message.get("$", "")
         if not name.startswith(prefix):
             return None
-        new_name = {"$": name.removeprefix(prefix)}
-        return Abbreviated(message | new_name, read(message, "own") | new_name)
+        return message | {"$": name.removeprefix(prefix)}
 
     message_origin = origin(type(message))
     if message_origin is None or not f"{message_origin.part}.".startswith(prefix):

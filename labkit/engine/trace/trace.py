@@ -96,8 +96,8 @@ class Trace(Displayable):
         drawn: Maps a node to its class's attribute `drawn`, which tells the views what to show.
         programs: The node classes, against which rules check the names that they use. It is not
             saved. If it is empty, rules accept any name.
-        form: How rules get the run's values: "own", or in a lab "stand-ins" or "plain". It is not
-            saved.
+        form: How rules get the run's values: as the nodes' "own" values, or in a lab as "plain"
+            data. It is not saved.
         workload: The numbers that the scenario has drawn from ranges, by name. It is not saved.
         origin: The `Origin` from which a debugger can make the run again, or None. It is not saved.
         now: The virtual time that the run has reached, in seconds.
@@ -217,12 +217,11 @@ class Trace(Displayable):
 
     def attribute_names(self) -> set[str]:
         """Return the names under which rules find the attributes that any node has had."""
-        form: Form = "plain" if self.form == "plain" else "own"
         names: set[str] = set()
         for _, values in self.raw():
             is_state = map("state".__eq__, values[_KIND_OFFSET::WIDTH])
             for data in compress(values[_DATA_OFFSET::WIDTH], is_state):
-                names.update(read(data, form))
+                names.update(read(data, self.form))
         return names
 
     def message(self, event: Event) -> Any:
@@ -444,7 +443,7 @@ class Trace(Displayable):
 
     @classmethod
     def open(cls, path: str | Path) -> Trace:
-        """Read the JSON lines that `save` wrote to `path`.
+        """Read the JSON lines that `save` wrote to `path`. The trace's values are plain data.
 
         Raises:
             LabkitError: The file is missing, was written by a newer labkit, or has an invalid line,
@@ -539,8 +538,10 @@ class Trace(Displayable):
                 self._archive = cast(IO[bytes], archive)
             chunk.values = None
             for index in range(_DATA_OFFSET, len(values), WIDTH):
-                if is_lossy(values_in(values[index - _DATA_OFFSET + _KIND_OFFSET], values[index])):
-                    chunk.lossy_data[index] = values[index]
+                kind = values[index - _DATA_OFFSET + _KIND_OFFSET]
+                data = values[index]
+                if is_lossy(data["disk"] if kind == "damage" else data):
+                    chunk.lossy_data[index] = data
             chunk.offset = self._archive.seek(0, os.SEEK_END)
             chunk.length = len(encoded)
             self._archive.write(encoded)
@@ -596,11 +597,6 @@ def _check_header(header: Any) -> None:
     ]
     if missing_keys:
         raise LabkitError(f"the header of this trace is missing {', '.join(missing_keys)}")
-
-
-def values_in(kind: EventKind, data: Any) -> Any:
-    """Return the part of an event's data that may abbreviate values."""
-    return data["disk"] if kind == "damage" else data
 
 
 def compact(trace: Trace) -> None:

@@ -1,8 +1,7 @@
 """Traces in files, as JSON lines.
 
-The first line is the header. Each further line is an array of the seven values of one event. If
-that abbreviates the event's data, the next line is an object with the exact values. See
-docs/trace.md.
+The first line is the header. Each further line is an array of the seven values of one event, as
+plain data. See docs/trace.md.
 """
 
 from __future__ import annotations
@@ -14,21 +13,11 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.data.changes import abbreviate, encode_exact, is_lossy, with_exact
 from labkit.engine.data.kinds import EVENTS, RawEvent
 from labkit.engine.data.values import plain
-from labkit.engine.trace.trace import (
-    CHUNK_EVENTS,
-    COLUMNS,
-    WIDTH,
-    Trace,
-    compact,
-    empty_trace,
-    values_in,
-)
+from labkit.engine.trace.trace import CHUNK_EVENTS, COLUMNS, WIDTH, Trace, compact, empty_trace
 from labkit.errors import LabkitError
 
-_EXACT_LINE_START = b'{"exact":'
 _decode_event = msgspec.json.Decoder(RawEvent).decode
 
 
@@ -37,19 +26,13 @@ def write(trace: Trace, path: Path) -> None:
     with open(path, "w", encoding="utf-8") as file:
         file.write(json.dumps(trace.header()) + "\n")
         for event in trace:
-            file.write(lines_of(event[1:]))
+            file.write(line_of(event[1:]))
 
 
-def lines_of(event: Sequence[Any]) -> str:
-    """Return the text for the seven values of an event."""
+def line_of(event: Sequence[Any]) -> str:
+    """Return the line for the seven values of an event."""
     *values, data = event
-    text = json.dumps([*values, plain(data)]) + "\n"
-    if isinstance(data, msgspec.Struct):
-        data = abbreviate({"$": type(data).__name__, **msgspec.structs.asdict(data)})
-    abbreviated = values_in(event[1], data)
-    if is_lossy(abbreviated):
-        text += json.dumps({"exact": encode_exact(abbreviated)}) + "\n"
-    return text
+    return json.dumps([*values, plain(data)]) + "\n"
 
 
 def read(path: str | Path) -> Trace:
@@ -63,13 +46,8 @@ def read(path: str | Path) -> Trace:
     try:
         with open(path, "rb") as file:
             trace = empty_trace(_parse_header(file.readline()))
-            values: Sequence[Any] = ()  # the latest event, which may yet get its exact values
             for line in file:
                 line_number += 1
-                if values and line.startswith(_EXACT_LINE_START):
-                    values = _with_exact_values(values, json.loads(line)["exact"])
-                    continue
-                trace.record(values)
                 values = _parse_event(line)
                 time = values[0]
                 if time < last_time:
@@ -78,9 +56,9 @@ def read(path: str | Path) -> Trace:
                         f"{last_time:g} s"
                     )
                 last_time = time
+                trace.record(values)
                 if len(trace) % CHUNK_EVENTS == 0:
                     compact(trace)
-            trace.record(values)
     except OSError as error:
         raise LabkitError(f"{path} cannot be read as a trace: {error.strerror}") from None
     except (ValueError, LabkitError) as error:
@@ -89,15 +67,6 @@ def read(path: str | Path) -> Trace:
     # If the file was written during the run, its header does not have the final time.
     trace.now = max(trace.now, last_time)
     return trace
-
-
-def _with_exact_values(event: Sequence[Any], encoded: Any) -> Sequence[Any]:
-    *values, data = event
-    if not isinstance(data, dict):
-        raise ValueError("exact values follow an event that has no values")
-    if event[1] == "damage":
-        return [*values, data | {"disk": with_exact(data.get("disk", {}), encoded)}]
-    return [*values, with_exact(data, encoded)]
 
 
 def _parse_header(line: bytes) -> Any:

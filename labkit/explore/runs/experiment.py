@@ -34,7 +34,6 @@ from labkit.explore.runs.properties import (
     is_safety,
     judge,
     name_of,
-    unreadable_answer,
 )
 from labkit.explore.runs.runaway import (
     ENDLESS,
@@ -540,10 +539,8 @@ class Experiment:
             moment = f"seed {s.cluster.seed}, at {s.now:g} virtual s"
             interrupt.add_note(f"It was interrupted with {moment}: {describe_error(interrupt)}.")
             raise
-        except (BudgetExceeded, UnmetExpectation, BdbQuit):
+        except (BudgetExceeded, UnmetExpectation, Unreadable, BdbQuit):
             raise
-        except Unreadable as error:
-            raise UnmetExpectation(unreadable_answer(s.cluster.trace, error)) from None
         except Exception as error:
             if _withholds(s.cluster.schedule):  # It may rely on a reply that is still on its way.
                 return type(error).__name__

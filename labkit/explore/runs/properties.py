@@ -172,8 +172,6 @@ def earliest_violation(
                 violations.append(violation)
         except Undecided as error:
             undecided_errors.append(error)
-        except Unreadable as error:
-            violations.append(unreadable_answer(trace, error))
 
     for check in (no_errors, *properties):
         if not isinstance(check, Rule):
@@ -189,17 +187,6 @@ def earliest_violation(
     if undecided_errors:
         raise undecided_errors[0]
     return None
-
-
-def unreadable_answer(trace: Trace, error: Unreadable) -> Violation:
-    """Return the violation for a learner's answer that holds a value which a lab cannot read.
-
-    Raises:
-        Unreadable: The run is not a lab's, so that its rules and its program have one author.
-    """
-    if trace.form == "own":
-        raise error
-    return Violation(str(error), property="Readable state", seq=len(trace) - 1, time=trace.now)
 
 
 def judge(check: Property, trace: Trace, *, strict: bool = False) -> Violation | None:

@@ -25,7 +25,7 @@ from labkit.check.runs.names import (
 )
 from labkit.client import Operation
 from labkit.cluster import Cluster
-from labkit.engine.data.changes import Form, read
+from labkit.engine.data.changes import read
 from labkit.engine.data.kinds import FAULTS, HEALED_SETTINGS, LINK_SCOPE, LINK_SETTINGS, Action
 from labkit.engine.faults import message_faults
 from labkit.engine.faults.faults import Fault
@@ -378,7 +378,7 @@ class Scenario:
             if not any(attribute in state for state in self.log.states.values()):
                 self.check_attribute(attribute, "s.changes")
         names = frozenset(attributes)
-        form: Form = "plain" if self.cluster.trace.form == "plain" else "own"
+        form = self.cluster.trace.form
 
         def match(node: str, changed_attributes: dict[str, Any]) -> str | None:
             changed_names = chain(changed_attributes, read(changed_attributes, form))

@@ -23,7 +23,6 @@ import msgspec
 
 import labkit
 from labkit.engine.data import records
-from labkit.engine.data.changes import encode_exact, is_lossy
 from labkit.engine.data.course_modules import COURSE_PACKAGES
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.values import SCALARS
@@ -307,7 +306,6 @@ class Outbox(Network):
         self.effects: list[wire.Effect] = []
         self.busy = False  # whether the node's code is running
         self._ask_referee = ask
-        self._sends_exact_values = boot.exact
         self._classes = _ProgramClasses(from_disk=False)
         self._clock = Clock()
         self._disk_is_full = False
@@ -402,10 +400,7 @@ class Outbox(Network):
 
     def _record_as_effect(self, event: tuple[Any, ...]) -> None:
         _, kind, _, _, id, due, data = event
-        if kind == "state" and self._sends_exact_values and is_lossy(data):
-            self.effects.append(wire.State(data, encode_exact(data)))
-        else:
-            self.effects.append(_EFFECT_OF_TRACE_EVENT[kind](id, due, data))
+        self.effects.append(_EFFECT_OF_TRACE_EVENT[kind](id, due, data))
 
     def sign(self, process: Any, digest: str) -> str:
         return str(self._ask_referee(digest, None))

@@ -98,7 +98,6 @@ class Boot(msgspec.Struct, forbid_unknown_fields=True, tag=True):
     stored: Any  # the contents of its disk, converted by `pack`
     traced: bool
     hurry: bool = False  # whether there was an endless loop before: the next one is stopped sooner
-    exact: bool = True  # whether the rules read exact values, and not only plain data
     broken: Any = None  # the disk keys that cannot be read, converted by `pack`
 
 
@@ -175,7 +174,6 @@ class State(_Effect, tag="state"):
     """Public attributes of the node changed."""
 
     data: dict[str, Any]
-    exact: Any = None  # the result of `encode_exact`, if `data` abbreviates the values
 
 
 class Set(_Effect, tag="set"):

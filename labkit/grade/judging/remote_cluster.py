@@ -18,7 +18,6 @@ from typing import Any
 import msgspec
 
 from labkit.cluster import Cluster
-from labkit.engine.data.changes import read, with_exact
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.tracebacks import ErrorDetails, describe_failure
@@ -79,7 +78,6 @@ class Builder:
                 machine=machine,
                 seed=seed,
                 mirrors=self._mirrors,
-                exact=cluster.trace.form != "plain",
             )
             processes.append(process)
             return process
@@ -143,7 +141,6 @@ class RemoteProcess:
         machine: Machine,
         seed: str,
         mirrors: "Mirrors",
-        exact: bool,
     ):
         self.id = machine.id
         self.alive = True
@@ -184,7 +181,6 @@ class RemoteProcess:
             stored=wire.pack(machine.store.durable),
             traced=network.traced,
             hurry=child.looped,
-            exact=exact,
             broken=wire.pack(machine.store.broken) if machine.store.broken else None,
         )
         self._unsent_boot = wire.encode(boot) + b"\n"  # It is sent with the first event.
@@ -328,14 +324,8 @@ class RemoteProcess:
         self._network.wake_at(effect.due, self._forward_wake, effect)
 
     def _apply_state(self, effect: wire.State) -> None:
-        try:
-            data = effect.data if effect.exact is None else with_exact(effect.data, effect.exact)
-        except ValueError as error:
-            raise wire.WireError(f"{error!s:.200}") from None
-        if any(type(name) is not str for name in read(data, "own")):
-            raise wire.WireError("an attribute whose name is not a string")
         record = self._network.record if self.gate is None else self.gate.show
-        record((self._network.now, "state", self.id, None, None, None, data))
+        record((self._network.now, "state", self.id, None, None, None, effect.data))
         vars(self.node).update(effect.data)
 
     def _apply_set(self, effect: wire.Set) -> None:

@@ -1,21 +1,19 @@
-"""Rules see what a node holds: in its own process, through the grader's encoding, and in a file."""
+"""Outside a lab, rules see what a node holds. A trace in a file has plain data."""
 
 import collections
 import dataclasses
 import enum
-import json
 import threading
 from collections import Counter, OrderedDict, defaultdict, deque
 from typing import Any, NamedTuple
 
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, LabkitError, Message, Node, Trace, on
 from labkit.check import Past
-from labkit.engine.data import changes, portable
-from labkit.engine.data.stand_ins import Member, NamedItems, Record
+from labkit.engine.data import changes
 from labkit.engine.trace import trace as trace_module
 from labkit.errors import Unreadable
 from labkit.explore import SystemModel, explore, invariant
@@ -108,13 +106,11 @@ def parts_of(value):
 
 
 def described(value):
-    """Return a value's types and contents as text. A stand-in reads as the value it replaces."""
+    """Return a value's types and contents as text."""
     name = type(value).__name__
-    if isinstance(value, enum.Enum | Member):
+    if isinstance(value, enum.Enum):
         return value.name
-    if isinstance(value, Record):
-        name = Record.class_of(value).name
-    if isinstance(value, NamedItems | Position):
+    if isinstance(value, Position):
         return f"Position({described(value.index)})"
     if isinstance(value, dict):
         name = "defaultdict" if isinstance(value, defaultdict) else name
@@ -123,7 +119,7 @@ def described(value):
         return f"{name}{sorted(map(described, value))}"
     if isinstance(value, list | tuple | deque):
         return f"{name}{[described(item) for item in value]}"
-    if isinstance(value, (*HOLDERS, Entry, Ballot, Record)):
+    if isinstance(value, (*HOLDERS, Entry, Ballot)):
         return f"{name}({described(value.number if name == 'Ballot' else value.value)})"
     return repr(value)
 
@@ -154,33 +150,25 @@ def change_something(attributes, data):
             part.append(data.draw(VALUES))
 
 
-def over_the_wire(data):
-    if not changes.is_lossy(data):
-        return json.loads(json.dumps(data))
-    return changes.with_exact(*json.loads(json.dumps([data, changes.encode_exact(data)])))
-
-
 @settings(max_examples=150, deadline=None)
 @given(st.data())
 def test_every_state_is_what_the_node_held_at_that_step(data):
     node = Store(None)
     watcher = changes.Watcher(node)
     own_state = {}
-    remote_state = {}
     history = []
     for _ in range(data.draw(st.integers(1, 8))):
         change_something(vars(node), data)
         if (event := watcher.changes()) is not None:
             changes.apply(own_state, event, "own")
-            changes.apply(remote_state, over_the_wire(event), "stand-ins")
         assert watcher.changes() is None
         expected = {name: described(value) for name, value in vars(node).items()}
-        history += [(dict(own_state), expected), (dict(remote_state), expected)]
+        history.append((dict(own_state), expected))
 
         for name, value in vars(node).items():
             has_value_equality = not any(isinstance(part, Store) for part in parts_of(value))
             if has_value_equality and "nan" not in expected[name]:
-                assert own_state[name] == value == remote_state[name]
+                assert own_state[name] == value
 
     for state, expected in history:
         assert {name: described(value) for name, value in state.items()} == expected
@@ -239,34 +227,6 @@ def test_a_list_that_contains_itself_still_does_when_it_has_grown():
     assert grown[0] is grown and len(grown) == 2
 
 
-@settings(max_examples=50, deadline=None)
-@given(KEYS)
-@example(Entry(Role.LEADER))
-def test_a_key_of_the_node_finds_its_item_among_stand_ins(key):
-    assert portable.with_stand_ins({key: "item"}, "table")[key] == "item"
-
-
-JSON = st.recursive(
-    st.none()
-    | st.booleans()
-    | st.integers()
-    | st.sampled_from(["record", "member", "named tuple", "deque", "defaultdict", "dict", "set"])
-    | st.sampled_from(["int", "float", "date", "Decimal", "opaque", "__class__", "sNaN", ""]),
-    lambda items: st.lists(items, max_size=6) | st.dictionaries(st.text(max_size=2), items),
-)
-
-
-@settings(max_examples=100, deadline=None)
-@given(JSON)
-def test_forged_values_are_decoded_or_refused(forged):
-    for encoded in (forged, [[["name", forged]], []]):
-        try:
-            data = changes.with_exact({}, encoded)
-        except ValueError:
-            continue
-        repr(changes.read(data, "stand-ins"))
-
-
 def holding(**attributes):
     """Return the trace of a node that boots with these attributes."""
 
@@ -279,14 +239,12 @@ def holding(**attributes):
     return cluster.trace
 
 
-def state_of(trace, form="own"):
-    trace.form = form
+def state_of(trace):
     return Past.of(trace).state["n1"]
 
 
 class Clock:
     def __init__(self):
-        self.owner = "n1"
         self._ticks = 3
 
     @property
@@ -295,9 +253,6 @@ class Clock:
 
     def __eq__(self, other):
         return self.ticks == other.ticks
-
-    def __len__(self):
-        return self._ticks
 
 
 def test_own_values_keep_their_classes_and_their_identities():
@@ -312,25 +267,6 @@ def test_own_values_keep_their_classes_and_their_identities():
 
 
 @pytest.mark.parametrize(
-    "read",
-    [
-        lambda state: state["clock"].ticks,
-        lambda state: getattr(state["clock"], "_ticks", None),
-        lambda state: state["clock"] == Clock(),
-        lambda state: state["clock"] == 3,
-        lambda state: bool(state["clock"]),
-        lambda state: state["clock"] < state["clock"],
-    ],
-)
-def test_a_stand_in_refuses_what_only_the_class_could_answer(read):
-    state = state_of(holding(clock=Clock()), "stand-ins")
-    assert state["clock"].owner == "n1"
-    with pytest.raises(Unreadable, match="`clock` holds a Clock"):
-        read(state)
-
-
-@pytest.mark.parametrize("form", ["own", "stand-ins"])
-@pytest.mark.parametrize(
     ("name", "read"),
     [
         ("lock", lambda state: state["lock"]),
@@ -341,17 +277,22 @@ def test_a_stand_in_refuses_what_only_the_class_could_answer(read):
         ("store.value", lambda state: state["store.value"]),
     ],
 )
-def test_what_was_not_recorded_raises_only_when_it_is_read(form, name, read):
+def test_what_was_not_recorded_raises_only_when_it_is_read(name, read):
     lock = threading.Lock()
-    state = state_of(holding(lock=lock, locks=[lock], _secret=1, store=Store(2)), form)
+    state = state_of(holding(lock=lock, locks=[lock], _secret=1, store=Store(2)))
     assert len(state["locks"]) == 1
     with pytest.raises(Unreadable, match=f"`{name}`"):
         read(state)
 
 
-@pytest.mark.parametrize("form", ["own", "stand-ins"])
-def test_reading_a_default_does_not_alter_the_trace(form):
-    state = state_of(holding(votes=defaultdict(set), counts=Counter("aa")), form)
+def test_a_missing_name_inside_plain_data_is_not_refused():
+    trace = holding(store=None)
+    trace.form = "plain"
+    assert trace.at(0).state["n1"].get("store.value") is None
+
+
+def test_reading_a_default_does_not_alter_the_trace():
+    state = state_of(holding(votes=defaultdict(set), counts=Counter("aa")))
     assert (state["votes"][3], state["counts"]["b"]) == (set(), 0)
     assert state["votes"] == {}
 
@@ -394,8 +335,8 @@ class Acceptor(Node):
         self.every(0.1, self.note, "a trace is archived only if it is long")
 
 
-@pytest.mark.parametrize("way", ["in memory", "from a file", "from the archive"])
-def test_a_message_an_attribute_and_the_disk_agree(way, tmp_path, monkeypatch):
+@pytest.mark.parametrize("way", ["in memory", "from the archive"])
+def test_a_message_an_attribute_and_the_disk_agree(way, monkeypatch):
     if way == "from the archive":
         monkeypatch.setattr(trace_module, "CHUNK_EVENTS", 10)
         monkeypatch.setattr(trace_module, "_CHUNK_VALUES", 10 * trace_module.WIDTH)
@@ -404,10 +345,6 @@ def test_a_message_an_attribute_and_the_disk_agree(way, tmp_path, monkeypatch):
     cluster.run(2.0)
     trace = cluster.trace
     trace_module.compact(trace)
-    if way == "from a file":
-        trace.save(tmp_path / "run.jsonl")
-        trace = Trace.open(tmp_path / "run.jsonl")
-        assert trace.digest() == cluster.trace.digest()
 
     past = Past.of(trace)
     step = past.steps()[1]
@@ -415,6 +352,18 @@ def test_a_message_an_attribute_and_the_disk_agree(way, tmp_path, monkeypatch):
     assert step.after["promised"] == step.written == past.disk["n1"] == {7: (1, "n1")}
     assert trace.at(0.4).state["n1"] == {"promised": {7: (1, "n1")}}
     assert "promised" not in past.state["n1"]
+
+
+def test_a_trace_from_a_file_has_plain_data(tmp_path):
+    cluster = Cluster(Acceptor, size=1)
+    cluster.run(0.4)
+    cluster.trace.save(tmp_path / "run.jsonl")
+    trace = Trace.open(tmp_path / "run.jsonl")
+    assert trace.digest() == cluster.trace.digest()
+
+    step = Past.of(trace).steps()[1]
+    assert step.message["ballot"] == step.message.fields["ballot"] == [1, "n1"]
+    assert step.after["promised"] == step.written == {"7": [1, "n1"]}
 
 
 def search(program, rule, model, **options):

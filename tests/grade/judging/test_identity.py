@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
-from labkit.authoring import Part, Past, Rule, Step
+from labkit.authoring import Exercise, Part, Past, Rule, Step
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.course.program.assembly import Program
 from labkit.grade.judging.grader import earlier_answers
@@ -205,13 +205,9 @@ from labkit import Node
 class Role(enum.Enum):
     LEADER = 1
 
-@dataclasses.dataclass(frozen=True, order=True)
+@dataclasses.dataclass(frozen=True)
 class Ballot:
     number: int
-
-    @property
-    def following(self):
-        return self.number + 1
 
 class Store:
     def __init__(self):
@@ -220,7 +216,7 @@ class Store:
 class Holder(Node):
     async def start(self):
         self.store = None
-        self.votes = {Ballot(1): {"n1"}, Ballot(2): set()}
+        self.votes = [(Ballot(1), {"n1"})]
         self.role = Role.LEADER
         await self.sleep(1.0)
         self.store = Store()
@@ -232,27 +228,23 @@ class Holder(Node):
 
 
 @pytest.mark.parametrize("place", ["sandbox", "notebook"])
-def test_a_labs_rules_get_exact_values_and_blame_the_answer_for_unreadable_ones(
-    place: str, home: Any
-) -> None:
+def test_a_labs_rules_get_plain_data(place: str, home: Any) -> None:
     seen = []
     rule = Rule("Reads", "It reads the state.")
 
-    @rule.on_change("store")
+    @rule.on_change("store", "store.data")
     def read_state(past: Past, step: Step) -> None:
-        store = step.after["store"]
-        newest = max(step.after["votes"])
-        assert (step.after["role"].name, step.after["votes"][newest]) == ("LEADER", set())
-        seen.append(store and store.data)
-        if len(seen) == 3:
-            print(newest.following)
+        assert step.after["role"] == "LEADER"
+        assert step.after["votes"] == [[{"$": "Ballot", "number": 1}, ["n1"]]]
+        seen.append(step.after["store.data"])
 
     part = Part("reads", "Reads", 1, lambda s: s.wait(3.0), (rule,), size=1)
+    lab = Exercise("Holder", ("Holder",), (part,))
     with Child(HOLDER, ["Holder"], probe()) as child:
-        run = part.run(builder(child) if place == "sandbox" else home(HOLDER, "Holder"), seed=0)
-    assert seen == [None, {3: [(1, "x")]}, {3: [(1, "x"), b"y"]}]
-    assert run.violation is not None
-    assert "`votes` holds a Ballot, and rules cannot use its `following`" in run.violation.message
+        build = builder(child) if place == "sandbox" else home(HOLDER, "Holder")
+        run = lab.part("reads").run(build, seed=0)
+    assert run.violation is None
+    assert seen == [None, {"3": [[1, "x"]]}, {"3": [[1, "x"], "b'y'"]}]
 
 
 def told(result: ExerciseResult) -> dict[str, Any]:

@@ -87,5 +87,4 @@ exercise = Exercise(
     "Snapshots",
     ("Audited",),
     (Adversary(1, MODEL, adversary, (conservation, termination), runs=400),),
-    plain_data=True,
 )

@@ -133,5 +133,4 @@ exercise = Exercise(
         Part("disks", "Disks corrupt data", 1, disks, RULES, roles=roles(5), bandwidth=BANDWIDTH),
         Adversary(1, MODEL, adversary, RULES, runs=200),
     ),
-    plain_data=True,
 )

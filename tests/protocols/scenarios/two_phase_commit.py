@@ -98,5 +98,4 @@ exercise = Exercise(
         ),
         Adversary(1, MODEL, adversary, RULES, runs=800),
     ),
-    plain_data=True,
 )
