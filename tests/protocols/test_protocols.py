@@ -7,11 +7,12 @@ import pytest
 from labkit import Cluster
 from labkit.catalog import current_course, reference_module
 from labkit.protocols import abd
-from labkit.protocols.lease_lock import Add, LockServer, Storage, Worker
+from labkit.protocols.lease_lock import Add, LockServer, Worker
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Get, Put, Refused, Value
 from tests.harness.audit import in_audit
 from tests.harness.suites import PROTOCOLS, protocol_suite
+from tests.protocols.nodes.lease_lock import Storage
 
 primary_backup = reference_module(current_course().lab("primary-backup"))
 

@@ -273,9 +273,6 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} becomes the primary, with {} as its backup.": lambda facts, *both: any(
         (facts.of(node, "primary"), facts.of(node, "backup")) == both for node in facts.state
     ),
-    "Configuration {} is decided.": lambda facts, number: any(
-        known[-1]["number"] == number for known in facts.all("configurations").values()
-    ),
     "Group {} hands off shard {}.": lambda facts, _, gone: not _owned(facts) & {*gone},
     "Group {} hands off shards {}.": lambda facts, _, gone: not _owned(facts) & {*gone},
     "Group {} now owns shard {}.": lambda facts, _, come: {*come} <= _owned(facts),

@@ -29,6 +29,7 @@ from labkit.shared_memory import run_together
 from tests.harness.faults import random_faults
 from tests.protocols.nodes import paxos
 from tests.protocols.nodes.failure_detector import EventuallyPerfect
+from tests.protocols.nodes.lease_lock import Storage
 from tests.protocols.nodes.vector_clocks import Process
 
 primary_backup = reference_module(current_course().lab("primary-backup"))
@@ -88,7 +89,7 @@ def _coordinated() -> dict[str, type[Node]]:
 def _locked() -> dict[str, type[Node]]:
     return {
         "n1": lease_lock.LockServer,
-        "n2": lease_lock.Storage,
+        "n2": Storage,
         "n3": lease_lock.Worker,
         "n4": lease_lock.Worker,
     }

@@ -14,7 +14,6 @@ from labkit.protocols.lease_lock.nodes import (
     Read,
     Refused,
     Release,
-    Storage,
     Store,
     Stored,
     Worker,

@@ -1,8 +1,7 @@
 """Invariants of a lock with leases and fencing tokens: one holder, and increasing tokens.
 
-The rules read two public attributes: a worker's `holding`, which says whether it holds the lock,
-and the storage's `accepted`, its last accepted token. The lock server sends
-`Granted(request, token)`.
+The rules read a worker's public attribute `holding`, which says whether it holds the lock. The lock
+server sends `Granted(request, token)`.
 """
 
 from __future__ import annotations
@@ -44,36 +43,6 @@ def one_holder(
         return None
 
     return rule
-
-
-mutual_exclusion = one_holder()
-
-tokens_only_grow = Rule(
-    "Fencing",
-    "The storage never accepts a token lower than one it has already accepted, even across a "
-    "crash.",
-)
-
-
-@tokens_only_grow.on_change("accepted")
-def _stale_token(past: Past, step: Step) -> Violation | None:
-    node = step.node
-    token = step.after["accepted"]
-    if not isinstance(token, int):
-        return None
-    # The memory holds the step in which each node accepted its highest token.
-    earlier_step = past.memory.get(node, step)
-    highest_token = earlier_step.after["accepted"]
-    if token >= highest_token:
-        past.memory[node] = step
-        return None
-    evidence = [
-        cite(step, f"{node}'s last accepted token becomes {token}", attribute="accepted"),
-        cite(earlier_step, f"{node}'s last accepted token becomes {highest_token}"),
-        *past.cite_restart(node, after=earlier_step),
-    ]
-    text = f"{node} accepted token {token} after token {highest_token}"
-    return Violation(text, [node], evidence=evidence)
 
 
 class _Grant(NamedTuple):

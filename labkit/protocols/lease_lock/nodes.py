@@ -8,6 +8,7 @@ here called fencing tokens, as Martin Kleppmann does in "How to do distributed l
 A lease expires by itself, so a holder that has crashed blocks nobody for long. But a holder that
 was paused may continue after its lease has expired, without knowing it. So each grant carries a
 higher token than all earlier ones, and the storage rejects tokens below the highest it has seen.
+The storage is not part of this module. It is any node that answers `Fetch` and `Store`.
 
 Limitations: a lease must outlast the three round trips that a worker needs to get the lock, read
 and write. Otherwise nothing is ever written. The lock server and the storage are single points of
@@ -144,39 +145,6 @@ class LockServer(Node):
     def expire(self):
         """The lease has expired, so the lock is free."""
         self.holder = None
-
-
-class Storage(Node):
-    """Stores the set, and rejects any request whose token is smaller than one that it has seen."""
-
-    def start(self):
-        self.value = self.disk.get("value", [])
-        self.accepted = self.disk.get("accepted", 0)  # the highest token so far
-
-    def let_in(self, token):
-        """Fencing: refuse a `token` below the highest seen.
-
-        Reads count too, because a write follows them.
-        """
-        if token < self.accepted:
-            return False
-        self.accepted = self.disk["accepted"] = token
-        return True
-
-    @on(Fetch)
-    def fetch(self, msg, sender):
-        """Serve a read, unless its token is fenced off."""
-        if msg.token is None or self.let_in(msg.token):
-            return Fetched(request=msg.request, token=msg.token, value=self.value)
-        return None
-
-    @on(Store)
-    def store(self, msg, sender):
-        """Apply a write, unless its token is fenced off."""
-        if self.let_in(msg.token):
-            self.value = self.disk["value"] = msg.value
-            return Stored(token=msg.token)
-        return None
 
 
 class Worker(Node):

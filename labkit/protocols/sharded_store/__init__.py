@@ -1,5 +1,1 @@
-"""A sharded, replicated, transactional key-value store on Raft groups."""
-
-from labkit.protocols.sharded_store.nodes.controller import SHARDS, Controller, Join, Leave, Move
-from labkit.protocols.sharded_store.nodes.server import Outcome, Server, Transact
-from labkit.protocols.sharded_store.nodes.state_machine import shard_of
+"""The invariants and captions of a sharded, replicated, transactional key-value store."""

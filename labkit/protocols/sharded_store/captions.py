@@ -1,13 +1,12 @@
-"""Captions for a sharded store: configurations, shard moves and transactions."""
+"""Captions for a sharded store: shard moves and transactions."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any, TypedDict
+from string import digits
+from typing import Any
 
-from labkit.protocols.sharded_store.nodes.group import group_of
 from labkit.view.director import (
-    HEADLINE,
     Caption,
     Element,
     NarratedStep,
@@ -16,52 +15,6 @@ from labkit.view.director import (
     Records,
     labels_only,
 )
-
-
-class Configuration(TypedDict):
-    """The fields of a configuration that the captions read."""
-
-    config_number: int
-    owners: dict[str, Any]
-
-
-class ControllerNarrator(Narrator):
-    """The shard controller."""
-
-    names = {"configurations": ("configurations",)}
-    needs = ("configurations",)
-    types = {"configurations": list[Configuration]}
-    tells_clients = True  # to suppress their default captions
-
-    def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
-        if step.kind == "crash":
-            return None
-        change = self.change(step, "configurations")
-        if change is None or step.kind == "start":
-            return ()
-
-        # Every replica applies the same change. Only the first one gets a caption.
-        _, configurations = change
-        others = [node for node in self.members if node != step.node]
-        counts_elsewhere = [len(self.get(node, "configurations") or ()) for node in others]
-        if len(configurations) <= max(counts_elsewhere, default=0):
-            return ()
-
-        config_number = configurations[-1]["number"]
-        owners = configurations[-1]["owners"]
-        old_owners = configurations[-2]["owners"] if len(configurations) > 1 else {}
-        moved_shards = [shard for shard, group in owners.items() if old_owners.get(shard) != group]
-        words = ("Configuration {} is decided.", config_number)
-        why = ("{} of {} shards get a new owner.", len(moved_shards), len(owners))
-        return [
-            Caption(
-                words,
-                why,
-                nodes=[step.node],
-                weight=HEADLINE,
-                chapter=("Configuration {}", config_number),
-            )
-        ]
 
 
 class ShardGroupNarrator(Narrator):
@@ -100,9 +53,9 @@ class ShardGroupNarrator(Narrator):
         change = self.change(step, "owns")
         if change is None:
             return None
-        group = group_of(step.node)
+        group = _group_of(step.node)
         group_peers = [
-            node for node in self.members if group_of(node) == group and node != step.node
+            node for node in self.members if _group_of(node) == group and node != step.node
         ]
         if any(self.get(node, "owns") == change[1] for node in group_peers):
             return None
@@ -140,6 +93,11 @@ class ShardGroupNarrator(Narrator):
                     return Caption(("{}'s transaction is committed.", flight.receiver), nodes=nodes)
                 return Caption(("{}'s transaction is aborted.", flight.receiver), nodes=nodes)
         return None
+
+
+def _group_of(server: str) -> str:
+    """Return a server's group. The servers of the group "a" are called a1, a2 and a3."""
+    return server.rstrip(digits)
 
 
 def _label(message: Mapping[str, Any]) -> str:

@@ -7,11 +7,7 @@ from labkit.check import History
 from labkit.check.runs.client_properties import answers_linearizable, session_history
 from labkit.engine.trace.trace import Trace
 from labkit.protocols.failure_detector.invariants import completeness, eventual_accuracy
-from labkit.protocols.lease_lock.invariants import (
-    mutual_exclusion,
-    tokens_are_unique,
-    tokens_only_grow,
-)
+from labkit.protocols.lease_lock.invariants import one_holder, tokens_are_unique
 from labkit.protocols.raft.invariants import (
     committed_entries_stay,
     leader_completeness,
@@ -94,11 +90,10 @@ BROKEN = [
     ),
     (no_trivial_abort, [("n1", {"decision": {"1": "abort"}})], "nobody voted No"),
     (
-        mutual_exclusion,
+        one_holder(),
         [("n1", {"holding": True}), ("n2", {"holding": True})],
         "n1 and n2 both hold",
     ),
-    (tokens_only_grow, [("n1", {"accepted": 2}), ("n1", {"accepted": 1})], "token 1 after token 2"),
     (strong_accuracy, [("n1", {"suspects": ["n2"]})], "n1 suspects n2"),
     (eventual_accuracy(), [("n1", {"suspects": ["n2"]})], "n1 suspects n2"),
 ]

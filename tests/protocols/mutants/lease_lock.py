@@ -3,23 +3,7 @@
 from __future__ import annotations
 
 from labkit.authoring.variants import Mutant
-from labkit.protocols.lease_lock import LEASE, Granted, LockServer, Storage, Worker
-
-
-class ChecksNoToken(Storage):
-    """The storage lets in every token: a holder that was paused writes after its lease is over."""
-
-    def let_in(self, token):
-        self.accepted = token
-        return True
-
-
-class ForgetsTheToken(Storage):
-    """The storage forgets in a crash which token it has seen."""
-
-    def start(self):
-        self.disk.pop("accepted", None)
-        super().start()
+from labkit.protocols.lease_lock import LEASE, Granted, LockServer, Worker
 
 
 class ForgetsItsTokens(LockServer):
@@ -90,8 +74,6 @@ class TakesOldGrants(Worker):
 
 
 MUTANTS = (
-    Mutant("checks no token", ChecksNoToken, {"pauses": "Fencing"}, seed=3),
-    Mutant("forgets the token", ForgetsTheToken, {"pauses": "Fencing"}, seed=1),
     Mutant(
         "forgets its tokens", ForgetsItsTokens, {"outages": ("Increasing tokens", "after-restart")}
     ),

@@ -25,7 +25,7 @@ from labkit.authoring import (
 )
 from labkit.check import answers_linearizable, clients_served
 from labkit.engine.network import latency
-from labkit.protocols.lease_lock.invariants import one_holder, tokens_are_unique, tokens_only_grow
+from labkit.protocols.lease_lock.invariants import one_holder, tokens_are_unique
 
 WITHIN = 2.0  # seconds of a stable period in which some client is served
 NODES = {"n1": "LockServer", "n2": "Storage", "n3": "Worker", "n4": "Worker", "n5": "Worker"}
@@ -78,7 +78,7 @@ def was_paused(past: Past, worker: str) -> bool:
     return any(fault.kind == "pause" and fault.node == worker for fault in past.faults)
 
 
-SAFETY = (tokens_only_grow, tokens_are_unique, one_holder(was_paused), answers_linearizable("set"))
+SAFETY = (tokens_are_unique, one_holder(was_paused), answers_linearizable("set"))
 RULES = (*SAFETY, clients_served(WITHIN, kinds=("Add",), fair=False))
 part = partial(Part, roles=NODES)
 

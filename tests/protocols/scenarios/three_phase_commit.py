@@ -9,14 +9,25 @@ from labkit.authoring import (
     Past,
     Rule,
     Scenario,
+    Step,
     SystemModel,
     Violation,
 )
-from labkit.protocols.two_phase_commit.invariants import one_books_alone
 
 MODEL = SystemModel(
     ({"n1": "Coordinator", "n2": "Participant", "n3": "Participant"},), (NodeLoss(),)
 )
+
+all_or_nothing = Rule("All or nothing", "No participant commits while another aborts.")
+
+
+@all_or_nothing.on_change("state")
+def _ends_differently(past: Past, step: Step) -> Violation | None:
+    states = {past.state[node]["state"] for node in past.nodes}
+    if {"committed", "aborted"} <= states:
+        return Violation("one participant commits, but another aborts")
+    return None
+
 
 non_blocking = Rule(
     "Non-blocking", "A running participant that has voted decides within 1 s.", "liveness"
@@ -37,5 +48,5 @@ def adversary(s: Scenario) -> None:
 exercise = Exercise(
     "Three-phase commit",
     ("Coordinator", "Participant"),
-    (Adversary(1, MODEL, adversary, (one_books_alone, non_blocking), runs=2000),),
+    (Adversary(1, MODEL, adversary, (all_or_nothing, non_blocking), runs=2000),),
 )
