@@ -1,6 +1,6 @@
 """The complete reference Raft does what the thesis says (Ongaro 2014): snapshots (chapter 5),
-leaders that are left in peace (3.10, 4.2.3, 6.2, 9.6), changes of membership (4), and reads that
-spare the log (6.4).
+leaders that are left in peace (4.2.3, 6.2, 9.6), changes of membership (4), and reads that spare
+the log (6.4).
 """
 
 import pytest
@@ -15,7 +15,6 @@ from labkit.protocols.raft import (
     RemoveServer,
     RequestVote,
     Snapshot,
-    TransferLeadership,
 )
 from labkit.protocols.raft.invariants import leader_of
 from labkit.protocols.sessions import Append, Done, Get, Put, Refused, Value
@@ -188,27 +187,6 @@ def test_a_leader_that_has_lost_its_majority_steps_down():
     cluster.partition({leader, follower(cluster)})
     cluster.run(0.7)
     assert cluster.nodes[leader].role == "follower"
-
-
-def test_leadership_is_handed_over_within_a_few_round_trips_and_no_command_is_lost():
-    cluster, old = led(raft.Raft)
-    put(cluster, 5)
-    new = follower(cluster)
-    began = cluster.now
-    assert cluster.client("c1").call(old, TransferLeadership(to=new)) == Done()
-    assert leader_of(cluster) == new and cluster.now - began < 0.15
-    assert cluster.client("c1").call(new, Get(key="x")) == Value(value=5)
-
-
-def test_a_leader_goes_on_when_its_successor_is_down():
-    cluster, leader = led(raft.Raft)
-    down = follower(cluster)
-    cluster.crash(down)
-    cluster.client("c1").invoke(leader, TransferLeadership(to=down))
-    cluster.run(0.05)
-    assert cluster.client("c2").call(leader, Get(key="x")) == Refused(leader=down)
-    cluster.run(0.4)
-    assert cluster.client("c2").call(leader, Get(key="x")) == Value(value=None)
 
 
 # --- changes of membership (chapter 4)

@@ -7,8 +7,8 @@ the one before: `RaftElection`, `RaftLog`, `RaftWithSnapshots`, `RaftWithPreVote
 a state machine of your own.
 
 Clients send `Get`, `Put`, `Append` and `Cas` from `labkit.protocols.sessions`. An operator sends
-`AddServer`, `RemoveServer`, `ChangeMembers` and `TransferLeadership`. A server that does not lead
-answers `Refused(leader=...)`.
+`AddServer`, `RemoveServer` and `ChangeMembers`. A server that does not lead answers
+`Refused(leader=...)`.
 
 These attributes of a server are public: `role`, `term`, `leader`, `log` (its first entry is the one
 after index `discarded`), `commit_index`, `last_applied`, `store`, `sessions`, and `members` (groups
@@ -21,8 +21,6 @@ from labkit.protocols.raft.nodes.leadership import (
     RaftWithPreVote,
     RequestPreVote,
     RequestVote,
-    TimeoutNow,
-    TransferLeadership,
 )
 from labkit.protocols.raft.nodes.log import Appended, AppendEntries, Entry, RaftLog
 from labkit.protocols.raft.nodes.membership import AddServer, ChangeMembers, RemoveServer

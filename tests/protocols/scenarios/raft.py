@@ -18,7 +18,7 @@ from labkit.authoring import (
 )
 from labkit.check import answers_linearizable, by_name, clients_served
 from labkit.protocols import raft
-from labkit.protocols.raft import AddServer, ChangeMembers, RemoveServer, TransferLeadership
+from labkit.protocols.raft import AddServer, ChangeMembers, RemoveServer
 from labkit.protocols.sessions import Command, Done, Get, Put
 from tests.protocols.invariants.raft import leads_with_a_majority, log_stays_small, undisturbed
 from tests.protocols.scenarios import raft_log
@@ -66,12 +66,12 @@ def leaders(s: Scenario) -> list[str]:
 
 @dataclass(frozen=True, kw_only=True)
 class Operator(Nemesis):
-    """Changes the members and transfers leadership, often at a leader that is new or deposed."""
+    """Changes the members, often at a leader that is new or deposed."""
 
     kinds = ("add",)
 
     def describe(self) -> str:
-        return "An operator may add, remove and replace servers, and transfer leadership."
+        return "An operator may add, remove and replace servers."
 
     def run(self, a: Attack) -> Activity:
         s = a.s
@@ -86,8 +86,6 @@ class Operator(Nemesis):
             if choice == 0 and len(ids) < len(a.nodes) + 2:
                 request = AddServer(server=f"n{len(ids) + 1}")
                 s.cluster.add(request.server, peers=[leader])
-            elif choice == 1:
-                request = TransferLeadership(to=server)
             elif choice == 2:
                 request = ChangeMembers(members=rng.sample(ids, rng.randint(1, len(ids))))
             s.cluster.client(f"operator{number}").invoke(leader, request, timeout=1.0)

@@ -2,14 +2,13 @@
 
 Diego Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014. A server asks
 before it begins a new term (pre-vote, section 9.6), and does not vote while it hears from a leader
-(4.2.3). A leader without a majority steps down (6.2), and a leader can hand over to another (3.10).
+(4.2.3). A leader without a majority steps down (6.2).
 """
 
 from labkit import Message, on
 from labkit.protocols.raft.nodes import log as raft_log
 from labkit.protocols.raft.nodes import snapshots
 from labkit.protocols.raft.nodes.election import Vote
-from labkit.protocols.sessions import Done, Refused
 
 
 class RequestPreVote(raft_log.RequestVote):
@@ -24,24 +23,9 @@ class PreVote(Message):
 
 
 class RequestVote(raft_log.RequestVote):
-    """A request for a vote. `permitted` means that the leader asked for the election (4.2.3)."""
+    """A request for a vote. If it is `permitted`, it may disrupt a leader (section 4.2.3)."""
 
     permitted: bool = False
-
-
-class TransferLeadership(Message):
-    """An administrator's request to make `to` the leader.
-
-    The answer is `Done`, or `Refused` from a non-leader.
-    """
-
-    to: str
-
-
-class TimeoutNow(Message):
-    """Tells the leader's successor to start an election at once (section 3.10)."""
-
-    term: int
 
 
 class RaftWithPreVote(snapshots.RaftWithSnapshots):
@@ -49,12 +33,10 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
 
     def start(self):
         """Boot as if a leader had just been heard, because that may have been so before a crash."""
-        self.successor = None  # the server to which this leader is handing over
         self._pre_votes = set()
-        self._is_permitted = False  # whether the leader has asked for this server's candidacy
+        self._is_permitted = False  # whether this server's candidacy may disrupt a leader
         self._responders = set()  # the followers that have answered since the last quorum check
-        self._handover_reply = None  # the deferred reply to `TransferLeadership`
-        self.quorum_timer = self.handover_timer = None
+        self.quorum_timer = None
         self.leader_timer = self.after(self.ELECTION_TIMEOUT[0], self.miss_leader)
         super().start()
 
@@ -66,7 +48,6 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         if followed:
             self._pre_votes = set()
             self.leader_timer.reset(self.ELECTION_TIMEOUT[0])
-            self.end_transfer(done=msg.leader == self.successor)
         return followed
 
     def miss_leader(self):
@@ -146,7 +127,8 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
     def stand(self, permitted=False):
         """Start the election itself (section 5.2 of the paper).
 
-        `permitted` says whether the leader has asked for it.
+        If it is `permitted`, servers vote even if they have just booted or heard from a leader.
+        That shortens a cluster's first election, but is unsafe while a leader has a lease.
         """
         self._pre_votes = set()
         self._is_permitted = permitted
@@ -160,7 +142,6 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         # Pre-votes for the next term may still arrive, and must not start an election now.
         self._pre_votes = set()
         self._responders = set()
-        self._handed_over = False
         self.quorum_timer = self.every(self.ELECTION_TIMEOUT[1], self.check_quorum)
 
     def become_follower(self):
@@ -185,47 +166,3 @@ class RaftWithPreVote(snapshots.RaftWithSnapshots):
         super().appended(msg, sender)
         if self.is_current(msg):
             self._responders.add(sender)
-            self.hand_over()
-
-    # --- Leadership transfer (section 3.10)
-
-    @on(TransferLeadership)
-    def transfer_leadership(self, msg, sender):
-        """Steps 1 and 2: take no new requests, and let the successor catch up."""
-        if self.role != "leader":
-            return Refused(leader=self.leader)
-        if msg.to not in self.peers or self.successor is not None:
-            return Done(result=msg.to == self.id)
-        self.successor = msg.to
-        self._handover_reply = self.later()
-        self.handover_timer = self.after(self.ELECTION_TIMEOUT[1], self.end_transfer)
-        self.hand_over()
-        return self._handover_reply
-
-    def hand_over(self):
-        """Step 3: once the successor has the whole log, tell it to start an election."""
-        if self.successor is not None and self.match_index[self.successor] == self.last_log_index():
-            self._handed_over = True
-            self.send(self.successor, TimeoutNow(term=self.term))
-
-    @on(TimeoutNow)
-    def timeout_now(self, msg, sender):
-        """Leadership transfer: start an election at once, at the leader's request."""
-        if msg.term == self.term and self.role == "follower":
-            self.stand(permitted=True)
-
-    def end_transfer(self, done=False):
-        """End a leadership transfer, and tell the client whether it is `done`.
-
-        It is aborted if it has not completed "after about an election timeout".
-        """
-        if self.successor is not None:
-            self.handover_timer.cancel()
-            self.answer(self._handover_reply, Done(result=done))
-            self.successor = self._handover_reply = None
-
-    def command(self, msg, sender):
-        """While a leader hands over, it sends its clients to the successor."""
-        if self.successor is not None:
-            return Refused(leader=self.successor)
-        return super().command(msg, sender)

@@ -136,8 +136,8 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         A request that changes nothing is confirmed by a no-op entry: the latest configuration may
         be uncommitted (section 4.1), or this leader deposed without knowing it.
         """
-        if self.role != "leader" or self.successor is not None:
-            return Refused(leader=self.successor or self.leader)
+        if self.role != "leader":
+            return Refused(leader=self.leader)
         current_group = self.members[-1]
         match msg:
             case AddServer(server):
@@ -251,25 +251,3 @@ class RaftWithMembership(leadership.RaftWithPreVote):
         if self._next_members is not None:
             self.end_catching_up()
         super().become_follower()
-
-    # --- Only members take over leadership (section 3.10)
-
-    def transfer_leadership(self, msg, sender):
-        """A new server must not lead before it is a member."""
-        if msg.to in self.joining:
-            return Done(result=False)
-        return super().transfer_leadership(msg, sender)
-
-    def hand_over(self):
-        """A transfer fails if the successor has been removed since it began."""
-        if not self.is_member(self.successor):
-            self.end_transfer()
-        super().hand_over()
-
-    def timeout_now(self, msg, sender):
-        """The request may arrive after this server was removed.
-
-        Its election would only depose a working leader.
-        """
-        if self.is_member(self.id):
-            super().timeout_now(msg, sender)

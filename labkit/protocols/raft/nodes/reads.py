@@ -51,7 +51,7 @@ class Raft(membership.RaftWithMembership):
         super().become_follower()
 
     def command(self, msg, sender):
-        if isinstance(msg, Get) and self.role == "leader" and self.successor is None:
+        if isinstance(msg, Get) and self.role == "leader":
             return self.read(msg)
         return super().command(msg, sender)
 
@@ -115,12 +115,11 @@ class RaftWithLeases(Raft):
     def has_lease(self):
         """Whether the lease is valid.
 
-        It lasts until "start + election timeout / clock drift bound" (section 6.4.1), and ends
-        when leadership is handed over.
+        It lasts until "start + election timeout / clock drift bound" (section 6.4.1).
         """
         earliest = self.now - self.ELECTION_TIMEOUT[0] / self.DRIFT
         followers = {peer for peer, sent in self._heard_at.items() if sent > earliest}
-        return not self._handed_over and self.is_majority({self.id} | followers)
+        return self.is_majority({self.id} | followers)
 
     def send_heartbeats(self):
         # Answers to older messages cannot extend the lease, so their times are dropped.
