@@ -76,9 +76,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Mark the tests by the fixtures they use, and arrange them for xdist."""
     for item in items:
         fixtures = set(getattr(item, "fixturenames", ()))
-        if "lab" in fixtures:
-            item.add_marker(pytest.mark.lab)
-        if "browser" in fixtures:
+        if "chromium_path" in fixtures:
             item.add_marker(pytest.mark.browser)
         if costly_fixtures := fixtures & COSTLY_FIXTURES:
             item.add_marker(pytest.mark.xdist_group(min(costly_fixtures)))

@@ -12,6 +12,7 @@ from tests.harness.challenges import COUNTING, ONE_CHANCE, Ping, counts, with_go
 from tests.harness.random_moves import attack
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_goal_is_reached_at_the_step_that_reaches_it_and_stays_reached():
     attempt = Attempt(COUNTING)
     attempt.solve()

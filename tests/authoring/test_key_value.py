@@ -113,6 +113,7 @@ def test_long_values_are_abbreviated() -> None:
     assert len(verdict((Put("x", "a" * 999), "a" * 999), (GET, "")).message) < 200
 
 
+@pytest.mark.usefixtures("slow")
 def test_clients_write_unique_words_and_the_empty_string() -> None:
     s = Scenario(Cluster(Store, size=1, seed=1), "test")
     assert s.join(

@@ -11,7 +11,7 @@ from tests.harness.wheel import Installation, install
 
 
 @pytest.fixture(scope="session")
-def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
+def wheel(slow: None, tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
     (built,) = WheelBuilder(str(REPOSITORY)).build(
         directory=str(tmp_path_factory.mktemp("wheel")), versions=["standard"]
     )

@@ -43,14 +43,14 @@ def audited(*mutants: Mutant, solution: str = RAFT.solution, **options: Any) -> 
     return audit(suite, range(4))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_audit_of_a_sound_lab_reports_no_problems() -> None:
     report = audited(VOTES_TWICE)
     assert not report.problems
     assert report.row()[3:-1] == ("0 of 8", "1 of 1", "1 of 1", "0 of 0", "0")
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("changes", "problem"),
     [
@@ -81,6 +81,7 @@ def with_rule(rule: Rule, *mutants: Mutant, **options: Any) -> MutationSuite:
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_audit_checks_the_names_in_rules_against_the_reference() -> None:
     misspelt = Rule("Misspelt", "It can never fail.")
     misspelt.on_send("ReqestVote")(lambda past, message: None)
@@ -90,6 +91,7 @@ def test_audit_checks_the_names_in_rules_against_the_reference() -> None:
     assert "'rol'" in attribute_problem and "Did you mean 'role'?" in attribute_problem
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_bound_that_the_adversary_never_approaches_is_the_authors_problem(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -103,6 +105,7 @@ def test_a_bound_that_the_adversary_never_approaches_is_the_authors_problem(
     assert suite.gets_full_marks(RAFT.solution)
 
 
+@pytest.mark.usefixtures("slow")
 def test_audit_lists_the_handlers_that_never_ran() -> None:
     rule = Rule("Idle", "It waits for a pause.")
     rule.on_boot(lambda past, step: None)
@@ -138,6 +141,7 @@ def test_a_failing_seed_is_searched_for_within_the_runs_of_the_part_and_saved(
     assert read_seeds(tmp_path / "seeds.toml") == {("un.lucky", "quiet"): saved_seed}
 
 
+@pytest.mark.usefixtures("slow")
 def test_audit_reports_a_failing_correct_program_with_its_seed() -> None:
     assert (
         "correct solution “silent” fails quiet with seed 0: "
@@ -145,6 +149,7 @@ def test_audit_reports_a_failing_correct_program_with_its_seed() -> None:
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_audit_counts_the_failing_runs_of_the_reference() -> None:
     report = audited(solution=SILENT)
     assert report.row()[3] == "8 of 8" and "“reference” fails quiet" in report.problems[0]
@@ -159,6 +164,7 @@ def test_only_evidence_that_a_rule_has_cited_satisfies_the_audit() -> None:
     assert lacks_evidence(RAFT, "quiet", Violation("wrong"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_that_the_reference_fails_too_is_reported(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -193,6 +199,7 @@ def test_a_mutant_that_names_an_unknown_part_is_refused() -> None:
         audited(replace(VOTES_TWICE, loses={"memories": ""}))
 
 
+@pytest.mark.usefixtures("slow")
 def test_soak_test_reports_each_window_that_an_unlucky_run_lowers() -> None:
     measure = Measure(
         "cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, reference=1.0, full=1.5
@@ -203,6 +210,7 @@ def test_soak_test_reports_each_window_that_an_unlucky_run_lowers() -> None:
     assert "at worst 2.00 times" in outcome.margin
 
 
+@pytest.mark.usefixtures("slow")
 def test_soak_test_records_a_scenario_error_by_seed_and_continues() -> None:
     broken = replace(RAFT.part("quiet"), scenario=lambda s: [1, 3].index(s.cluster.seed), rules=())
     suite = MutationSuite(replace(RAFT.exercise, parts=(broken,)), RAFT.given, RAFT.solution)
@@ -222,6 +230,7 @@ def test_a_cheat_cannot_have_the_same_name_as_a_mutant() -> None:
         )
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_mutant_that_only_the_default_seeds_catch_is_reported() -> None:
     measure = Measure("cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, reference=1.0)
     exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=measure),))
@@ -256,7 +265,7 @@ def test_mutations_change_one_place_each_and_still_compile() -> None:
     assert any("é.x = 'ü'; pass" in mutation.source for mutation in mutations)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_generated_mutants_that_keep_full_marks_are_listed() -> None:
     suite = MutationSuite(RAFT.only(["quiet"]), RAFT.given, RAFT.solution)
     *survivors, (summary, good) = mutate.report(suite, sample=12)

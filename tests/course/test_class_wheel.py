@@ -121,7 +121,7 @@ def test_the_workflows_script_grades_a_class_in_an_imitated_container(
     assert "The container has graded the class correctly." in output, output
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_nothing_that_a_class_installs_or_receives_has_an_answer() -> None:
     name, content = class_wheel()
     # The site publishes the guides. tests/site searches a whole site.
@@ -130,6 +130,7 @@ def test_nothing_that_a_class_installs_or_receives_has_an_answer() -> None:
     assert not leaks(files | guides | browser_files())
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_search_for_answers_sees_through_packing() -> None:
     answer = lab_suite("rpc").solution
     packed = base64.b64encode(zlib.compress(answer.encode())).decode()

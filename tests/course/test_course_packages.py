@@ -78,6 +78,7 @@ def test_a_reference_answer_that_failed_is_not_kept(course: Course) -> None:
     assert reference_module(lab).Replica is reference_module(lab).Replica
 
 
+@pytest.mark.usefixtures("slow")
 def test_every_notebook_imports_labkit_course_before_the_courses_code() -> None:
     """Running the notebooks here would not show it, because the clone is on the search path."""
     offenders = []

@@ -12,6 +12,8 @@ from labkit.explore.counterexamples import picture
 from labkit.tracing import detail, recorder
 from tests.debugger.programs import PLANS, failure, failure_of
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 SETTINGS = {"step": 1}
 
 

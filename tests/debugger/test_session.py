@@ -27,6 +27,7 @@ def after_first_sale(kind):
     return session
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_session_opens_at_the_violation_and_goes_back_to_before_it(kind):
     session = debug(failure(kind))
@@ -35,6 +36,7 @@ def test_a_session_opens_at_the_violation_and_goes_back_to_before_it(kind):
     assert session.back().violation is None
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("move", [lambda session: session.run(), lambda session: session.step(999)])
 def test_left_alone_a_session_repeats_the_run_and_stops_at_its_violation(kind, move):
@@ -45,6 +47,7 @@ def test_left_alone_a_session_repeats_the_run_and_stops_at_its_violation(kind, m
     assert have_same_prefix(session.trace, original.trace, len(session.trace))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("kind", ["timetable", "schedule"])
 def test_steps_have_the_numbers_of_the_report_even_if_they_leave_no_event(kind):
     original = failure(kind)
@@ -60,6 +63,7 @@ def test_the_nodes_are_the_real_objects():
     assert [node.sold for node in nodes.values()] == [True, True, False]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("kind", ["timetable", "schedule"])
 def test_choosing_a_message_that_was_held_back_avoids_the_violation(kind):
     session = choose(after_first_sale(kind), "n2 receives Sold() from n1")
@@ -96,6 +100,7 @@ def test_a_chosen_timer_fires_at_once_and_the_rules_see_its_effect():
     assert (session.violation.property, session.violation.time) == ("sold_once", time)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("kind", ["timetable", "schedule"])
 def test_going_back_undoes_a_fault(kind):
     session = after_first_sale(kind).crash("n2")
@@ -140,6 +145,7 @@ def test_a_failure_keeps_its_definitions_when_the_notebook_replaces_them(monkeyp
     assert programs.Sold is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_last_search_that_failed_is_the_default():
     class Fragile(Node):
         def start(self):
@@ -150,6 +156,7 @@ def test_the_last_search_that_failed_is_the_default():
     assert debug().violation == report.counterexample.violation
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_endless_loop_opens_just_before_its_step(monkeypatch):
     class Stuck(Node):
         def start(self):
@@ -192,6 +199,7 @@ def test_shared_memory_gives_the_execution_and_says_how_to_vary_it(capsys):
     assert "play(Reckless, 2, [0]" in capsys.readouterr().out
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("call", "message"),
     [

@@ -32,6 +32,7 @@ def failure_alone(program):
     return failure_of(Experiment(program, model=SystemModel(clusters=1)), Plan(seed=0))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_traced", [True, False])
 @pytest.mark.parametrize("kind", [*PLANS, "schedule"])
 def test_it_stops_in_every_step_of_a_node_or_else_in_the_next(kind, is_traced, stops, capsys):
@@ -85,6 +86,7 @@ def test_a_coroutine_stops_at_the_innermost_await_that_it_resumes(wait, stops):
     assert stops == [("n1", "return await wait(self)", True)]
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_learners_code_comes_before_the_given_code_that_calls_it(stops):
     class Hasty(RaftElection):
         def become_leader(self):

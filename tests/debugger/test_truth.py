@@ -28,7 +28,7 @@ def simulated_parts(suite, name):
     return [part for part in parts if isinstance(part, Part)]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("lab", "name"), list(mutants()))
 def test_the_trace_contradicts_neither_the_saved_steps_nor_those_on_demand(lab, name, monkeypatch):
     # With these budgets even a short run has steps at each level of detail.

@@ -50,6 +50,7 @@ def test_the_session_and_the_cursor_follow_each_other(loop, sent):
     assert (session.now, list(session.nodes)) == (0.03, ["n1", "n2"])
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_choice_in_the_past_replaces_the_run_once_and_its_violation_is_marked(loop, sent):
     session = debug(failure("timetable")).back()
     view = SessionView(session, loop, opened_by="cell")
@@ -78,6 +79,7 @@ def test_returning_to_the_recorded_run_replaces_the_changed_one(loop, sent):
     assert sent["events"]["columns"] == session.trace.columns()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_cursor_in_a_replaced_run_does_not_move_the_session(loop, sent):
     session = debug(failure("timetable")).back()
     view = SessionView(session, loop, opened_by="cell")
@@ -123,6 +125,7 @@ def test_the_bridge_opens_a_replay_of_a_cluster_or_says_why_not(loop, sent):
     assert "forgotten" in sent[None]["error"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_only_the_newest_views_stay_open(loop, sent):
     original = failure("schedule")
     views = [

@@ -30,6 +30,7 @@ def pool_at_once():
         yield
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_search_finds_shrinks_and_reports_a_violation():
     report = search()
     counterexample = report.counterexample
@@ -42,6 +43,7 @@ def test_a_search_finds_shrinks_and_reports_a_violation():
         assert part in str(report)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_correct_program_holds_and_the_report_gives_the_extent_of_the_search():
     report = search(RaftElection, [election_safety, terms_only_grow], runs=40)
     assert report and report.runs == 40 and report.counterexample is None
@@ -79,6 +81,7 @@ def test_the_first_counterexample_does_not_depend_on_the_hash_seed():
     assert len(outputs) == 1 and "Timetable" in outputs.pop()
 
 
+@pytest.mark.usefixtures("slow")
 def test_history_properties_and_workload_assertions_give_violations():
     def linear(history):
         return linearizable(history, "register")
@@ -93,6 +96,7 @@ def test_history_properties_and_workload_assertions_give_violations():
     assert "somebody leads" in report.counterexample.violation.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_exception_in_a_node_is_always_a_violation():
     class Broken(RaftElection):
         def count_votes(self):
@@ -103,11 +107,13 @@ def test_an_exception_in_a_node_is_always_a_violation():
     assert report.counterexample.seed == 0
 
 
+@pytest.mark.usefixtures("slow")
 def test_messages_are_reordered_if_the_model_allows_delays():
     report = search(Door, nobody_passes, play, model=SystemModel(faults=(Delays(),)))
     assert report.counterexample.violation.property == "Nobody passes"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_exhaustive_strategy_returns_the_same_kind_of_report():
     report = all_orders(Door, None, nobody_passes, depth=40)
     assert report.strategy == "exhaustive" and report.counterexample is not None, report
@@ -122,6 +128,7 @@ def test_the_exhaustive_strategy_returns_the_same_kind_of_report():
     assert held.outcome == "holds" and held.unit == "states", held
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_liveness_violation_is_not_shrunk_by_withholding_messages():
     """Without any messages nobody can lead, so such a counterexample would show no bug."""
 
@@ -152,6 +159,7 @@ def test_a_liveness_violation_is_not_shrunk_by_withholding_messages():
 # --- what cannot be searched
 
 
+@pytest.mark.usefixtures("slow")
 def test_nondeterminism_is_reported_with_the_first_differing_event():
     timeouts = itertools.count()
 
@@ -172,6 +180,7 @@ def test_nondeterminism_is_reported_with_the_first_differing_event():
     assert "not shrunk" in str(counterexample)
 
 
+@pytest.mark.usefixtures("slow")
 def test_nondeterminism_from_a_modified_global_gets_a_hint():
     votes: list[str] = []
 
@@ -191,6 +200,7 @@ def test_nondeterminism_from_a_modified_global_gets_a_hint():
     assert "such as a global dict" in search(Shared, [calm], runs=3).counterexample.nondeterminism
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_rule_that_raises_is_named_with_its_line_and_the_seed():
     def wrong(trace):
         return {}["role"]
@@ -216,6 +226,7 @@ def test_a_workload_that_raises_in_a_later_run_is_reported(count, pool_at_once):
         search(workload=wrong, workers=count, rules=())
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_workload_may_run_into_a_timeout():
     def asks(s):
         s.wait(0.1)
@@ -226,6 +237,7 @@ def test_a_workload_may_run_into_a_timeout():
     assert "In 5 of the runs the workload ended early, with TimeoutError" in str(report)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -258,6 +270,7 @@ def test_invalid_arguments_are_refused_with_an_explanation(arguments, message):
 # --- interrupts, notebooks
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_interrupt_gives_the_report_so_far():
     def patient(s):
         if s.cluster.seed == 9:
@@ -391,12 +404,14 @@ def test_the_search_gives_the_same_result_on_a_dask_cluster():
     assert repr(there.counterexample.run.plan) == repr(here.counterexample.run.plan)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_unreachable_dask_scheduler_is_reported():
     pytest.importorskip("distributed")
     with pytest.raises(LabkitError, match="no Dask scheduler at"):
         search(scheduler="nowhere://1")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_search_that_runs_out_of_time_says_so():
     report = search(RaftElection, seconds=1e-9)
     assert "no violation in 1 run, but the time limit of 1e-09 s was reached" in report.headline()

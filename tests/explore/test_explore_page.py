@@ -25,6 +25,7 @@ def shown():
     return names, values
 
 
+@pytest.mark.usefixtures("slow")
 def test_every_code_block_in_the_docs_gives_the_documented_result(shown):
     _, values = shown
     results = [value for value in values if value is not None]
@@ -40,6 +41,7 @@ def test_every_code_block_in_the_docs_gives_the_documented_result(shown):
     assert staged.runs < exhaustive.runs
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_exported_test_in_the_docs_fails(shown):
     names, _ = shown
     with pytest.raises(AssertionError, match="atomic"):

@@ -230,6 +230,7 @@ def test_broken_given_code_is_the_labs_error(here: Path) -> None:
     assert (made.status, made.score) == ("lab error", None)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [

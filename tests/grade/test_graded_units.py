@@ -187,6 +187,7 @@ def test_a_broken_task_costs_only_itself(
     assert states(verdict) == {"two": "failed", "four": "passed", "minus": "untouched"}
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("above", "below", "state"),
     [
@@ -273,6 +274,7 @@ def test_damaged_progress_is_reported_and_keeps_the_tasks(
     assert verdict.score == 2 and verdict.ambiguous and "damaged" in verdict.notes[0]
 
 
+@pytest.mark.usefixtures("slow")
 def test_submit_finds_a_renamed_notebook_and_names_what_is_unsaved_or_missing(
     student: Course,
 ) -> None:
@@ -295,6 +297,7 @@ def test_submit_finds_a_renamed_notebook_and_names_what_is_unsaved_or_missing(
         submit("week-1")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_unit_is_not_taken_for_a_lab_nor_a_lab_for_a_unit(
     staff: Path, student: Course, tmp_path: Path
 ) -> None:

@@ -143,6 +143,7 @@ def test_the_notebook_is_found_or_the_student_is_told_why_not(
         assert "notebook" in expected and expected in str(error)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_zip_holds_the_answers_that_the_lab_builds_on_and_no_others(tmp_path: Path) -> None:
     export("replicated-store", "--out", tmp_path / "a.zip", "--key", tmp_path / "key")
     archive = zipfile.ZipFile(tmp_path / "a.zip")

@@ -1,21 +1,30 @@
-"""A pytest plugin that sorts the tests into two tiers, by the fixtures that they use.
+"""A pytest plugin that sorts the tests into two tiers, by their cost.
 
-A test is in the second tier if it uses `subprocesses` or `sweep`, directly or through another
-fixture. All others are in the first, and so are the few in `tests/end_to_end`. `--tier` selects
-one tier; without it pytest runs both.
+A test is in the second tier if it uses the fixture `subprocesses` or `slow`, directly or through
+another fixture, or if hypothesis repeats it with random examples. All others are in the first, and
+so are the few in `tests/end_to_end`. `--tier` selects one tier; without it pytest runs both.
 
-A test that starts a process without `subprocesses` fails, so it cannot slip into the first tier.
+Two guards keep the first tier quick. A test fails if it starts a process without `subprocesses`,
+or if it simulates too much without `slow`.
 """
 
 import sys
 import traceback
-from collections.abc import Generator
+from collections import Counter
+from collections.abc import Generator, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from multiprocessing.process import BaseProcess
+from typing import Any
 from unittest.mock import patch
 
 import pytest
+from hypothesis import is_hypothesis_test
 
-SECOND_TIER_FIXTURES = {"subprocesses", "sweep"}
+from labkit.engine.runtime.loop import VirtualLoop
+from labkit.explore.searches.exhaustive import StateSearch
+from labkit.shared_memory.graph import Graph
+
+SECOND_TIER_FIXTURES = {"subprocesses", "slow"}
 END_TO_END_FOLDER = "end_to_end"
 
 # The audit events (PEP 578) that Python raises before it starts a process.
@@ -31,10 +40,20 @@ PROCESS_EVENTS = {
 # callers keep the answer. Which test comes first is a matter of chance, so none is blamed.
 MODULES_THAT_INSPECT_THE_MACHINE = {"ctypes.util", "matplotlib.font_manager", "platform", "uuid"}
 
-ADVICE = (
+# What a test of the first tier may simulate. These are counts and not seconds, so that a test
+# passes or fails on every machine alike. A typical test that reaches one of them takes a third of
+# a second. A state that a model checker visits costs about as much as a step, and counts as one.
+FIRST_TIER_LIMITS = {"steps": 3_000, "runs": 20}
+
+PROCESS_ADVICE = (
     "Use the fixture for what it starts, such as `sandbox` or `page`, or else add "
     '@pytest.mark.usefixtures("subprocesses"). If a fixture starts the process, give that fixture '
     "the parameter `subprocesses`. The test then runs in `make test-all`, and not in `make test`."
+)
+COST_ADVICE = (
+    'Make it simulate less, or add @pytest.mark.usefixtures("slow"). If a fixture does the work, '
+    "give that fixture the parameter `slow`. The test then runs in `make test-all`, and not in "
+    "`make test`."
 )
 
 
@@ -44,19 +63,24 @@ def subprocesses() -> None:
 
 
 @pytest.fixture(scope="session")
-def sweep() -> None:
-    """Puts a test in the second tier because it goes through many programs or many runs.
+def slow() -> None:
+    """Puts a test in the second tier because it needs over a tenth of a second.
 
-    The programs are mutants, answers, or those of every lab or unit. The runs are those of a
-    search, of shrinking, or of a random sample.
+    Such a test usually searches, shrinks, grades or releases, or goes through many programs.
     """
 
 
 def tier_of(item: pytest.Item) -> int:
     is_end_to_end = item.path.parent.name == END_TO_END_FOLDER
-    if _fixtures_of(item) & SECOND_TIER_FIXTURES and not is_end_to_end:
+    if _is_costly(item) and not is_end_to_end:
         return 2
     return 1
+
+
+def _is_costly(item: pytest.Item) -> bool:
+    # The cost of random examples differs from run to run, so no guard could judge it reliably.
+    has_random_examples = is_hypothesis_test(getattr(item, "obj", None))
+    return has_random_examples or bool(_fixtures_of(item) & SECOND_TIER_FIXTURES)
 
 
 def _fixtures_of(item: pytest.Item) -> set[str]:
@@ -69,6 +93,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(ProcessGuard())
+    config.pluginmanager.register(CostGuard())
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -122,7 +147,8 @@ class ProcessGuard:
                 raise self._refusal
 
     def _refuse(self, means: str) -> None:
-        self._refusal = pytest.fail.Exception(f"This test starts a process ({means}). {ADVICE}")
+        complaint = f"This test starts a process ({means}). {PROCESS_ADVICE}"
+        self._refusal = pytest.fail.Exception(complaint)
         raise self._refusal
 
 
@@ -130,3 +156,67 @@ def _is_inspecting_the_machine() -> bool:
     stack = traceback.walk_stack(sys._getframe())
     callers = {frame.f_globals.get("__name__") for frame, _ in stack}
     return bool(callers & MODULES_THAT_INSPECT_THE_MACHINE)
+
+
+class CostGuard:
+    """Fails a test of the first tier that simulates more than `FIRST_TIER_LIMITS` allow.
+
+    The setup and the call each have the whole allowance. Otherwise the verdict would depend on
+    whether an earlier test has already set up a shared fixture.
+    """
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, None, None]:
+        yield from self._watch(item)
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
+        yield from self._watch(item)
+
+    def _watch(self, item: pytest.Item) -> Generator[None, None, None]:
+        if _is_costly(item):
+            yield
+            return
+
+        with _counting_simulation() as counts:
+            yield
+
+        for measure, limit in FIRST_TIER_LIMITS.items():
+            if counts[measure] > limit:
+                pytest.fail(
+                    f"This test simulates {counts[measure]:,} {measure}, and the first tier "
+                    f"allows {limit:,}. {COST_ADVICE}",
+                    pytrace=False,
+                )
+
+
+@contextmanager
+def _counting_simulation() -> Iterator[Counter[str]]:
+    """Count the runs and the steps that are simulated in this context."""
+    counts: Counter[str] = Counter()
+    advance = VirtualLoop.advance
+
+    def counted_advance(loop: VirtualLoop, *arguments: Any, **options: Any) -> int:
+        steps_before = loop.steps_taken
+        try:
+            return advance(loop, *arguments, **options)
+        finally:
+            if loop.is_simulated:  # On a real network, the number of steps depends on the machine.
+                counts["steps"] += loop.steps_taken - steps_before
+
+    def counting_calls(owner: type, name: str, measure: str) -> AbstractContextManager[object]:
+        method = getattr(owner, name)
+
+        def counted_method(*arguments: Any, **options: Any) -> Any:
+            counts[measure] += 1
+            return method(*arguments, **options)
+
+        return patch.object(owner, name, counted_method)
+
+    with (
+        patch.object(VirtualLoop, "advance", counted_advance),
+        counting_calls(VirtualLoop, "__init__", "runs"),
+        counting_calls(StateSearch, "_judge", "steps"),
+        counting_calls(Graph, "_add_state", "steps"),
+    ):
+        yield counts

@@ -67,6 +67,7 @@ def test_a_plain_function_waits_for_a_server_in_the_same_notebook(
         assert "per loop" in timed
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_simulated_node_is_told_to_await() -> None:
     class Impatient(Node):
         def start(self) -> None:

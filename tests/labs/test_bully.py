@@ -27,6 +27,7 @@ def test_naming_a_leader_without_an_election_earns_no_points(body):
     assert result.score == 0, result_text(result)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_stays_within_the_model_and_exports_a_regression_test():
     wrong = BULLY.wrong("waits-for-ever-after-an-answer")
     (part,) = BULLY.judge(wrong, range(10), {"during"}, shrinking=40_000).parts

@@ -25,7 +25,7 @@ class Validator(Validator):
 """
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "name",
     [
@@ -43,6 +43,7 @@ def test_the_adversary_finds_a_bug_by_itself(name):
     assert any(LAB.run(LAB.wrong(name), "adversary", seed).violation for seed in range(400))
 
 
+@pytest.mark.usefixtures("slow")
 def test_of_endless_rounds_the_one_that_the_newest_lock_does_not_excuse_is_cited():
     violation = LAB.run(LAB.wrong("never-unlocks"), "locks", seed=2).violation
     assert violation.diagnosis == "endless-rounds"
@@ -53,7 +54,7 @@ def test_of_endless_rounds_the_one_that_the_newest_lock_does_not_excuse_is_cited
     ]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_reference_protocol_passes():
     class Validator(Tendermint):
         def valid(self, value):
@@ -96,6 +97,7 @@ def test_in_the_sandbox_a_node_finds_neither_its_twin_nor_a_way_to_sign_for_anot
         )
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_decision_may_rest_on_an_unsent_vote_of_any_round():
     """In this run, n4's own precommit would complete a quorum in two rounds, and it sends that of
     the later one.
@@ -106,6 +108,7 @@ def test_a_decision_may_rest_on_an_unsent_vote_of_any_round():
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_node_that_does_not_decide_is_shown_the_conflicting_votes_that_it_has_received():
     mutant = LAB.mutants["keeps-one-vote-of-each-signer"]
     violation = LAB.run(mutant.program, "lies", LAB.known_seed(mutant, "lies")).violation

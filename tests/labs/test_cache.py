@@ -35,6 +35,7 @@ def request(s, cache: str, kind: str, **fields) -> None:
     s.wait(0.01)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_program_that_never_caches_earns_nothing():
     assert passed_parts(CACHE.wrong("never-caches")) == set()
 
@@ -62,12 +63,14 @@ def test_slow_misses_still_count_as_steady_reads(seconds):
     assert run.violation.cause[0] == "Caching"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_steady_reads_come_from_an_ordinary_client():
     calls = Past.of(CACHE.run(CACHE.solution, "copies", 0).trace).calls
     first_write, *_, last_steady_read = calls
     assert last_steady_read.client == first_write.client
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("slow_writes", "passes"), [(1, True), (2, False)])
 def test_one_slow_write_after_the_faults_is_allowed(slow_writes, passes):
     calls = Past.of(CACHE.run(CACHE.solution, "leases", 0).trace).calls
@@ -80,12 +83,13 @@ def test_one_slow_write_after_the_faults_is_allowed(slow_writes, passes):
         assert "2 of 3 writes are slow" in run.violation.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_hint_for_an_early_recovery_gives_the_rates_of_the_clocks():
     result = CACHE.judge(CACHE.wrong("recovers-a-little-too-soon"), parts=["restarts"])
     assert "the store's clock ran at the rate 1.1" in result_text(result)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seconds", [0.5, 2.0])
 def test_short_and_long_leases_get_full_marks(seconds):
     result = CACHE.judge(with_lease(CACHE.solution, seconds), [0, LONG_SEED])
@@ -99,6 +103,7 @@ def test_too_small_a_margin_for_drift_is_found_with_leases_of_any_length(seconds
     assert part.cause == ("Linearizability", "copy-still-in-use")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("mutant", "earlier_parts"),
     [
@@ -111,6 +116,7 @@ def test_the_parts_can_be_passed_one_at_a_time(mutant, earlier_parts):
     assert result.score == result.max, result_text(result)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_write_that_was_replaced_within_one_step_is_not_called_unsaved():
     program = with_lease(CACHE.solution, 0.5).replace("msg.leased and ", "")
     runs = CACHE.part("leases").all_runs(CACHE.build(program), range(24))
@@ -118,6 +124,7 @@ def test_a_write_that_was_replaced_within_one_step_is_not_called_unsaved():
     assert diagnoses and "confirmed-but-not-saved" not in diagnoses
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_newest_value_is_not_called_stale_or_stored_twice():
     def scenario(s):
         s.cluster.link("store", "cache1", one_way=True, clog=True)  # so its writes stay pending

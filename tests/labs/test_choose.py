@@ -42,7 +42,7 @@ def choices(replicas):
             yield Choice(design, replicas, **dict(zip(names, chosen, strict=True)))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_no_single_choice_meets_all_briefs():
     """No choice within the smallest budget meets the brief `ledger`."""
     budget = min(brief.servers for brief in checks.BRIEFS)
@@ -127,6 +127,7 @@ def test_an_invalid_choice_is_explained(answer, expected):
     assert expected in report(answer, "sessions").text
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_verdict_names_every_miss_and_real_systems_and_its_run_can_be_watched():
     answer = {"records": {"design": "crdt", "replicas": ["virginia", "ohio"], "tls": True}}
     (part,) = (
@@ -139,6 +140,7 @@ def test_a_verdict_names_every_miss_and_real_systems_and_its_run_can_be_watched(
     assert "a server in" in watch(answer, "records").document["title"]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("fault", FAULTS)
 def test_raft_keeps_every_write_and_asynchronous_replication_does_not(fault):
     workload = Workload(("virginia", "tokyo"), shared=True)
@@ -152,6 +154,7 @@ def test_raft_keeps_every_write_and_asynchronous_replication_does_not(fault):
     assert backup.lost and all(write.server.startswith("virginia") for write in backup.lost)
 
 
+@pytest.mark.usefixtures("slow")
 def test_lagging_replicas_expose_exactly_the_choices_that_can_read_stale_data():
     for choice in (one for one in choices(THREE) if one.tls):
         if choice.design == "quorums":
@@ -167,11 +170,13 @@ def test_lagging_replicas_expose_exactly_the_choices_that_can_read_stale_data():
     assert "replication to ohio-" in watch(answer, "records").document["title"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_watched_run_is_the_one_that_was_measured():
     arguments = Choice("raft", THREE), Workload(THREE), "disaster", "virginia"
     assert simulate(*arguments, trace=True)[1] == run(*arguments)
 
 
+@pytest.mark.usefixtures("slow")
 def test_throughput_follows_the_cost_model():
     crdt = Choice("crdt", THREE)
     alone = Choice("primary-backup", ["ohio"])
@@ -190,7 +195,7 @@ def test_tls_stops_a_stranger_and_only_shards_limit_an_insider(design):
     assert (forged(secured, insider=False), forged(secured, insider=True)) == (0, 1 / choice.shards)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_random_choices_raise_no_error_and_only_raft_meets_the_locks_brief(capsys):
     rng = random.Random(1)
     lenient = replace(BRIEFS["locks"], servers=12, write_ms=2000, read_ms=2000, outage=3)
@@ -205,6 +210,7 @@ def test_random_choices_raise_no_error_and_only_raft_meets_the_locks_brief(capsy
     assert capsys.readouterr().err == ""
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "body", "expected"),
     [

@@ -40,6 +40,7 @@ def judge_part(source, part, seeds=3, shrinking=1_000):
     return result
 
 
+@pytest.mark.usefixtures("slow")
 def test_adaptive_heartbeats_detect_crashes_but_fail_on_load_and_cut_links():
     assert judge_part(HEARTBEATS, "dead").passed and judge_part(HEARTBEATS, "slow").passed
     few = judge_part(HEARTBEATS, "few", seeds=1)
@@ -48,17 +49,20 @@ def test_adaptive_heartbeats_detect_crashes_but_fail_on_load_and_cut_links():
     assert link.points == 0 and link.cause == ("Mistake duration", "others-trust")
 
 
+@pytest.mark.usefixtures("slow")
 def test_short_fixed_timeout_violates_the_mistake_rate():
     result = judge_part(HEARTBEATS.replace("0.7, 2.0", "0.7, 1.0"), "slow", seeds=1)
     assert result.points == 0 and result.cause == ("Mistake rate", "repeated")
 
 
+@pytest.mark.usefixtures("slow")
 def test_long_fixed_timeout_loses_points():
     slow_and_sure = HEARTBEATS.replace("0.7, 2.0", "3.5, 1.0")
     assert not judge_part(slow_and_sure, "slow").passed
     assert 0 <= judge_part(slow_and_sure, "dead").points < 1
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("start", "diagnosis"),
     [
@@ -76,7 +80,7 @@ def test_trivial_detector_scores_zero(start, diagnosis):
     assert result.parts[0].cause[1] == diagnosis
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_exported_test_reproduces_the_violation():
     mutant = DETECTOR.wrong("asks-nobody-else")
     counterexample = judge_part(mutant, "link", seeds=1, shrinking=20_000).counterexample
@@ -86,6 +90,7 @@ def test_exported_test_reproduces_the_violation():
     exec(counterexample.test, DETECTOR.namespace(DETECTOR.solution))  # without the bug it passes
 
 
+@pytest.mark.usefixtures("slow")
 def test_ordering_reports_by_timestamp_fails_only_because_clocks_differ(monkeypatch):
     mutant = DETECTOR.wrong("orders-reports-by-timestamp")
     violation = judge_part(mutant, "dead", seeds=8).counterexample.violation

@@ -10,6 +10,7 @@ from tests.harness.suites import lab_suite
 LOCK = lab_suite("fenced-lock")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_lock_without_fencing_passes_the_parts_that_need_none():
     unfenced = LOCK.wrong("lets-in-everybody")
     points = {part.name: part.points for part in LOCK.judge(unfenced, range(2)).parts}
@@ -33,6 +34,7 @@ class Worker(Node):
     assert LOCK.judge(silent, range(2)).score == 0
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "lines", ["7", "[7]", "[['one', 'line']]", "[[1, 'line', 2]]", "{'1': 'line'}"]
 )
@@ -44,7 +46,7 @@ def test_a_malformed_lines_attribute_fails_every_part(lines):
     assert {part.name for part in result.parts if part.passed} == set(), result_text(result)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_is_shrunk_and_exports_a_regression_test():
     unfenced = LOCK.wrong("lets-in-everybody")
     (part,) = LOCK.judge(unfenced, range(2), {"fence"}, shrinking=50_000).parts

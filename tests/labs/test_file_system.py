@@ -1,17 +1,21 @@
 """The lab file-system: the assumptions that its rules rely on."""
 
+import pytest
+
 from labkit.check import Past
 from tests.harness.suites import lab_suite
 
 FILES = lab_suite("file-system")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_boot_from_a_corrupted_disk_is_read_as_one_step() -> None:
     past = Past.of(FILES.run(FILES.solution, "corruption", 0).trace)
     assert any(event.kind == "damage" for event in past.faults)
     assert all(step.after for step in past.boots())
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_audit_alone_exposes_copies_that_are_not_on_the_disks() -> None:
     run = FILES.run(FILES.wrong("shows-copies-that-it-does-not-keep"), "master", 0)
     assert run.violation is not None and run.violation.cause == ("Replication", "audit")

@@ -46,7 +46,7 @@ def run_cells(notebook: Path, *ids: str, then: str = "") -> dict[str, Any]:
     return names
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code", "expected"),
     [
@@ -98,7 +98,7 @@ def test_a_task_of_the_unit_explains_the_mistake(step: str, code: str, expected:
     assert expected in check_step(find_step(step), names).text
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_measured_cost_of_direct_mail_matches_the_calculation() -> None:
     suite = lab_suite("gossip")
     measured = cost(Past.of(suite.run(suite.wrong("whole-state-with-tombstones"), "fast", 0).trace))
@@ -108,7 +108,7 @@ def test_the_measured_cost_of_direct_mail_matches_the_calculation() -> None:
     assert 0.05 < measured.median <= measured.maximum <= 0.1
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
     suite = lab_suite("gossip")
     (result,) = suite.judge(suite.wrong("waits-for-a-peer"), [0], ["fast"], shrinking=50_000).parts
@@ -134,6 +134,7 @@ def test_saving_a_class_that_no_cell_defines_is_refused(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_remove_that_overtakes_its_add_is_cited_with_the_add_and_the_read():
     suite = lab_suite("gossip")
     mutant = suite.mutants["ignores-a-remove-that-overtakes-its-add"]
@@ -161,7 +162,7 @@ def test_the_grader_counts_the_same_bytes_as_the_notebook():
     assert 0 < sum(sizes(own_run)) < MAX_REPAIR_BYTES / 3
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", ["whole-state-with-tombstones", "no-tombstones-and-late-replies"])
 def test_a_design_that_sends_its_whole_state_keeps_the_guarantees(name):
     suite = lab_suite("gossip")

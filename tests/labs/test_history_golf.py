@@ -53,7 +53,7 @@ def all_histories(count):
             yield History(events)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_each_par_is_the_minimum_length():
     def forbidden(history, models):
         return {model for model in models if consistent(history, "kv", model).outcome == "violated"}
@@ -87,6 +87,7 @@ def test_malformed_answer_is_rejected_with_a_reason(answer):
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_example_histories_in_the_unit_solve_no_part():
     text = "\n".join(cell.source for cell in nbformat.read(UNIT, as_version=4).cells)
     drawings = re.findall(r'draw_history\("""(.*?)"""\)', text, re.DOTALL)
@@ -129,6 +130,7 @@ WRONG_CITIES = {
 }
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", WRONG_CITIES)
 def test_feedback_on_a_wrong_city_reports_what_clients_saw(name):
     step, body, expected = WRONG_CITIES[name]

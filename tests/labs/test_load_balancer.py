@@ -6,6 +6,8 @@ from labkit.course import check
 from tests.harness.courses import notebook
 from tests.harness.suites import lab_suite
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 BALANCER = lab_suite("load-balancer")
 TWO_CHOICES = """def choose(self, msg, without=None):
         if not msg.customer:
@@ -31,7 +33,6 @@ def test_two_random_choices_score_higher_than_round_robin_on_tail_latency():
     )
 
 
-@pytest.mark.usefixtures("sweep")
 def test_an_exported_test_reproduces_the_violation():
     counterexample = judged(BALANCER.wrong("no-bound"), "sticky", shrinking=4_000).counterexample
     with pytest.raises(AssertionError) as raised:

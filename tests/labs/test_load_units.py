@@ -11,6 +11,8 @@ from labkit.course.notebook.steps import find_step
 from notebooks.support.load_balancing import challenges as shop
 from notebooks.support.retry_storms.service import Customers, Pause, TicketServer
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 
 def first_to_fit_the_formula(rate, work, target):
     return next(n for n in range(1, 999) if work / (1 - rate * work / n) <= target)
@@ -57,7 +59,6 @@ def test_another_correct_answer_passes(step, answer):
     assert judge(step, answer)
 
 
-@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize(
     ("step", "answer", "expected"),
     [

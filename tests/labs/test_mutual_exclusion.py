@@ -15,6 +15,7 @@ def judged(source, parts, seeds=1):
     return lab_suite(NAME).judge(lab_suite(NAME).solution + "\n" + source, range(seeds), parts)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("body", ["pass", "await self.step()"])
 def test_a_lock_that_lets_everybody_in_gets_nothing(body):
     source = (
@@ -26,6 +27,7 @@ def test_a_lock_that_lets_everybody_in_gets_nothing(body):
     assert "without having written anything" in result.parts[0].message
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_lock_that_lets_nobody_in_gets_nothing():
     source = (
         "class TwoLock(Lock):\n    x = Register(0)\n    async def acquire(self):\n        while "
@@ -41,6 +43,7 @@ def test_a_lock_whose_processes_never_try_gets_nothing():
     assert "leave `run` unchanged" in result.parts[0].message
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_is_the_shortest_schedule_with_a_table_a_picture_and_a_test():
     suite = lab_suite(NAME)
     source = suite.wrong("gives-way-before-it-says-that-it-wants-to-enter")
@@ -62,6 +65,7 @@ def test_a_program_cannot_hide_a_bug_by_making_all_its_states_look_equal(monkeyp
     assert "is not deterministic" in result.parts[0].message
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_checks_use_the_same_locks_as_the_given_cell():
     from exercises.mutual_exclusion.checks import LOCKS
 
@@ -73,6 +77,7 @@ def test_the_checks_use_the_same_locks_as_the_given_cell():
         assert mine.states == theirs.states
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_search_that_cannot_finish_earns_nothing_and_names_the_growing_variable():
     suite = lab_suite(NAME)
     judge = model_check(

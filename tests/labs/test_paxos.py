@@ -65,12 +65,13 @@ def fewest(mistake):
     return None
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("mistake", BROKEN)
 def test_stated_schedule_length_is_the_minimum(mistake):
     assert fewest(mistake) == BROKEN[mistake].fewest_steps
 
 
+@pytest.mark.usefixtures("slow")
 def test_no_schedule_breaks_correct_paxos():
     assert fewest("") is None
 
@@ -90,6 +91,7 @@ def test_malformed_schedule_is_rejected_with_a_reason(answer, expected):
     assert not part.passed and expected in part.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_schedule_sends_each_listed_message_once():
     _, cluster = judge_schedule("crash", "ann asks alpha and beta")
     assert len(list(cluster.trace.select("send", node="ann"))) == 2

@@ -11,6 +11,7 @@ from tests.harness.suites import lab_suite
 PRIMARY_BACKUP = lab_suite("primary-backup")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", [1, 8])
 def test_a_view_service_may_give_up_on_the_primary_just_as_its_partition_heals(seed):
     program = PRIMARY_BACKUP.solution
@@ -55,7 +56,7 @@ def _announced_views(trace):
     return list({message["number"]: message for message in messages}.values())
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_stall_cites_the_state_transfer_from_another_view_and_blames_no_lost_message():
     mutant = PRIMARY_BACKUP.mutants["takes-a-state-transfer-of-another-view"]
     seed = PRIMARY_BACKUP.known_seed(mutant, "restarts")

@@ -32,11 +32,13 @@ def judge_memory_part(program):
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_reference_protocol_gets_full_marks():
     result = judge_lab(Reference)
     assert (result.score, result.max) == (10, 10), result_text(result)
 
 
+@pytest.mark.usefixtures("slow")
 def test_exported_test_reproduces_the_violation():
     counterexample = judge_memory_part(FORGETFUL).counterexample
     with pytest.raises(AssertionError) as raised:
@@ -50,6 +52,7 @@ def test_exported_test_reproduces_the_violation():
     assert marks[0]["seq"] == len(counterexample.picture["events"]["time"]) - 1
 
 
+@pytest.mark.usefixtures("slow")
 def test_failure_is_shrunk_to_a_few_steps():
     counterexample = judge_memory_part(FORGETFUL).counterexample
     assert len([fault for fault in counterexample.faults if fault.action == "restart"]) <= 1
@@ -57,7 +60,7 @@ def test_failure_is_shrunk_to_a_few_steps():
     assert any(step.text == "restarts" for step in counterexample.steps if step.is_fault)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_parts_that_fail_alike_share_one_counterexample():
     first, *others = [part for part in judge_lab(FORGETFUL, seeds=6).parts if not part.passed]
     assert first.counterexample is not None and others
@@ -66,6 +69,7 @@ def test_parts_that_fail_alike_share_one_counterexample():
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_failure_is_announced_before_any_further_run():
     suite = lab_suite("raft-election")
     seeds_run = []
@@ -82,6 +86,7 @@ def test_a_failure_is_announced_before_any_further_run():
     assert alerts[0] == ("Stable leader", 1) and len(seeds_run) > 1
 
 
+@pytest.mark.usefixtures("slow")
 def test_results_are_deterministic_and_serializable():
     first = judge_lab(VOTES_TWICE, seeds=5)
     second = judge_lab(VOTES_TWICE, seeds=5)
@@ -96,6 +101,7 @@ def test_results_are_deterministic_and_serializable():
     assert len(bundle["text/html"]) < 250_000
 
 
+@pytest.mark.usefixtures("slow")
 def test_check_takes_the_class_from_the_notebook():
     namespace = {"check": check, "Raft": MODEL_ANSWER}
     exec("result = check('raft-election', seeds=2)", namespace)
@@ -110,7 +116,7 @@ def test_check_takes_the_class_from_the_notebook():
         exec("check('raft-election', part='memories')", namespace)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_ignored_heartbeat_is_diagnosed_with_a_short_run():
     (part,) = RAFT.judge(
         RAFT.wrong("does-not-wait-for-the-leader"), range(2), ["memory"], shrinking=50_000
@@ -136,6 +142,7 @@ def test_check_explains_what_is_missing(call, words):
         exec(call, {"check": check, "Node": Node})
 
 
+@pytest.mark.usefixtures("slow")
 def test_two_leaders_after_a_power_cut_are_found():
     cluster = Cluster(FORGETFUL, size=5, seed=7)
     cluster.run(until=lambda c: any(node.role == "leader" for node in c.nodes.values()))

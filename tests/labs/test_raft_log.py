@@ -1,8 +1,11 @@
 """Rules of the lab raft-log."""
 
+import pytest
+
 from tests.harness.suites import lab_suite
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_follower_may_crash_just_after_it_has_saved_a_later_leaders_entries() -> None:
     suite = lab_suite("raft-log")
     run = suite.run(suite.correct["correct/task-per-follower"], "adversary", 536)

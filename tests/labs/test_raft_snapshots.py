@@ -7,6 +7,7 @@ from labkit.catalog import cells
 from tests.harness.suites import COURSE, lab_suite
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("part", ["small", "behind"])
 def test_a_log_that_is_hidden_on_the_disk_exceeds_the_limit(part: str) -> None:
     suite = lab_suite("raft-snapshots")
@@ -14,6 +15,7 @@ def test_a_log_that_is_hidden_on_the_disk_exceeds_the_limit(part: str) -> None:
     assert violation is not None and violation.cause == ("Disk limit", "too-large")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_snapshot_may_reach_beyond_the_discarded_entries_and_the_commit_index() -> None:
     suite = lab_suite("raft-snapshots")
     assert (

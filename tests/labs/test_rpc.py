@@ -14,12 +14,13 @@ def judge_part(program, part, seeds=4, shrinking=4_000):
     return RPC.judge(program, range(seeds), [part], shrinking=shrinking).parts[0]
 
 
+@pytest.mark.usefixtures("slow")
 def test_retries_part_does_not_require_deduplication():
     """A server that executes duplicates still answers every request."""
     assert judge_part(RPC.wrong("does-what-comes-twice-twice"), "retries").passed
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "name", ["keeps-nothing-on-the-disk", "knows-a-request-by-its-number-alone"]
 )
@@ -33,6 +34,7 @@ def test_exported_test_reproduces_the_violation(name):
     exec(counterexample.test, RPC.namespace(RPC.solution))  # without the bug it passes
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("part", "cells"), [("store", ["solution"]), ("server", ["solution", "server"])]
 )
@@ -49,7 +51,7 @@ def test_a_server_may_inherit_all_of_its_methods():
     assert judge_part(RPC.solution + "\nclass Server(Server):\n    pass", "server", seeds=1).passed
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("name", "part"),
     [("does-what-comes-twice-twice", "store"), ("writes-the-memory-then-the-data", "server")],
@@ -61,7 +63,7 @@ def test_the_reference_passes_the_shrunk_run_of_a_part_without_a_client(name, pa
     )
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_failure_is_shrunk_to_one_restart():
     counterexample = judge_part(
         RPC.wrong("keeps-nothing-on-the-disk"), "crash", shrinking=50_000
@@ -70,6 +72,7 @@ def test_failure_is_shrunk_to_one_restart():
     assert counterexample.length < counterexample.original_length
 
 
+@pytest.mark.usefixtures("slow")
 def test_check_takes_the_class_from_the_notebook():
     namespace = {"check": check}
     with pytest.raises(LabkitError, match="has no class Server"):
@@ -80,6 +83,7 @@ def test_check_takes_the_class_from_the_notebook():
     assert namespace["result"].score == 10
 
 
+@pytest.mark.usefixtures("slow")
 def test_results_are_deterministic():
     program = RPC.wrong("does-what-comes-twice-twice")
     first = judge_part(program, "order", 3)
@@ -88,7 +92,7 @@ def test_results_are_deterministic():
     assert first.counterexample.picture == second.counterexample.picture
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", ["does-not-reply-to-what-comes-twice", "never-asks-again"])
 def test_missing_reply_is_diagnosed_with_a_short_run(name):
     """The shrunk run is fair: the reference answer passes it, despite its lost messages."""

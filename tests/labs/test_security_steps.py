@@ -39,6 +39,7 @@ def fresh(
     return "reject replays", FRESH.format(store=store, entry=entry, fresh=rule.format(entry))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("answer", "expected"),
     [

@@ -8,7 +8,7 @@ from tests.harness.suites import lab_suite
 BANK = lab_suite("snapshot")
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "body",
     ["pass", "self.record(snapshot)", "self.snapshots = {snapshot: {}}"],
@@ -28,7 +28,7 @@ class Bank(Branch):
     assert result.score == 0, result_text(result)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_shrunk_counterexample_keeps_the_channels_fifo():
     naive = BANK.wrong("naive-records-the-branches-only")
     (part,) = BANK.judge(naive, range(4), {"channels"}, shrinking=50_000).parts

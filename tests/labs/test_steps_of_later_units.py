@@ -6,7 +6,7 @@ import pytest
 from labkit.course.notebook.steps import check_step, find_step
 from tests.harness.suites import COURSE
 
-pytestmark = pytest.mark.usefixtures("sweep")
+pytestmark = pytest.mark.usefixtures("slow")
 
 IMPORTS = "from labkit import Node, on\nfrom labkit.protocols.lease_lock import LockServer, Worker"
 TASKS = {  # the notebook, the cells that the task needs, and its code with gaps

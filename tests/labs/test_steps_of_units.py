@@ -179,7 +179,7 @@ HONEST = (
 )
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("unit", "step", "code", "expected"),
     [
@@ -484,7 +484,7 @@ def test_a_wrong_step_is_told_what_happened(unit, step, code, expected):
     assert expected in rejection(unit, step, code)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("code", "suspect"),
     [

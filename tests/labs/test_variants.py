@@ -40,7 +40,7 @@ def test_a_lab_has_many_mutants_and_each_part_is_lost_by_one(lab: str) -> None:
     assert lost == {part.name for part in suite.exercise.parts}
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("lab", "name", "runs"), list(correct_programs_and_runs()))
 def test_a_correct_program_passes_every_part(lab: str, name: str, runs: int) -> None:
     suite = lab_suite(lab)
@@ -48,7 +48,7 @@ def test_a_correct_program_passes_every_part(lab: str, name: str, runs: int) -> 
     assert result.score == result.max, result_text(result)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("lab", "name"), [*each("mutants"), *each("cheats")])
 def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(
     lab: str, name: str
@@ -73,7 +73,7 @@ def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(
         assert suite.is_caught(wrong, result), (result.told, advice)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("lab", LABS)
 def test_a_simulated_lab_ends_with_an_adversary_and_its_scenarios_stay_within_its_model(
     lab: str,
@@ -90,7 +90,7 @@ def test_a_simulated_lab_ends_with_an_adversary_and_its_scenarios_stay_within_it
     ]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", LABS)
 def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
     result = lab_suite(name).judge(lab_suite(name).stub, range(1))

@@ -10,6 +10,7 @@ from tests.harness.suites import lab_suite
 CHAT = lab_suite("vector-clocks")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "body",
     [
@@ -26,6 +27,7 @@ def test_trivial_member_scores_zero(body):
     assert result.score == 0, result_text(result)
 
 
+@pytest.mark.usefixtures("slow")
 def test_other_parts_pass_before_compare_is_written():
     source = CHAT.solution
     start = source.index("        smaller = any(")
@@ -40,7 +42,7 @@ def test_other_parts_pass_before_compare_is_written():
     }
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_failure_is_shrunk_and_reproducible():
     forgetful = CHAT.wrong("forgets-what-waits")
     (part,) = CHAT.judge(forgetful, range(6), {"restart"}, shrinking=50_000).parts

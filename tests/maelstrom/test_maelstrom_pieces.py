@@ -198,6 +198,7 @@ def deliveries(
     return asyncio.run(scene())
 
 
+@pytest.mark.usefixtures("slow")
 def test_latency_applies_between_nodes_but_not_to_clients() -> None:
     arrived, _ = deliveries(
         "constant", 0.02, [("n0", "n1"), ("c1", "n0"), ("n0", "c1"), ("n0", "lin-kv")]
@@ -206,6 +207,7 @@ def test_latency_applies_between_nodes_but_not_to_clients() -> None:
     assert all(taken >= 0.02 for id, _, taken in arrived if id in (0, 3))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("distribution", ["uniform", "exponential"])
 def test_random_latency_reorders_messages(distribution: str) -> None:
     arrived, _ = deliveries(distribution, 0.01, [("n0", "n1")] * 20)

@@ -1,5 +1,7 @@
 """The captions of a challenge stay true in runs that its solutions do not show."""
 
+import pytest
+
 from labkit.authoring import Attempt
 from labkit.view.director.stories import Director
 from tests.harness.challenges import find_challenge
@@ -11,6 +13,7 @@ def story_of(attempt: Attempt) -> str:
     return str(update["captions"])
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_leader_steps_down_for_a_rival_in_its_own_term():
     attempt = Attempt(find_challenge("two leaders"), 2)
     attempt.solve()
@@ -19,6 +22,7 @@ def test_a_leader_steps_down_for_a_rival_in_its_own_term():
     assert "hears from a rival in its term" in story_of(attempt)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_leader_that_has_just_been_deposed_appends_no_name():
     attempt = Attempt(find_challenge("lose a saved name"))
     attempt.partition("n1")

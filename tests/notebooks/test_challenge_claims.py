@@ -12,6 +12,7 @@ from notebooks.support.files.challenges import CHALLENGES as FILES
 MOMENTS = [0.04 * hop for hop in range(10)]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("victim", ["agency", "airline", "hotel"])
 def test_a_crash_alone_does_not_split_three_phase_commit(victim: str):
     sparing_nobody = replace(COMMIT[1], goals=(replace(COMMIT[1].goals[2], spares=()),))

@@ -43,7 +43,7 @@ def test_challenges_have_different_names():
     assert len(names) == len(set(names))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=False))
 def test_the_solution_reaches_the_goal_and_replays(unit: Unit, name: str, index: int):
     challenge = find_challenge(name)
@@ -56,7 +56,7 @@ def test_the_solution_reaches_the_goal_and_replays(unit: Unit, name: str, index:
     assert (replay.achievement, replay.achieved_at) == (attempt.achievement, attempt.achieved_at)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("unit", "name"),
     [
@@ -85,6 +85,7 @@ def assert_is_answered(attempt: Attempt) -> None:
         assert any(offered_moves(attempt, Random(0))) or not attempt.moves
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("unit", "name", "index"), goals())
 def test_doing_nothing_does_not_reach_the_goal_and_is_answered(unit: Unit, name: str, index: int):
     attempt = Attempt(find_challenge(name), index, find=finder(unit))
@@ -94,7 +95,7 @@ def test_doing_nothing_does_not_reach_the_goal_and_is_answered(unit: Unit, name:
     assert attempt.achievement is None
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("unit", "name", "index"), goals())
 def test_random_moves_are_answered(unit: Unit, name: str, index: int):
     for seed in range(ATTACKS // 2):
@@ -109,7 +110,7 @@ def test_random_moves_are_answered(unit: Unit, name: str, index: int):
         assert_is_answered(attempt)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("unit", "name", "index"), goals())
 def test_show_me_ends_as_the_solution_does(unit: Unit, name: str, index: int):
     game = Game(find_challenge(name), finder(unit))
@@ -120,7 +121,7 @@ def test_show_me_ends_as_the_solution_does(unit: Unit, name: str, index: int):
     assert game.next_stop().kind == ("impossible" if game.attempt.goal.impossible else "reached")
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("unit", "name", "index"), goals(impossible=True))
 def test_an_impossible_goal_withstands_attacks(unit: Unit, name: str, index: int):
     challenge = find_challenge(name)

@@ -3,6 +3,8 @@
 import re
 from typing import NamedTuple
 
+import pytest
+
 from labkit.catalog import cells
 from tests.harness.suites import COURSE
 from tests.notebooks.executor import REPOSITORY
@@ -61,6 +63,7 @@ def test_each_term_has_one_sentence_in_each_language() -> None:
         )
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_course_uses_every_term() -> None:
     texts = [text for owner in COURSE.entries for text in cells.texts(owner.solved, "markdown")]
     prose = "\n".join(texts).casefold()

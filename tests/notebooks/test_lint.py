@@ -93,6 +93,7 @@ def dead_links_in(markdown: str, folder: Path) -> Iterator[str]:
             yield f"there is no {anchor} in the glossary"
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "find_flaws",
     [

@@ -3,6 +3,8 @@
 import asyncio
 from contextlib import closing
 
+import pytest
+
 from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Focus
@@ -27,6 +29,7 @@ def trial(recorded, offered):
         return why_not_taken_over(Replay(recorded).player_data(), offer, loop)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_plain_run_passes():
     assert trial(sale(), sale()) is None
 

@@ -40,6 +40,7 @@ def test_ntp_offset_error_is_half_the_asymmetry_of_the_delays(offset, forth, bac
     assert abs(client.offset - true_offset(cluster)) <= client.error + 1e-9
 
 
+@pytest.mark.usefixtures("slow")
 def test_ntp_error_stays_within_its_reported_bound():
     for seed in range(30):
         cluster = Cluster(
@@ -54,6 +55,7 @@ def test_ntp_error_stays_within_its_reported_bound():
         assert abs(client.offset - true_offset(cluster)) <= client.error + 1e-9
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_clock_filter_is_more_accurate_than_the_latest_sample():
     class Latest(ntp.Client):
         STAGES = 1

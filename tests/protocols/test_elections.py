@@ -30,6 +30,7 @@ def sends(cluster, since=0):
 # --- bully
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("size", [3, 5, 11])
 def test_the_cost_of_a_bully_election_depends_on_the_initiators_rank(size):
     ids = [f"n{place}" for place in range(1, size + 1)]
@@ -94,11 +95,13 @@ def race(program, seed):
     return coordinators(cluster)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_stale_announcement_is_detected_by_the_next_probe():
     assert all(race(Bully, seed) == {"n4"} for seed in range(60))
     assert any(race(AnswersAlways, seed) != {"n4"} for seed in range(60))
 
 
+@pytest.mark.usefixtures("slow")
 def test_two_leaders_overlap_only_while_the_announcement_is_in_flight():
     for seed in range(20):
         cluster = Cluster(Bully, size=5, seed=seed)
@@ -109,6 +112,7 @@ def test_two_leaders_overlap_only_while_the_announcement_is_in_flight():
         assert one_leader(grace=0.026)(cluster.trace) is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_two_coordinators_remain_after_a_partition_heals():
     cluster = Cluster(Bully, size=5, seed=1)
     cluster.run(1.0)
@@ -120,6 +124,7 @@ def test_two_coordinators_remain_after_a_partition_heals():
     assert "n5 and n3 are both still leaders" in str(one_leader(grace=0.026)(cluster.trace))
 
 
+@pytest.mark.usefixtures("slow")
 def test_messages_that_take_longer_than_t_give_two_leaders_without_any_fault():
     slow = [Cluster(Bully, size=3, seed=seed, latency=(0.005, 0.120)) for seed in range(20)]
     for cluster in slow:
@@ -174,6 +179,7 @@ def test_a_ring_election_works_on_a_ring_topology():
     assert {node.leader for node in cluster.nodes.values()} == {5}
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("size", [2, 3, 4, 5])
 def test_ring_election_message_counts_match_the_paper(size):
     counts = [sends(ring(ChangRoberts, order)) for order in permutations(range(1, size + 1))]

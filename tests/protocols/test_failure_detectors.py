@@ -22,6 +22,7 @@ def suspected(cluster):
     return {node.id: sorted(node.suspects) for node in cluster.nodes.values()}
 
 
+@pytest.mark.usefixtures("slow")
 @every_detector
 def test_eventually_exactly_the_crashed_nodes_are_suspected(detector):
     for seed in range(10):
@@ -34,7 +35,7 @@ def test_eventually_exactly_the_crashed_nodes_are_suspected(detector):
         assert strong_accuracy(cluster.trace) is None
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @every_detector
 def test_a_detector_is_accurate_again_after_random_faults(detector):
     for seed in range(8):
@@ -51,6 +52,7 @@ def test_a_detector_is_accurate_again_after_random_faults(detector):
         )
 
 
+@pytest.mark.usefixtures("slow")
 @every_detector
 def test_the_halves_of_a_partition_suspect_and_then_trust_each_other(detector):
     cluster = Cluster(detector, size=6, seed=3)
@@ -66,6 +68,7 @@ def test_the_halves_of_a_partition_suspect_and_then_trust_each_other(detector):
     assert not any(suspected(cluster).values())
 
 
+@pytest.mark.usefixtures("slow")
 @every_detector
 def test_a_restarted_node_is_trusted_again(detector):
     cluster = Cluster(detector, size=5, seed=4)
@@ -88,7 +91,7 @@ def slow_network(detector):
     return [mistake.since for mistake in suspicions(cluster.trace)]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_only_an_adaptive_timeout_ends_false_suspicions_on_a_slow_network():
     assert max(slow_network(failure_detector.FixedTimeout)) > 119
     mistakes = slow_network(EventuallyPerfect)

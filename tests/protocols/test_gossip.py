@@ -7,6 +7,8 @@ import pytest
 from labkit import Cluster
 from labkit.protocols.gossip import Gossip, Pull
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 
 def rounds(size: int, program: type[Gossip] = Gossip) -> float:
     """Rounds until all know what n1 has heard."""

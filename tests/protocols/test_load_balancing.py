@@ -54,6 +54,7 @@ def test_every_policy_serves_the_same_customers():
     assert work(by(policies.Random)) == work(by(policies.LeastConnections)) != []
 
 
+@pytest.mark.usefixtures("slow")
 def test_with_one_server_the_mean_time_is_that_of_the_queue_m_m_1():
     class Steady(Crowd):
         RATE = 1.2
@@ -134,6 +135,7 @@ def after_a_short_stop(crowd, server=Server, seed=1):
     return (node.served - served) / (node.asked - asked), node
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", range(3))
 def test_a_storm_of_retries_outlives_its_cause(seed):
     assert after_a_short_stop(Insistent, seed=seed)[0] < 0.05
@@ -146,12 +148,14 @@ class Small(Server):
 CURES = {"budget": (Thrifty, Server), "bounded queue": (Insistent, Small)}
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("cure", CURES)
 @pytest.mark.parametrize("seed", range(2))
 def test_a_budget_ends_the_storm_and_so_does_a_bounded_queue(cure, seed):
     assert after_a_short_stop(*CURES[cure], seed=seed)[0] > 0.9
 
 
+@pytest.mark.usefixtures("slow")
 def test_backoff_alone_only_delays_a_retry_storm():
     class Polite(Insistent):
         BACKOFF = 1.0
@@ -159,6 +163,7 @@ def test_backoff_alone_only_delays_a_retry_storm():
     assert after_a_short_stop(Polite)[0] < 0.05
 
 
+@pytest.mark.usefixtures("slow")
 def test_retries_keep_to_their_budget():
     _, node = after_a_short_stop(Thrifty)
     assert node.asked < node.sent <= node.asked * (1 + Thrifty.BUDGET) + Thrifty.BURST
@@ -185,6 +190,7 @@ def watched(balancer=Watchful, server=health.Checkable, seed=0):
     return Cluster(nodes=shop(balancer, crowd=Brisk, server=server), seed=seed, latency=0.001)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", range(3))
 def test_a_server_crash_loses_no_request_and_the_server_is_used_again(seed):
     cluster = watched(seed=seed)
@@ -199,6 +205,7 @@ def test_a_server_crash_loses_no_request_and_the_server_is_used_again(seed):
     assert cluster.nodes["balancer"].down == [] and cluster.nodes["s2"].done > 20
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_server_that_fails_everything_is_ejected_though_it_answers_every_ping():
     cluster = watched(server=[health.BlackHole, *[health.Checkable] * 3])
     cluster.run(40.0)
@@ -222,6 +229,7 @@ def test_least_connections_prefers_a_server_that_fails_at_once():
     assert crowd.failed > 140 and crowd.failed + crowd.served == 400
 
 
+@pytest.mark.usefixtures("slow")
 def test_at_most_half_of_the_servers_are_ejected():
     cluster = watched(server=health.BlackHole)
     most = []

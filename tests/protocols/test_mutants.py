@@ -10,7 +10,7 @@ from tests.view.claims import false_claims, tell
 MUTANTS = [(protocol, name) for protocol in PROTOCOLS for name in protocol_suite(protocol).mutants]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seeds", [range(1), in_audit(range(1, 3))], ids=["one", "more"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_a_protocol_passes_its_scenarios(protocol: str, seeds: range) -> None:
@@ -25,7 +25,7 @@ def test_a_protocol_has_mutants_and_each_names_the_parts_that_it_fails(protocol:
     assert len(mutants) >= 2 and all(mutant.loses for mutant in mutants)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("protocol", "name"), MUTANTS)
 def test_a_mutant_is_caught_and_its_captions_are_true(protocol: str, name: str) -> None:
     suite = protocol_suite(protocol)

@@ -17,7 +17,7 @@ from tests.protocols.nodes.lease_lock import Storage
 primary_backup = reference_module(current_course().lab("primary-backup"))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", PROTOCOLS)
 @pytest.mark.parametrize("seeds", [range(3, 7), in_audit(range(7, 20))], ids=["few", "many"])
 def test_a_protocol_withstands_a_sample_of_the_adversary(name: str, seeds: range) -> None:

@@ -143,6 +143,7 @@ def test_a_vote_requires_a_log_that_is_at_least_as_up_to_date(protocol, own, ind
     assert ask(cluster, request).granted == granted
 
 
+@pytest.mark.usefixtures("slow")
 @both
 def test_election_timeouts_differ_so_that_votes_are_rarely_split(protocol):
     alone = sum(
@@ -160,6 +161,7 @@ def test_election_timeouts_differ_so_that_votes_are_rarely_split(protocol):
     assert alone >= 6
 
 
+@pytest.mark.usefixtures("slow")
 @both
 def test_one_leader_after_another_fails_and_each_time_another_takes_over(protocol):
     cluster, leader = led(protocol, size=5)
@@ -255,6 +257,7 @@ def test_a_leader_commits_nothing_without_a_majority(protocol):
     assert cluster.nodes[leader].last_log_index() == before + 1
 
 
+@pytest.mark.usefixtures("slow")
 @both
 def test_forty_conflicting_entries_are_repaired_in_a_few_round_trips(protocol):
     cluster, old = led(protocol)
@@ -277,6 +280,7 @@ def test_forty_conflicting_entries_are_repaired_in_a_few_round_trips(protocol):
     assert sent(cluster, old, since) < 120
 
 
+@pytest.mark.usefixtures("slow")
 @both
 def test_each_command_is_sent_to_each_follower_about_once(protocol):
     cluster, leader = led(protocol)
@@ -289,6 +293,7 @@ def test_each_command_is_sent_to_each_follower_about_once(protocol):
         assert server == leader or 50 <= sent(cluster, server) <= 60
 
 
+@pytest.mark.usefixtures("slow")
 @both
 def test_a_follower_that_is_down_is_not_sent_the_log_again_and_again(protocol):
     cluster, leader = led(protocol)

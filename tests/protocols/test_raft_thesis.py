@@ -51,6 +51,7 @@ class Tiny(raft.Raft):
 # --- snapshots (chapter 5)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_log_stays_small_and_healthy_followers_need_no_snapshot():
     cluster, _ = led(raft.Raft)
     put(cluster, 300)
@@ -61,6 +62,7 @@ def test_the_log_stays_small_and_healthy_followers_need_no_snapshot():
     assert messages(cluster, InstallSnapshot) == 0
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_follower_that_is_far_behind_gets_one_snapshot_and_the_entries_after_it():
     cluster, _ = led(Tiny)
     late = follower(cluster)
@@ -77,6 +79,7 @@ def test_a_follower_that_is_far_behind_gets_one_snapshot_and_the_entries_after_i
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_client_sessions_survive_a_restart_from_snapshots():
     cluster, _ = led(Tiny)
     client = cluster.client("c9")
@@ -134,6 +137,7 @@ def test_entries_that_a_snapshot_covers_may_arrive_again():
     assert (answer.success, answer.match_index, terms(cluster)) == (True, 4, [3])
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("write", range(1, 9))
 def test_a_crash_between_any_two_writes_of_a_snapshot_does_no_harm(write):
     cluster, _ = led(Tiny)
@@ -150,6 +154,7 @@ def test_a_crash_between_any_two_writes_of_a_snapshot_does_no_harm(write):
 # --- a leader that works is left in peace
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_server_that_was_cut_off_comes_back_without_an_election():
     cluster, leader = led(raft.Raft, size=5)
     term = cluster.nodes[leader].term
@@ -198,6 +203,7 @@ def change(cluster: Cluster, message, timeout: float = 3.0):
     return answer
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_new_server_catches_up_becomes_a_member_and_can_save_the_cluster():
     cluster, _ = led(Tiny)
     put(cluster, 40)
@@ -252,6 +258,7 @@ def test_a_cluster_shrinks_to_one_and_grows_again():
     put(cluster, 2, first=3)
 
 
+@pytest.mark.usefixtures("slow")
 def test_all_members_are_replaced_at_once_and_clients_go_on():
     cluster, _ = led(Tiny)
     put(cluster, 20)

@@ -32,6 +32,7 @@ def test_every_snapshot_holds_all_the_money_though_several_are_under_way(seed):
         assert [total(snapshot) for snapshot in snapshots.values()] == [400, 400]
 
 
+@pytest.mark.usefixtures("slow")
 def test_money_is_in_the_channels_when_a_snapshot_is_taken():
     snapshots = [
         s
@@ -77,6 +78,7 @@ class ForgetsToStop(chandy_lamport.Branch):
             }
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "broken",
     [Overtaking, NoChannels, RecordsLate, ForgetsToStop],

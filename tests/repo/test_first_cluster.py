@@ -9,13 +9,14 @@ PAGE = (Path(__file__).parents[2] / "docs" / "first-cluster.md").read_text("utf-
 PROGRAM = "\n".join(re.findall(r"^```python\n(.*?)^```", PAGE, re.DOTALL | re.MULTILINE))
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_search_finds_the_reordering_that_the_text_describes() -> None:
     names = {"__name__": "tutorial"}
     exec(PROGRAM, names)
     assert "n2 goes back to 1" in str(names["found"])
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_suggested_fix_passes_the_search() -> None:
     (fix,) = re.findall(r"`(self\.count = [^`]+)`", PAGE)
     edits = {

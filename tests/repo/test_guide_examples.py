@@ -52,6 +52,7 @@ def test_the_challenge_of_the_guide_can_be_solved() -> None:
     assert attempt.achievement is not None
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_players_rally_over_tcp() -> None:
     # the second needs IPython and a server of the reader's own
     over_tcp, _, players = examples("real-network")

@@ -4,6 +4,8 @@ Each test scripts the published failure. Otherwise "not found" in the benchmark 
 about the search.
 """
 
+import pytest
+
 from bench.published_bugs import diskless, paxos, raft_figure_8, raft_membership
 from bench.published_bugs.replicated_log import Write
 from labkit import Message, on
@@ -81,6 +83,7 @@ def test_only_a_leader_that_counts_replicas_commits_an_entry_that_is_replaced():
     assert violated_rule(bug, without_election_timer(bug.FIXED), script) is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_only_the_dissertation_lets_two_membership_changes_compete():
     def script(s):
         ask_within(s, ["n1", "n2", "n3", "n4"], Campaign())

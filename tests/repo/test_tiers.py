@@ -1,4 +1,4 @@
-"""A test's tier follows from its fixtures, and no process is started without the right one."""
+"""A test's tier follows from its fixtures, and a costly test fails without the right one."""
 
 import os
 import subprocess
@@ -16,6 +16,7 @@ RunPytest = Callable[..., dict[str, str]]
 
 TESTS_OF_BOTH_TIERS = """
 import pytest
+from hypothesis import given, strategies
 
 @pytest.fixture
 def server(subprocesses): pass
@@ -24,8 +25,11 @@ def test_plain(): pass
 def test_direct(subprocesses): pass
 def test_indirect(server): pass
 
-@pytest.mark.usefixtures("sweep")
-def test_sweep(): pass
+@pytest.mark.usefixtures("slow")
+def test_slow(): pass
+
+@given(strategies.booleans())
+def test_random(example): pass
 
 @pytest.mark.parametrize("server", ["n1"])
 def test_namesake(server): pass
@@ -66,10 +70,69 @@ def test_allowed(start, declared): start()
 @pytest.mark.parametrize("start", WAYS)
 def test_refused(start): start()
 
-def test_refused_in_a_sweep(sweep): popen()
+def test_refused_in_a_slow_test(slow): popen()
 def test_refused_in_a_fixture(undeclared): pass
 def test_refused_if_requested_too_late(request): request.getfixturevalue("subprocesses"); popen()
 def test_allowed_to_inspect_the_machine(): ctypes.util.find_library("c")
+"""
+
+TESTS_THAT_SIMULATE = """
+import pytest
+from labkit import Cluster, Message, Node, on
+from labkit.errors import BudgetExceeded
+from labkit.explore import SystemModel, explore
+from labkit.shared_memory import FetchAndAdd, Process, search
+
+class Ticker(Node):
+    def start(self): self.every(1.0, lambda: None)
+
+class Ping(Message): pass
+
+class Counter(Node):
+    def start(self):
+        self.pings = 0
+        self.broadcast(Ping())
+
+    @on(Ping)
+    def ping(self, msg, sender): self.pings += 1
+
+class Adder(Process):
+    total = FetchAndAdd(0)
+
+    async def run(self):
+        return tuple([await self.total.fetch_and_add() for _ in range(3)])
+
+def tick(seconds): Cluster(Ticker, size=1).run(seconds)
+
+def long_run(): tick(4000)
+def several_runs(): tick(2000); tick(2000)
+def random_search(): explore(Node, runs=30)
+def model_checking(): search(Adder, 3)
+
+def exhaustive_search():
+    explore(Counter, model=SystemModel(clusters=4, asynchronous=True), strategy="exhaustive")
+
+def exceeded_budget():
+    cluster = Cluster(Ticker, size=1)
+    cluster.limit(steps=4000, seconds=60, still=100)
+    with pytest.raises(BudgetExceeded):
+        cluster.run(5000)
+
+WAYS = [long_run, several_runs, random_search, exhaustive_search, model_checking, exceeded_budget]
+
+@pytest.fixture(scope="module")
+def undeclared(): long_run()
+
+@pytest.fixture(scope="module")
+def modest(): tick(2000)
+
+@pytest.mark.parametrize("simulate", WAYS)
+def test_refused(simulate): simulate()
+
+def test_refused_in_a_fixture(undeclared): pass
+def test_allowed_when_slow(slow): long_run()
+def test_allowed_with_processes(subprocesses): long_run()
+def test_allowed_whoever_sets_up_the_fixture(modest): tick(2000)
 """
 
 TESTS_WITH_HIDDEN_PROCESSES = """
@@ -125,7 +188,7 @@ def test_each_test_is_in_exactly_one_tier(run_pytest: RunPytest, tmp_path: Path)
     (tmp_path / "end_to_end").mkdir()
     (tmp_path / "end_to_end" / "test_job.py").write_text("def test_job(subprocesses): pass")
     first_tier = {"test_plain", "test_namesake[n1]", "test_job"}
-    second_tier = {"test_direct", "test_indirect", "test_sweep"}
+    second_tier = {"test_direct", "test_indirect", "test_slow", "test_random"}
     assert set(run_pytest(TESTS_OF_BOTH_TIERS, "--tier=1")) == first_tier
     assert set(run_pytest(TESTS_OF_BOTH_TIERS, "--tier=2")) == second_tier
     assert set(run_pytest(TESTS_OF_BOTH_TIERS)) == first_tier | second_tier
@@ -141,6 +204,19 @@ def test_a_process_is_refused_without_the_fixture_and_the_message_names_it(
             assert not complaint, name
         else:
             assert 'add @pytest.mark.usefixtures("subprocesses")' in complaint, name
+
+
+def test_much_simulation_is_refused_in_the_first_tier_and_the_message_says_what_to_add(
+    run_pytest: RunPytest,
+) -> None:
+    complaints = run_pytest(TESTS_THAT_SIMULATE)
+    assert "simulates 4,000 steps" in complaints["test_refused[long_run]"]
+    assert "test_allowed_when_slow" in complaints
+    for name, complaint in complaints.items():
+        if name.startswith("test_allowed"):
+            assert not complaint, name
+        else:
+            assert 'add @pytest.mark.usefixtures("slow")' in complaint, name
 
 
 @pytest.mark.usefixtures("sandbox")

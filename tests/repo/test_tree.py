@@ -29,6 +29,7 @@ MACHINE_PATH = re.compile(
 )
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.skipif(not TRACKED, reason="not a git checkout")
 def test_no_file_names_a_folder_of_one_computer() -> None:
     found = [

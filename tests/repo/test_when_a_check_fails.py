@@ -4,6 +4,8 @@ import re
 import runpy
 from pathlib import Path
 
+import pytest
+
 from labkit.explore.counterexamples import last_failure
 
 PAGE = (Path(__file__).parents[2] / "docs" / "when-a-check-fails.md").read_text("utf-8")
@@ -13,6 +15,7 @@ def first_block(language: str) -> str:
     return re.findall(rf"```{language}\n(.*?)```", PAGE, re.DOTALL)[0]
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_example_leads_from_the_verdict_to_the_step_that_the_page_names(tmp_path: Path) -> None:
     program = tmp_path / "party.py"
     program.write_text(first_block("python"))

@@ -19,7 +19,7 @@ def short_search(*args: Any, runs: int) -> labkit.explore.Report:
     return explore(*args, runs=min(runs, RUNS), workers=1, progress=False)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_each_search_has_the_outcome_that_the_text_describes(monkeypatch) -> None:
     monkeypatch.setattr(labkit.explore, "explore", short_search)
     names: dict[str, Any] = {"__name__": "tutorial"}

@@ -61,6 +61,7 @@ class Published(Closed):
             await self.spins[self.me].write(tries)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("lock", [InLocal, InAttribute, InList, InRegister, Published])
 def test_a_counter_does_not_hide_a_deadlock(lock):
     result = search(lock, 2, limit=LIMIT)
@@ -68,6 +69,7 @@ def test_a_counter_does_not_hide_a_deadlock(lock):
     assert result.counterexample.violation.property == "Deadlock freedom"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_shows_the_real_value_of_an_ignored_register():
     result = search(InRegister, 2)
     assert max(result.counterexample.run.memory.values()) > 0
@@ -75,6 +77,7 @@ def test_a_counterexample_shows_the_real_value_of_an_ignored_register():
         result.outcomes("spins[0]")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_counter_does_not_cost_a_correct_lock_its_verdict():
     class Curious(Peterson):
         entries = 0
@@ -87,6 +90,7 @@ def test_a_counter_does_not_cost_a_correct_lock_its_verdict():
     assert not search(Curious, 2, limit=LIMIT, exact=True)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_exception_that_only_ignoring_a_register_causes_is_not_reported():
     class Divides(Peterson):
         entries = Array(Register(0))
@@ -111,6 +115,7 @@ def test_an_exception_that_a_counter_causes_is_not_taken_for_nondeterminism():
     assert search(Divides, 2).holds["No errors"] is False
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_variable_is_ignored_only_while_it_will_not_be_read_again():
     class Stale(Closed):
         async def acquire(self):
@@ -216,6 +221,7 @@ def test_a_counter_that_can_change_what_happens_is_not_ignored(lock):
     assert find_counters(lock).names == ()
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("lock", "growth"),
     [(GivesUp, "the variable `tries` keeps growing"), (ThroughCopy, "the register `spins` keeps")],
@@ -249,6 +255,7 @@ class Patient(Lock):
         await self.number[self.me].write(0)
 
 
+@pytest.mark.usefixtures("slow")
 def test_following_waits_tells_a_fair_lock_with_growing_numbers_from_an_unfair_one(monkeypatch):
     monkeypatch.setattr("labkit.shared_memory.growth.MAX_WAIT_STATES", 500)
     fair = search(Bakery, 2, limit=100, follow_waits=True)

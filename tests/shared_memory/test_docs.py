@@ -3,11 +3,14 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from labkit import shared_memory
 
 TEXT = (Path(__file__).parents[2] / "docs" / "shared-memory.md").read_text(encoding="utf-8")
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_examples_run():
     namespace: dict = {"__name__": "examples"}
     for block in re.findall(r"```python\n(.*?)```", TEXT, re.DOTALL):

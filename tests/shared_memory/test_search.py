@@ -87,7 +87,7 @@ def first_violation(program, n, depth):
 
 
 @pytest.mark.parametrize("program", [Careless, SelfishPeterson, Peterson, Polite])
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_counterexample_is_as_short_as_brute_force_finds(program):
     found = search(program, 2).counterexamples.get("Mutual exclusion")
     length = len(found.run.schedule) if found else None
@@ -178,6 +178,7 @@ def test_the_number_of_schedules_is_the_binomial_coefficient(n):
 # --- Known results about classic algorithms
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("program", "n", "options"),
     [
@@ -195,6 +196,7 @@ def test_correct_algorithms_satisfy_their_properties(program, n, options):
     assert result, result.text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_spin_lock_starvation_is_shown_as_a_fair_cycle():
     result = search(SpinLock, 2)
     assert result.holds == {
@@ -210,6 +212,7 @@ def test_spin_lock_starvation_is_shown_as_a_fair_cycle():
     assert run.rows[run.loop - 1].phases == run.rows[-1].phases
 
 
+@pytest.mark.usefixtures("slow")
 def test_raising_both_flags_before_waiting_deadlocks():
     result = search(Polite, 2)
     assert result.holds == {
@@ -226,6 +229,7 @@ def test_strict_alternation_deadlocks_if_one_process_stays_in_its_remainder():
     assert counterexample.run.phases[1] == "trying"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_crash_deadlocks_petersons_lock():
     assert search(Peterson, 2, crashes=0)
     result = search(Peterson, 2, crashes=1)
@@ -233,6 +237,7 @@ def test_a_crash_deadlocks_petersons_lock():
     assert any(row.kind == "crash" for row in result.counterexamples["Deadlock freedom"].run.rows)
 
 
+@pytest.mark.usefixtures("slow")
 def test_store_buffers_break_petersons_lock_unless_it_has_a_fence():
     class Fenced(Peterson):
         async def acquire(self):
@@ -249,6 +254,7 @@ def test_store_buffers_break_petersons_lock_unless_it_has_a_fence():
     assert search(SpinLock, 2, buffered=True).holds["Mutual exclusion"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_petersons_turn_has_two_writers_so_a_safe_one_is_not_enough():
     class SafeFlags(Peterson):
         flag = Array(Safe(False))
@@ -293,6 +299,7 @@ def test_consensus_from_registers_disagrees_or_waits():
     assert len(result.counterexample.run.rows) - result.counterexample.run.loop == 1
 
 
+@pytest.mark.usefixtures("slow")
 def test_test_and_set_consensus_fails_for_three_processes():
     result = search(FromTestAndSet, 3, inputs=(0, 1, 1))
     assert not result
@@ -329,6 +336,7 @@ def test_atomic_regular_and_safe_registers_return_what_their_definitions_say():
 # --- Counterexamples
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("program", [Careless, Polite, SpinLock])
 def test_counterexample_exports_a_failing_test(program):
     counterexample = search(program, 2).counterexample
@@ -339,6 +347,7 @@ def test_counterexample_exports_a_failing_test(program):
         test()
 
 
+@pytest.mark.usefixtures("slow")
 def test_search_is_deterministic():
     one = search(SpinLock, 3)
     other = search(SpinLock, 3)
@@ -346,6 +355,7 @@ def test_search_is_deterministic():
     assert one.text() == other.text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_counterexample_is_displayed_as_a_table():
     counterexample = search(Careless, 2).counterexample
     assert "flag[1] → False" in repr(counterexample)

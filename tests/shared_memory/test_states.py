@@ -13,6 +13,7 @@ from labkit.shared_memory import CompareAndSwap, Process, Register, Safe, always
 from tests.shared_memory.programs import Count
 
 
+@pytest.mark.usefixtures("slow")
 def test_values_on_the_evaluation_stack_distinguish_states():
     class Sum(Process):
         x = CompareAndSwap(0)
@@ -71,6 +72,7 @@ def test_incomparable_variable_adds_a_remark_and_keeps_the_outcomes():
     assert "lock" in result.remarks[0]
 
 
+@pytest.mark.usefixtures("slow")
 def test_search_that_hits_its_limit_leaves_properties_undecided():
     result = search(Bakery, 2, limit=500)
     assert not result.complete

@@ -7,6 +7,7 @@ from labkit.shared_memory import play, run_together, search
 from tests.shared_memory.programs import FromCompareAndSwap, SafeBakery
 
 
+@pytest.mark.usefixtures("slow")
 def test_peterson_keeps_mutual_exclusion_in_a_cluster():
     cluster = run_together(Peterson, 2, seed=3)
     cluster.run(5.0)
@@ -53,6 +54,7 @@ def test_surviving_processes_agree_after_a_crash():
     assert cluster.nodes["p1"].result == cluster.nodes["p2"].result
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("program", "n"), [(Peterson, 2), (SafeBakery, 2), (FromCompareAndSwap, 3)]
 )
@@ -76,6 +78,7 @@ def test_a_schedule_is_followed_by_the_cluster(program, n, seed):
     assert [cluster.nodes[f"p{me}"].phase for me in range(n)] == run.phases
 
 
+@pytest.mark.usefixtures("slow")
 def test_cluster_replays_counterexamples_with_flushes_and_chosen_outcomes():
     class SafeTurn(Peterson):
         turn = SafeBakery.number.of

@@ -157,6 +157,7 @@ def sheets(host: Host) -> list[str]:
     return [" ".join(page.extract_text().split()) for page in pages]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_heading_that_repeats_the_caption_is_left_out(tmp_path: Path) -> None:
     image = '<img alt="Why?" src="data:image/png;base64,">'
     outputs = reading.Outputs(1, tmp_path, "media")

@@ -40,6 +40,7 @@ def resolved(tmp_path: Path, html: str) -> str:
     return (site / "notebooks/a.html").read_text("utf-8")
 
 
+@pytest.mark.usefixtures("slow")
 def test_links_lead_to_pages_and_public_files_and_never_to_private_ones(tmp_path: Path) -> None:
     html = (
         '<a href="../docs/terms.md#Some-term"></a><a href="data.csv"></a>'
@@ -54,6 +55,7 @@ def test_links_lead_to_pages_and_public_files_and_never_to_private_ones(tmp_path
     ).exists()
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("html", "problem"),
     [
@@ -181,6 +183,7 @@ def test_one_call_of_pip_downloads_the_wheels_that_are_not_in_the_cache(
     assert wheels["pure-eval"].name == "pure_eval-2-py3-none-any.whl"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_full_distribution_adds_matplotlib_with_its_dependencies_but_not_to_the_first_download(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

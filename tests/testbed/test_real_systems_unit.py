@@ -64,7 +64,7 @@ def test_only_a_live_run_that_showed_nothing_is_repeated(
     assert (found.surprise is not None) == ("expected" in said)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_test_of_etcd_tells_correct_simulated_stores_from_a_broken_one() -> None:
     lab = reference_module(current_course().lab("replicated-store"))
     stores = [
@@ -100,6 +100,7 @@ def in_turn(inject: str, repair: str, seconds: float, ids: slice = slice(None)):
     return nemesis
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("check", "answer", "said"),
     [
@@ -133,6 +134,7 @@ def test_a_wrong_answer_is_told_why(check, answer, said: str) -> None:
         check(lambda name: answer)
 
 
+@pytest.mark.usefixtures("slow")
 def test_other_correct_answers_pass() -> None:
     assert "the same" in steps.finds_lost_writes(lambda name: missing("ok"))
     assert "exposes the bug" in steps.exposes_stale_reads(

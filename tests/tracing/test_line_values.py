@@ -354,6 +354,7 @@ def test_showing_a_value_never_runs_the_programs_code():
     assert values_by_name(steps[1])["self.missing"].text == "{}"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_long_loop_keeps_its_first_rounds_its_last_and_the_unusual_ones():
     body = "for i in range(500):\n    if i == 250:\n        self.bump()\n    self.log.append(i)"
     (step,) = record_run(program_of(source_of(body))).steps
@@ -373,6 +374,7 @@ def test_a_long_loop_keeps_the_round_of_a_cited_key_even_if_all_rounds_have_that
     assert rounds == ["0", "1", "2", "3", "100", "196", "197", "198", "199"]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "body",
     [

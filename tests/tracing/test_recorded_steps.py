@@ -5,6 +5,8 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
+import pytest
+
 from labkit import Cluster, Fault, Message, Node, on
 from labkit.explore import Choice, Experiment, Plan, Schedule, SystemModel
 from labkit.explore.runs import experiment
@@ -126,6 +128,7 @@ def test_the_line_that_raised_comes_last():
     assert code_of(recording, recording.steps[0])[-1] == "self.share = 1 / divisor"
 
 
+@pytest.mark.usefixtures("slow")
 def test_each_step_has_its_own_output_and_endless_output_is_cut(capsys):
     def talk(self):
         print("out")
@@ -168,6 +171,7 @@ def test_a_run_that_tracing_changes_has_no_recording():
     assert record_with(Recorder(), traced, traced.run(Plan(0))) is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_endless_loop_shows_its_lines(monkeypatch):
     monkeypatch.setattr(experiment, "MAX_CPU_SECONDS_PER_STEP", 0.01)
 
@@ -207,6 +211,7 @@ def test_only_the_chosen_steps_of_a_long_run_are_traced():
     assert [step.is_traced for step in recording.steps] == [False] * 7 + [True] * 2
 
 
+@pytest.mark.usefixtures("slow")
 def test_fewer_steps_are_traced_if_they_run_many_lines(monkeypatch):
     def traced_steps(iterations):
         class Busy(Node):

@@ -11,6 +11,8 @@ from labkit.transport.node import TcpNode
 from labkit.transport.tcp import Endpoint
 from tests.transport.players import Ping, Player, Secret, Sink, close, join, make, of, run, until
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 
 def test_three_nodes_exchange_messages_and_shut_down_cleanly():
     class Greeter(Sink):

@@ -146,6 +146,7 @@ def test_only_the_new_end_of_a_list_is_written(tmp_path):
     assert FileStore(tmp_path, "n1").durable == {"log": items}
 
 
+@pytest.mark.usefixtures("slow")
 def test_compaction_preserves_the_state(tmp_path, monkeypatch):
     monkeypatch.setattr(files, "COMPACT_AT", 2_000)
     store = FileStore(tmp_path, "n1")

@@ -136,6 +136,7 @@ def test_an_error_crashes_the_node_and_not_its_host(capsys):
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_nodes_that_never_let_time_pass_are_stopped(capsys):
     class Nemesis(Node):
         def start(self):
@@ -154,6 +155,7 @@ def test_nodes_that_never_let_time_pass_are_stopped(capsys):
     assert "n1 was stopped" in capsys.readouterr().err
 
 
+@pytest.mark.usefixtures("slow")
 def test_time_stands_still_when_it_is_halted():
     class Ticker(Node):
         def start(self):

@@ -12,6 +12,8 @@ from hypothesis import strategies as st
 from labkit.transport.frames import VERSION, Hello, framed, greeting
 from tests.transport.players import Player, Sink, make, run, until
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 
 async def speak(address, data, hang_up=True):
     """What a node answers to these bytes, until it closes the connection."""
@@ -70,7 +72,6 @@ def test_a_silent_connection_times_out(caplog, monkeypatch):
     run(scenario)
 
 
-@pytest.mark.usefixtures("sweep")
 @settings(max_examples=60, deadline=None)
 @given(
     st.lists(

@@ -73,6 +73,7 @@ def after(rallies):
     return lambda cluster: cluster.nodes["n1"].rallies >= rallies
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_simulated_nodes_class_runs_over_sockets():
     with TcpCluster(Player, size=2) as cluster:
         assert cluster.run(until=after(5), limit=20)
@@ -96,6 +97,7 @@ def test_clocks_and_files_are_real_over_sockets():
         assert before <= cluster.nodes["n1"].seconds <= time.time()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_deterministic_exchange_ends_as_it_does_in_a_simulation():
     class Counter(Node):
         def start(self):
@@ -125,6 +127,7 @@ def test_a_deterministic_exchange_ends_as_it_does_in_a_simulation():
         assert final(real) == final(Cluster(Counter, size=3))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_second_takes_a_second_and_time_stands_still_between_runs():
     with TcpCluster(Player, size=2) as cluster:
         cluster.run(0)
@@ -139,6 +142,7 @@ def test_a_second_takes_a_second_and_time_stands_still_between_runs():
         assert max(event.time for event in cluster.trace) <= cluster.now
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_crashed_node_loses_its_state_and_keeps_its_disk():
     with TcpCluster(Store, size=3) as cluster:
         client = cluster.client("c1")
@@ -155,6 +159,7 @@ def test_a_crashed_node_loses_its_state_and_keeps_its_disk():
         assert [fault.action for fault in cluster.faults] == ["crash", "restart"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_partition_drops_messages_and_heals():
     class Caption(Node):
         def start(self):
@@ -187,6 +192,7 @@ def test_a_partition_drops_messages_and_heals():
         assert came  # through the sockets again, not past them
 
 
+@pytest.mark.usefixtures("slow")
 def test_link_settings_apply_on_top_of_tcp():
     class Asker(Store):
         async def ask(self):
@@ -226,6 +232,7 @@ def test_an_exception_crashes_the_node(capsys):
     assert "no backhand" in capsys.readouterr().err
 
 
+@pytest.mark.usefixtures("slow")
 def test_nodes_that_never_let_time_pass_end_the_run_with_an_error():
     class Nemesis(Node):
         def start(self):
@@ -235,6 +242,7 @@ def test_nodes_that_never_let_time_pass_end_the_run_with_an_error():
         cluster.run(1)
 
 
+@pytest.mark.usefixtures("slow")
 def test_run_async_lets_other_tasks_run():
     async def cell():
         ticks = 0
@@ -256,6 +264,7 @@ def test_run_async_lets_other_tasks_run():
     asyncio.run(cell())
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_live_view_receives_the_events_of_a_tcp_cluster(monkeypatch):
     from labkit.view.live import LiveView
 
@@ -287,6 +296,7 @@ def test_a_closed_cluster_can_be_read_but_not_run():
         cluster.run(1)
 
 
+@pytest.mark.usefixtures("slow")
 def test_too_many_connections_are_refused_at_once():
     import resource
 
@@ -330,6 +340,7 @@ class Till(Node):
         return Receipt()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_reply_of_a_base_class_is_preferred_to_a_newer_namesake():
     namesake = type(Message)("Receipt", (Message,), {"__module__": "another_protocol"})
     subclass = type("Subclass", (Till,), {"__module__": "a_notebook"})

@@ -31,13 +31,14 @@ class Careful(Agency):
 """
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_partition_does_not_crash_an_agency_that_was_accepted(capsys):
     for step in ("both or none", "bad luck"):
         assert passes(judge("atomic-commit", step, FINITE_TIMEOUT))
     assert "Traceback" not in "".join(capsys.readouterr())
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_participant_cannot_go_by_its_own_state_alone():
     assert "aborted" in violations("atomic-commit", DECIDES_ALONE)
 
@@ -51,6 +52,7 @@ def trip_after_the_hotels_vote(**further_roles):
     return cluster
 
 
+@pytest.mark.usefixtures("slow")
 def test_problem_1_a_vote_that_is_not_logged_gives_half_a_trip():
     cluster = trip_after_the_hotels_vote()
     cluster.restart("hotel")

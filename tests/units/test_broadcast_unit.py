@@ -40,6 +40,7 @@ class HoldBackQueue:
 """
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("mistake", "expected"),
     [
@@ -59,6 +60,7 @@ def test_an_unreliable_relay_is_rejected(mistake, expected):
     assert expected in rejection("broadcast", "leave nobody out", code)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_report_cites_the_phone_that_did_not_relay():
     code = RELAY.format(**RIGHT_RELAY | {"sends": "is_new and post.origin == self.id"})
     assert "bob receives Post" in judge("broadcast", "leave nobody out", code).html
@@ -76,7 +78,7 @@ def test_an_attack_that_keeps_causal_order_is_rejected(fault, pause, expected):
     assert expected in rejection("broadcast", "confuse Cleo", ATTACK.format(fault, pause))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("condition", "expected"),
     [
@@ -91,6 +93,7 @@ def test_a_wrong_test_of_stability_is_rejected(condition, expected):
     assert expected in rejection("broadcast", "one order", STABLE.format(condition))
 
 
+@pytest.mark.usefixtures("slow")
 def test_relaying_takes_a_message_on_every_link():
     card = judge("broadcast", "leave nobody out")
     assert passes(card)
@@ -144,7 +147,7 @@ def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
     assert reason in play("broadcast", name, goal, moves).loss.reason
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_relaying_by_bob_stops_only_the_replayed_attack():
     code = RELAY.format(**RIGHT_RELAY | {"sends": "is_new and self.id in (post.origin, 'bob')"})
     assert rematch("broadcast", "leave nobody out", code).kind == "stopped"

@@ -38,7 +38,7 @@ def test_problem_2_a_late_order_splits_lieutenants_without_a_deadline(code, anns
     assert [cluster.nodes[id].decision for id in ("ann", "bob")] == [anns_decision, "retreat"]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("code", "expected"), [(NO_DEADLINE, "no agreement"), (NO_VERIFICATION, "disobeys")]
 )
@@ -70,6 +70,7 @@ def test_a_wrong_attempt_is_told_why_it_failed(moves, reason):
     assert reason in play("byzantine-faults", "split the vote", 0, moves).loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     code = """
 def quorum(n, f):

@@ -55,7 +55,7 @@ def test_an_attack_without_a_stale_set_is_told_why(moves, expected):
     assert expected in rejection("caching", "stale forever", code)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("miss", "forget", "accept", "expected"),
     [
@@ -72,12 +72,13 @@ def test_a_flawed_guard_is_rejected(miss, forget, accept, expected):
     assert expected in rejection("caching", "guard the cache", code)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_guard_may_honour_only_the_latest_miss():
     code = GUARDED.format(miss=COUNT, forget=COUNT, accept=MATCHES)
     assert passes(judge("caching", "guard the cache", code))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "code",
     [
@@ -89,6 +90,7 @@ def test_the_search_finds_a_stale_read_in_a_flawed_design(code):
     assert "No stale reads" in violations("caching", code, depth=0.1)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_explanations_state_what_the_experiments_measure():
     experiments = support("experiments")
     assert experiments.expiry(rate=5, ttl=10) == pytest.approx((50 / 51, 5), rel=0.03)
@@ -172,7 +174,7 @@ def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
     assert reason in play("caching", name, goal, moves).loss.reason
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_flag_in_the_cache_stops_only_the_replayed_attack():
     code = GUARDED.format(miss="self.mark = 1", forget="self.mark = 0", accept="self.mark")
     assert rematch("caching", "guard the cache", code).kind == "stopped"

@@ -6,6 +6,7 @@ from tests.harness.plays import play
 from tests.harness.units import solved
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("replicas", "milliseconds", "survives"),
     [

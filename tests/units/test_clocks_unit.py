@@ -30,6 +30,7 @@ def test_a_wrongly_stamped_diagram_is_rejected(mistake, pair, expected):
     assert expected in rejection("clocks", "stamp a diagram", code)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("send", "expected"),
     [
@@ -42,6 +43,7 @@ def test_a_change_that_does_not_spread_is_explained(send, expected):
     assert expected in rejection("clocks", "numbers", code)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_history_without_indirect_causes_is_rejected():
     assert "replaces it" in rejection("clocks", "seen", FORGETS_INDIRECT_CAUSES)
 

@@ -31,10 +31,12 @@ def test_the_third_process_cannot_tell_who_added_first():
     assert play(Tally, 3, [1, 0, 2]).results == {1: 0, 0: 10, 2: 11}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_log_in_which_processes_wait_is_rejected():
     assert "never" in rejection("consensus-numbers", "a log without locks", WAITS_FOR_ITS_TURN)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_search_catches_consensus_from_registers():
     assert "disagree" in violations("consensus-numbers", "Adding = Smallest")
 
@@ -46,6 +48,7 @@ def test_a_wrong_schedule_ends_at_its_deciding_step(schedule):
     assert "p0 wrote its 0 before p1 had looked" in attempt.loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     code = """
 class Adding(Adding):

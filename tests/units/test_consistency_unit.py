@@ -45,7 +45,7 @@ class Local(Local):
 """
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("write", "read", "expected"),
     [
@@ -60,10 +60,12 @@ def test_stale_or_slow_reads_are_rejected(write, read, expected):
     assert expected in rejection("consistency", "fast reads", LOCAL.format(write, read))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_city_must_not_wait_when_it_is_ahead_of_the_client():
     assert "Cho asked Paris" in rejection("consistency", "fresh", WAITS_FOR_EQUAL_TIMES)
 
 
+@pytest.mark.usefixtures("slow")
 def test_paris_may_ask_tokyo_during_a_write():
     code = LOCAL.format(BUSY_WRITE, f"if self.busy: {FORWARD}")
     assert passes(judge("consistency", "fast reads", code))
@@ -158,6 +160,7 @@ def test_problem_2_a_third_city_breaks_linearizability():
     assert violated_models(History.of(app)) == {"linearizable"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_city_that_only_sleeps_for_a_moment_is_rejected():
     code = """
 class Patient(City):
@@ -169,6 +172,7 @@ class Patient(City):
     assert "Ann had written pizza" in rejection("consistency", "fresh", code)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("condition", "client"), [("msg.since", "Ann"), ("not msg.since", "Bob")])
 def test_a_city_that_sleeps_before_it_looks_is_rejected(condition, client):
     code = f"""

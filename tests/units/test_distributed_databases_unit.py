@@ -49,7 +49,7 @@ class Hasty(Office):
 """
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("vote", "expected"),
     [
@@ -65,7 +65,7 @@ def test_a_wrong_vote_is_rejected(vote, expected):
     assert expected in rejection(UNIT, "any office", VOTE + vote)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_late_prepare_is_the_networks_copy_of_the_offices_message():
     code = VOTE + "'yes' if self.owner == name else Seat.vote(self, name)"
     trace = judge(UNIT, "any office", code).counterexample.trace
@@ -74,18 +74,19 @@ def test_the_late_prepare_is_the_networks_copy_of_the_offices_message():
     assert {event.node for event in trace.select("invoke")} == {"Ann", "Bob", "Eve"}
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_duplicate_is_not_blamed_for_a_lock_that_finish_kept():
     code = "class SteadySeat(SteadySeat):\n    def finish(self, name, commit):\n"
     code += "        if commit:\n            super().finish(name, commit)"
     assert rejection(UNIT, "any office", code) == "Bob gets no reply."
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_seat_may_remember_decisions_instead_of_votes():
     assert passes(judge(UNIT, "any office", REMEMBERS_DECISIONS))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("timestamp", "wait", "expected"),
     [
@@ -100,11 +101,12 @@ def test_a_wrong_timestamp_is_rejected(timestamp, wait, expected):
     assert expected in rejection(UNIT, "in true order", code)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_search_finds_a_read_beyond_the_safe_time():
     assert "snapshot misses" in violations(UNIT, IGNORES_WRITES_IN_PROGRESS, depth=0.02)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_sale_counts_although_the_leader_crashes_while_it_confirms():
     seeds = range(64, 65)  # in this run, b2 crashes in the step that applies Ann's Finish
     for outcome in search_guarantees(COURSE.unit(UNIT), solved(UNIT), seeds, depth=0.001):
@@ -155,6 +157,7 @@ def test_a_wrong_attempt_is_told_why_it_failed(name, error_a, error_b, reason):
     assert reason in play(UNIT, name, 0, error_a=error_a, error_b=error_b).loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     short_wait = STAMP.format(timestamp="now", wait=0.02)
     assert not rematch(UNIT, "in true order", short_wait).still_works

@@ -38,6 +38,7 @@ def test_the_lease_and_the_wait_last_as_long_as_the_worked_answer_says(seconds, 
     assert cluster.now == pytest.approx(real_seconds, abs=0.01)
 
 
+@pytest.mark.usefixtures("slow")
 def test_fencing_only_writes_loses_an_order_in_two_orders_of_arrival():
     arrivals = import_file(COURSE.unit("elections-and-leases"), "steps").ARRIVALS
     build = builder(solved("elections-and-leases", FENCES_ONLY_WRITES).__getitem__, "Fenced")
@@ -65,6 +66,7 @@ def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("elections-and-leases", "the lost order", goal, moves).loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     assert not rematch("elections-and-leases", "fence off", FENCES_ONLY_WRITES).still_works
     assert "erases it" in rejection("elections-and-leases", "fence off", FENCES_ONLY_WRITES)

@@ -36,11 +36,12 @@ def test_a_wrong_order_of_reports_is_rejected(verdict, expected):
     assert expected in rejection(UNIT, "whom to believe", code)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_shorter_timeout_is_rejected():
     assert "after 13 s of silence" in rejection(UNIT, "silence", OTHER_TIMEOUT.format(13))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_step_and_the_search_catch_a_guard_that_needs_a_first_heartbeat():
     assert "no alarm" in rejection(UNIT, "silence", WAITS_FOR_FIRST_HEARTBEAT)
     assert "not missed" in violations(UNIT, WAITS_FOR_FIRST_HEARTBEAT)
@@ -110,7 +111,7 @@ def suspicion_rate(routes, *, count, is_link_cut=False):
     return cluster.nodes["n1"].suspicions / count
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_probes_fail_as_often_as_calculated():
     assert suspicion_rate([DIRECT], count=2000) == pytest.approx(0.19, rel=0.15)
     assert suspicion_rate([DIRECT, *INDIRECT], count=30_000) == pytest.approx(0.0077, rel=0.15)

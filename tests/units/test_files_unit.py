@@ -13,6 +13,7 @@ COLUMNS = [(0, 3, 6), (1, 4, 7), (2, 5, 8)]
 TRIOS = list(combinations(range(9), 3))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("disks", "expected"),
     [

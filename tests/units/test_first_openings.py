@@ -5,6 +5,7 @@ import pytest
 from tests.harness.plays import play
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_cafe_reads_two_orders_as_one():
     moves = [
         ("press", "Order tea"),
@@ -21,17 +22,20 @@ def test_only_the_slowest_radio_causes_a_false_alarm():
     assert [attempt.cluster.nodes["guard"].flights > 0 for attempt in attempts] == [False, True]
 
 
+@pytest.mark.usefixtures("slow")
 def test_anns_fast_clock_defeats_bobs_later_change():
     moves = [("press", "Ann edits the list"), ("finish",), ("press", "Bob edits the list")]
     attempt = play("clocks", "the shopping list", 0, moves)
     assert attempt.cluster.nodes["ann"].text == "milk"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_first_audit_misses_coins():
     attempt = play("snapshots", "count the coins", 0, [("press", "Count the coins")])
     assert attempt.cluster.nodes["auditor"].total < 400
 
 
+@pytest.mark.usefixtures("slow")
 def test_bob_reads_the_old_dinner_after_anns_write_is_confirmed():
     moves = [
         ("press", "Ann changes the dinner in Paris"),
@@ -42,6 +46,7 @@ def test_bob_reads_the_old_dinner_after_anns_write_is_confirmed():
     assert attempt.cluster.nodes["tokyo"].dinners == ["sushi"]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("unit", "name", "label"),
     [
@@ -55,6 +60,7 @@ def test_a_press_that_begins_a_race_pauses_the_picture_each_time(unit, name, lab
     assert attempt.loss is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_two_visitors_in_one_round_count_as_one():
     moves = [
         ("press", "Enter by the north door"),

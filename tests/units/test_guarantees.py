@@ -23,13 +23,14 @@ def audit_briefly(unit):
     return CliRunner().invoke(command, ["--unit", unit, *options], catch_exceptions=False)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("unit", [unit.name for unit in COURSE.units])
 def test_the_model_answers_keep_their_guarantees(unit):
     result = audit_briefly(unit)
     assert result.exit_code == 0, result.output
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_audit_reports_a_broken_model_answer(monkeypatch):
     broken_names = solved("raft-election", VOTES_TWICE)
     monkeypatch.setattr(guarantees, "solved_names", lambda unit, **options: broken_names)

@@ -20,7 +20,7 @@ BOB_STARTS_LATE = """
 DECIDE = "class Careful(Doctor):\n    def decide(self, colleague, status):\n        return "
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("body", "expected"),
     [
@@ -34,6 +34,7 @@ def test_a_wrong_transfer_is_rejected(body, expected):
     assert expected in rejection("isolation", "no deadlock", MOVE + body)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("writes", "expected"),
     [
@@ -46,12 +47,13 @@ def test_a_wrong_doctor_is_rejected(writes, expected):
     assert expected in rejection("isolation", "make them collide", DECIDE + writes)
 
 
+@pytest.mark.usefixtures("slow")
 def test_rewriting_the_row_that_was_read_also_prevents_write_skew():
     writes = "super().decide(colleague, status) | {colleague: status}"
     assert passes(judge("isolation", "make them collide", DECIDE + writes))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_search_finds_the_deadlock():
     assert "is stuck" in violations("isolation", "class Orderly(Mover): pass", depth=0.01)
 

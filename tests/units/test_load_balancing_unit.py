@@ -9,6 +9,7 @@ from tests.harness.plays import play
 from tests.harness.suites import COURSE
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("servers", "work", "expected"), [(2, 0.5, 2.0), (1, 0.25, 1.0)])
 def test_problem_1_one_fast_server_halves_the_response_time(servers, work, expected, monkeypatch):
     queueing = import_file(COURSE.unit("load-balancing"), "queueing")
@@ -17,6 +18,7 @@ def test_problem_1_one_fast_server_halves_the_response_time(servers, work, expec
     assert fmean(day.times) == pytest.approx(expected, rel=0.1)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("goal", "moves", "reason"),
     [

@@ -44,7 +44,7 @@ def test_only_the_fix_prevents_the_outage(name, fix):
         assert bool(attempt.achievement) == (values == fix), values
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("promotes", "is_possible"), [("in any region", True), ("in the same region", False)]
 )
@@ -87,7 +87,7 @@ def test_a_partition_without_a_write_is_told_why_it_did_no_harm(side, reason):
     assert reason in attempt.loss.reason
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("variant", "harmful"), [("original", [("node1", "node3")]), ("pre-vote", [])]
 )
@@ -137,7 +137,7 @@ def every_interleaving(challenge):
             paths += [(*path, label) for label in attempt.actions if attempt.can_press(label)]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("fix", "is_possible"), [("none", True), ("check in the write", False)])
 def test_the_active_plan_can_be_deleted_unless_the_write_checks(fix, is_possible):
     attempts = every_interleaving(cause_with(DYNAMODB, fix=fix))

@@ -16,6 +16,7 @@ class Faithful(Faithful):
 """
 
 
+@pytest.mark.usefixtures("slow")
 def test_accepting_a_proposal_must_count_as_promising_it():
     verdict = rejection("paxos", "keep a promise", ACCEPTS_WITHOUT_PROMISING)
     assert "had accepted number" in verdict
@@ -100,6 +101,7 @@ class Faithful(Faithful):
 """
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     assert not rematch("paxos", "keep a promise", NARROW_FIX).still_works
     assert "and then" in rejection("paxos", "keep a promise", NARROW_FIX)

@@ -51,21 +51,22 @@ class Firm(Backup):
 """
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_backup_that_lets_the_old_office_sell_free_seats_is_rejected():
     assert "had taken over" in rejection(UNIT, "one seller", ACKNOWLEDGES_FREE_SEATS)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_an_office_that_replies_after_some_attempts_is_rejected():
     assert "both have seat" in rejection(UNIT, "wait for the backup", STOPS_WAITING)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_search_catches_a_split_brain():
     assert "Unique seats" in violations(UNIT, "class Firm(Backup): pass")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("office", "latency", "exposed"), [("Telling", 0.02, 2), ("Careful", 0.1, 0)]
 )
@@ -107,14 +108,14 @@ class Careful(Office):
 """
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("attempts", [20, 100])
 def test_an_office_that_no_firm_backup_could_stop_is_rejected(attempts):
     code = GIVES_UP_LATE.format(attempts=attempts)
     assert "had not heard" in rejection("primary-backup", "wait for the backup", code)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code"), [("wait for the backup", TELLS_TWICE), ("one seller", YIELDS_ONLY_TO_ANN)]
 )
@@ -189,6 +190,7 @@ def test_an_attack_that_splits_a_repaired_office_is_told_of_the_seat_sold_twice(
     assert "sold twice" in attempt.loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "outcome"),
     [

@@ -25,7 +25,7 @@ def edited(cell, old, new):
     return CELLS[cell].replace(old, new)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("cell", "old", "new", "expected"),
     [
@@ -53,7 +53,7 @@ def test_a_wrong_answer_is_told_its_cause(cell, old, new, expected):
     assert expected in rejection("project", STEP_OF_CELL[cell], edited(cell, old, new))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_copying_the_leaders_whole_log_is_a_fix_too():
     code = """
 class FixedBroker(Broker):
@@ -98,6 +98,7 @@ def test_the_controller_cannot_be_crashed():
         play("project", "lose the figs", 0, [("crash", "controller")])
 
 
+@pytest.mark.usefixtures("slow")
 def test_never_truncating_stops_the_recorded_attack():
     """The search rejects it all the same: see the table of wrong answers."""
     assert not rematch("project", "the fix", edited("fix", TRUNCATION, "self.log")).still_works

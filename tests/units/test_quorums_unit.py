@@ -41,13 +41,14 @@ def test_problem_1_a_write_back_needs_five_of_seven_servers(write_back, expected
     assert two_reads(code, updated=["n1"]) == expected
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_problem_2_two_equal_replies_do_not_replace_the_write_back():
     code = SHORTCUT.format(enough=2, write_back=3)
     assert two_reads(code, updated=["n1", "n2"]) == [40, 12]
     assert "then Bob's phone shows" in rejection("quorums", "write back", code)
 
 
+@pytest.mark.usefixtures("slow")
 def test_three_equal_replies_replace_the_write_back():
     assert passes(judge("quorums", "write back", SHORTCUT.format(enough=3, write_back=3)))
 
@@ -71,12 +72,12 @@ def test_a_stand_in_without_a_copy_counts_towards_a_read_quorum():
     assert bob.call("bob", dynamo.Read()) == dynamo.NotFound()
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_search_finds_a_missing_write_back():
     assert "stale gate" in violations("quorums", "class Honest(Sure): pass", depth=0.1)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_phone_that_would_crash_on_the_later_slow_links_is_rejected():
     code = """
 class Sure(Sure):
@@ -115,14 +116,14 @@ def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
     assert reason in play("quorums", name, goal, moves).loss.reason
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_second_reply_stops_only_the_replayed_attack():
     code = TWO_REPLIES
     assert rematch("quorums", "ask enough", code).kind == "stopped"
     assert "which is older" in rejection("quorums", "ask enough", code)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_an_occasional_write_back_stops_only_the_replayed_attack():
     code = SHORTCUT.format(enough=2, write_back=3)
     assert rematch("quorums", "write back", code).kind == "stopped"

@@ -48,13 +48,14 @@ def test_an_isolated_follower_gains_forty_terms_and_deposes_the_leader():
     assert leader.role == "follower"
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_vote_that_stops_only_an_isolated_server_is_rejected():
     code = ONE_YES_SUFFICES
     assert rematch(UNIT, "one vote each", code).kind == "stopped"
     assert "only 2 of 5 votes" in rejection(UNIT, "one vote each", code)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("name", "goal", "moves", "reason"),
     [
@@ -90,6 +91,7 @@ def hold_two_elections(attempt, side):
     attempt.finish()
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("side", [("n2", "n5"), ("n3", "n5"), ("n4", "n5")])
 def test_a_split_vote_is_bad_luck_and_the_same_moves_win_after_rewinding(side):
     losses = 0

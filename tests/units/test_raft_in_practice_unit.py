@@ -14,7 +14,7 @@ def bad_luck(cluster, model_answer=bad_luck):
 """
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_may_wait_for_a_leader_that_never_comes():
     assert passes(judge("raft-in-practice", "two changes", WAITS_FOR_A_THIRD_LEADER))
 

@@ -20,7 +20,7 @@ WAITS_FOR_FOUR = (
 )
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("wait", "expected"),
     [(WAITS_FOR_FOUR, "was not acknowledged"), ("await self.sleep(0.3)", "is saved, but only")],
@@ -29,7 +29,7 @@ def test_a_leader_must_wait_for_exactly_a_majority(wait, expected):
     assert expected in rejection("raft-log", "three have it", SURE.format(wait))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_voter_must_accept_a_log_that_is_ahead_of_its_own():
     code = "class Choosy(Sure):\n    def may_lead(self, log): return log == self.log"
     assert "still no new leader" in rejection("raft-log", "who may lead", code)
@@ -124,6 +124,7 @@ def test_timing_is_blamed_only_where_it_decided(goal, moves, reason):
     assert reason in play("raft-log", "lose a saved name", goal, moves).loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     waits_for_a_heartbeat = SURE.format("await self.sleep(0.06)")
     assert not rematch("raft-log", "three have it", waits_for_a_heartbeat).still_works

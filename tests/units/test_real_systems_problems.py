@@ -38,6 +38,7 @@ def test_a_set_shows_a_loss_that_a_register_hides(function, final, lost):
     assert [operation.value for operation in lost_writes(history)] == lost
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("fault", "is_caught"), [("partition", True), ("crash", False)])
 def test_the_opening_store_is_stale_only_at_a_deposed_leader_that_runs(fault, is_caught):
     moves = [(fault, "n3"), ("run", 1.0), ("press", "Write"), ("run", 0.1), ("press", "Read at n3")]

@@ -38,21 +38,22 @@ class Careful(Shop):
 """
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_evidence_against_a_silent_shop_is_a_retry_that_arrived():
     assert "and sends ann nothing" in judge("remote-calls", "once", IGNORES_RETRIES).html
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_limit_on_retries_is_rejected():
     assert "of 100 coffees" in rejection("remote-calls", "retry", GIVES_UP)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_search_catches_a_shop_that_knows_only_the_last_order():
     assert "paid for" in violations("remote-calls", LAST_NUMBER.format("!="))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_coffee_takes_the_calculated_requests_and_payments():
     names = solved("remote-calls")
     years = [names["year"](names["Shop"], names["Stubborn"], seed) for seed in range(10)]
@@ -73,7 +74,7 @@ def test_one_number_suffices_only_for_one_order_at_a_time(comparison, arrivals, 
     assert cluster.nodes["shop"].paid == paid
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_shop_that_stops_only_the_dropped_coffee_is_rejected():
     code = LAST_NUMBER.format("!=")
     assert rematch("remote-calls", "once", code).kind == "stopped"

@@ -5,8 +5,9 @@ import pytest
 from tests.harness.plays import NEXT, play, presses
 from tests.harness.units import rejection, rematch, solved
 
+pytestmark = pytest.mark.usefixtures("slow")
 
-@pytest.mark.usefixtures("sweep")
+
 @pytest.mark.parametrize(
     ("settings", "recovers"),
     [

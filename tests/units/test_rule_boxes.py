@@ -264,6 +264,7 @@ def bakery(without):
         yield "a later process enters first"
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "box", [ben_or, two_phase_locking, anti_entropy, dynamo, shard_moves, bakery]
 )

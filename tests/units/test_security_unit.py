@@ -23,6 +23,7 @@ def ledgers(delay, payloads):
     return [cluster.nodes[id].ledger for id in ("n2", "n3")]
 
 
+@pytest.mark.usefixtures("slow")
 def test_replay_protection_accepts_a_packet_that_was_withheld_for_a_month():
     assert ledgers(30 * 24 * 3600, ["250 to Bob"]) == [["250 to Bob"], ["250 to Bob"]]
 
@@ -31,7 +32,7 @@ def test_problem_1_reordering_alone_makes_the_ledgers_differ():
     assert ledgers(0.5, ["250 to Bob", "leader n2"]) == [["250 to Bob"], []]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("code", "expected"),
     [
@@ -84,6 +85,7 @@ def test_a_challenge_with_broken_tags_points_back_to_the_task(code):
     assert "the task above" in attempt.loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_filter_for_mallorys_name_is_rejected():
     code = """
 def is_authentic(key, me, packet):
@@ -93,6 +95,7 @@ def is_authentic(key, me, packet):
     assert "removes the tag" in rejection("security", "authenticate", code)
 
 
+@pytest.mark.usefixtures("slow")
 def test_replay_protection_in_memory_is_rejected():
     code = """
 class Guarded(Authenticating):

@@ -61,11 +61,12 @@ def test_one_token_does_not_relieve_the_busiest_server():
     assert old_size < max(len(node.keys) for node in shop.nodes.values())
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_long_timeout_does_not_hide_that_duplicates_are_accepted():
     assert "has been lost" in rejection("shards", "one owner", ACCEPTS_DUPLICATES + RETRIES_SLOWLY)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_search_finds_a_duplicate_that_replaces_the_basket():
     assert "has been lost" in violations("shards", ACCEPTS_DUPLICATES, depth=0.02)
 

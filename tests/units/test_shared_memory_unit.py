@@ -50,6 +50,7 @@ def test_store_buffers_need_a_fence_in_both_processes(buffered, fences, further_
     assert set(result.outcomes()) == {(0, 1), (1, 0), (1, 1), *further_pairs}
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_search_catches_a_lock_in_which_nobody_yields():
     assert "must give way" in violations("shared-memory", "Yielding = Polite")
 
@@ -75,6 +76,7 @@ def test_a_wrong_attempt_is_told_why_it_failed(name, goal, moves, reason):
     assert reason in play("shared-memory", name, goal, moves).loss.reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     code = """
 class Yielding(Polite):

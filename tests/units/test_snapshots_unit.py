@@ -1,11 +1,14 @@
 """The problems of the unit on snapshots."""
 
+import pytest
+
 from labkit import Cluster
 from tests.harness.suites import lab_suite
 from tests.harness.units import solved
 from notebooks.support.snapshots.steps import Transfer
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_animated_audit_counts_ten_coins_twice():
     assert solved("snapshots")["audit"](seed=2940).nodes["auditor"].total == 410
 

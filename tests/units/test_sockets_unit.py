@@ -30,11 +30,13 @@ def test_reading_one_byte_of_the_length_is_rejected():
         assert "four bytes" in asyncio.run(judge_in_a_loop())
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_step_and_the_search_catch_a_receiver_without_a_buffer():
     assert "heard only" in rejection("sockets", "order", DISCARDS_EARLY_WORDS)
     assert "heard only" in violations("sockets", DISCARDS_EARLY_WORDS)
 
 
+@pytest.mark.usefixtures("slow")
 def test_words_are_delivered_as_in_the_worked_answer():
     names = solved("sockets")
     cluster = Cluster(nodes={"n1": Node, "n2": names["PoliteChat"]})

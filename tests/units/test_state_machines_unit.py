@@ -83,7 +83,7 @@ class MissionControl:
         return self.names["places"](self.cluster)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code", "expected"),
     [
@@ -97,6 +97,7 @@ def test_a_wrong_answer_is_told_its_cause(step, code, expected):
     assert expected in rejection("state-machines", step, code)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("code", "place"),
     [("Careful = Honest", 1), (SKIPS_ONLY_THE_LAST, -1), ("", 0)],
@@ -110,6 +111,7 @@ def test_the_rover_ends_where_the_worked_answer_says(code, place):
     assert control.places() == {place}
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("code", "places"),
     [(EXPIRES_BY_OWN_CLOCK, {1, 2}), (EXPIRES_BY_THE_LOG, {2}), (REFUSES_UNKNOWN_CLIENTS, {1})],

@@ -77,7 +77,7 @@ def valley_of(code: str) -> Valley:
     return Valley(names["CleverAnn"], names["CleverBob"])
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "code",
     [
@@ -98,6 +98,7 @@ def test_generals_who_share_memory_are_told_so():
         valley_of(TELEPATHY).counterexample()
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("code", "expected"),
     [
@@ -113,6 +114,7 @@ def test_wrong_generals_are_told_what_happened(code, expected):
     assert expected in rejection(UNIT, "two generals", code)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("code", [RETRIES, COPIES.format(3)], ids=["retries", "copies"])
 def test_other_designs_tolerate_two_captures(code):
     assert passes(judge(UNIT, "two generals", code))
@@ -152,12 +154,13 @@ def test_a_sabotage_of_another_number_of_rounds_is_told_the_real_outcome(change,
     assert expected in rejection(UNIT, "one crash too many", f"class Flooding(Flooding): {change}")
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_searches_catch_a_missing_round_or_exchange():
     assert "Agreement" in violations(UNIT, "class Flooding(Flooding): ROUNDS = 1", depth=0.1)
     assert "Agreement" in violations(UNIT, ONE_EXCHANGE, depth=0.1)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("copies", "expected"), [(1, 1 / 4), (2, 5 / 16), (3, 19 / 64)])
 def test_the_risk_of_a_lone_attack_is_as_calculated(copies, expected):
     nights = valley_of(COPIES.format(copies)).ambushes(at_most=copies)
@@ -210,7 +213,7 @@ def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
     assert reason in play("system-models", name, goal, moves).loss.reason
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_second_plan_stops_only_the_replayed_attack():
     code = COPIES.format(2)
     assert rematch("system-models", "two generals", code).kind == "stopped"

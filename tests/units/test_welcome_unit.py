@@ -38,7 +38,7 @@ class Considerate(Considerate):
 HASTY = "class Ada(Ada):\n    def start(self):\n        super().start()\n        self.give_up()"
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("step", "code", "expected"),
     [
@@ -53,12 +53,13 @@ def test_a_wrong_answer_is_told_what_happened(step, code, expected):
     assert expected in rejection("welcome", step, code)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_the_searches_catch_villagers_who_stop_too_early_or_never():
     assert "never heard" in violations("welcome", "class Chatterbox(Villager): pass")
     assert "still sends" in violations("welcome", THANKS_ONCE, depth=0.01)
 
 
+@pytest.mark.usefixtures("slow")
 def test_three_villagers_all_hear_in_half_of_the_patterns_of_loss():
     villager = solved("welcome")["Villager"]
     links = list(permutations(("n1", "n2", "n3"), 2))
@@ -101,7 +102,7 @@ def test_a_wrong_attempt_is_told_why_it_is_lost(name, goal, moves, reason):
     assert reason in play("welcome", name, goal, moves).loss.reason
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_burst_of_copies_stops_only_the_replayed_attack():
     code = BURST
     assert rematch("welcome", "rumour", code).kind == "stopped"

@@ -106,6 +106,7 @@ async def test_a_fault_in_the_past_replaces_the_run_and_leaves_the_cluster_alone
     assert (cluster.now, cluster.trace.digest()) == (1.0, digest)
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_a_further_fault_keeps_the_earlier_ones_and_replaces_the_later_ones():
     _, view = viewed_cluster()
@@ -115,6 +116,7 @@ async def test_a_further_fault_keeps_the_earlier_ones_and_replaces_the_later_one
     assert crashed_nodes(view.recording().document) == ["n1", "n3"]
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_a_replaced_copy_is_freed():
     _, view = viewed_cluster()
@@ -125,6 +127,7 @@ async def test_a_replaced_copy_is_freed():
     assert first_copy() is None
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_a_refused_fault_in_the_past_leaves_the_run_on_screen():
     cluster, view = viewed_cluster()
@@ -158,6 +161,7 @@ CHANGES = {
 }
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("change", CHANGES.values(), ids=CHANGES)
 def test_the_view_returns_to_the_cluster_when_a_cell_changes_it(change):
     async def cell():
@@ -173,6 +177,7 @@ def test_the_view_returns_to_the_cluster_when_a_cell_changes_it(change):
     asyncio.run(cell())
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_another_view_that_plays_the_cluster_does_not_take_the_copy_away():
     cluster, view = viewed_cluster()

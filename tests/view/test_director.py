@@ -178,6 +178,7 @@ def test_a_client_is_not_captioned_as_a_node_of_the_protocol(name, fields, count
     assert [sentence.startswith("ann sends Ask") for sentence in about_ann] == [True] * count
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_program_can_define_its_own_caption_templates():
     assert "n2 has won 1 rallies." in sentences(played(Talker))
     assert "n1: the game is over. n1's timer “note” expires." in sentences(played(Noting))
@@ -218,6 +219,7 @@ def test_a_program_that_counts_epochs_is_not_told_in_terms():
     assert "n1 becomes leader in epoch 2." in " ".join(sentences(cluster))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", EVERY)
 def test_the_story_is_the_same_live_and_from_a_document(name):
     cluster = run(name, 2)
@@ -225,6 +227,7 @@ def test_the_story_is_the_same_live_and_from_a_document(name):
     assert story(cluster.trace.document()) == whole
 
 
+@pytest.mark.usefixtures("slow")
 def test_incremental_updates_add_up_to_the_whole_story():
     cluster = Cluster(RaftLog, size=5, seed=4)
     director = Director(cluster.trace)
@@ -238,6 +241,7 @@ def test_incremental_updates_add_up_to_the_whole_story():
     assert page == story(cluster.trace)["captions"]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", ["raft log", "load balancing", "bakery"])
 def test_captions_cover_the_run_without_gaps_or_overlaps(name):
     trace = run(name, 1).trace
@@ -247,6 +251,7 @@ def test_captions_cover_the_run_without_gaps_or_overlaps(name):
     assert all(caption["from"] < caption["to"] for caption in captions)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", [1, 4, 7])
 def test_two_elections_a_write_and_a_crash_move_for_twenty_seconds(seed):
     trace = elections(seed).trace
@@ -302,6 +307,7 @@ def tallies_of(node: str, told: dict) -> list[tuple[list[str], int]]:
     ]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("says", [{}, {"role": "{node} is {role}."}])
 def test_a_candidates_votes_are_counted_up_to_the_quorum_whoever_writes_the_captions(says):
     assert tallies_of("n4", story(elections(4).trace, Focus(says=says)))[:3] == [
@@ -339,6 +345,7 @@ def test_only_members_count_towards_a_majority():
     assert " ".join(sentences(cluster)).count("2 of 3 voted for it") == 2
 
 
+@pytest.mark.usefixtures("slow")
 def test_votes_are_counted_when_they_arrive():
     tallies = tallies_of("n1", story(run("two-phase commit", 1).trace))
     assert [(len(voters), needed) for voters, needed in tallies[:4]] == [
@@ -346,6 +353,7 @@ def test_votes_are_counted_when_they_arrive():
     ]
 
 
+@pytest.mark.usefixtures("slow")
 def test_drawings_use_the_attribute_names_of_each_program():
     trace = run("paxos", 1).trace
     [records] = elements_after(story(trace)["drawings"], len(trace))["n2"]
@@ -359,6 +367,7 @@ def test_drawings_use_the_attribute_names_of_each_program():
     }
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", ["load balancing", "raft", "bakery"])
 def test_long_repetitive_runs_are_summarized(name):
     cluster = run(name, 1)
@@ -367,6 +376,7 @@ def test_long_repetitive_runs_are_summarized(name):
     assert len(story(cluster.trace)["captions"]) < before + 250
 
 
+@pytest.mark.usefixtures("slow")
 def test_repeated_captions_are_shown_again_after_a_fault():
     cluster = Cluster(RaftLog, size=5, seed=3)
     for _ in range(3):

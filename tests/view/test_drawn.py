@@ -37,6 +37,7 @@ def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
     assert set(DRAWN) == {*picture_keys, *caption_keys, *frontend_keys}
 
 
+@pytest.mark.usefixtures("slow")
 def test_drawn_is_saved_with_the_trace(tmp_path):
     cluster = Cluster(nodes={"n1": Keeper, "n2": drawing({})})
     cluster.run(0.1)

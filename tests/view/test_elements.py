@@ -75,6 +75,7 @@ def tag_job(flight):
 FOCUS = Focus(draw=draw_queue, messages=tag_job, watch=lambda node, state: str(state.get("sent")))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_queue_is_drawn_with_all_of_its_items():
     cluster = overloaded(1.55)
     queue, _ = elements_after(story(cluster.trace, FOCUS)["drawings"], len(cluster.trace))["server"]
@@ -83,11 +84,13 @@ def test_a_queue_is_drawn_with_all_of_its_items():
     assert [item["since"] for item in queue["items"]] == [number / 100 for number in waiting]
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_rows_of_a_growing_queue_grow_linearly():
     short, long = (story(overloaded(seconds).trace, FOCUS)["drawings"] for seconds in (0.5, 1.5))
     assert len(json.dumps(long)) < 3.3 * len(json.dumps(short))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_live_player_is_sent_each_row_once():
     cluster = overloaded(0.3)
     director = Director(cluster.trace, FOCUS)

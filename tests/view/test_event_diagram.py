@@ -45,6 +45,7 @@ def test_every_message_that_arrived_is_an_arrow_and_every_node_has_a_line(trace)
     assert [label.get_text() for label in figure.axes[0].get_yticklabels()] == ["n1", "n2"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_sends_and_receipts_are_labelled(trace):
     figure = event_diagram(
         trace, label=lambda event: event.data.n if event.kind == "send" else None

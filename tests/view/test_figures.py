@@ -42,6 +42,7 @@ def test_matplotlib_is_imported_when_a_figure_is_drawn_and_not_before():
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_examples_in_the_figures_guide_run(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     text = DOCS.read_text(encoding="utf-8")
@@ -74,6 +75,7 @@ def test_suspicions_are_drawn_in_the_suspects_lane_and_marked_true_or_false():
     assert {text.get_text() for text in ax.texts} == {"n1", "n2", "n3"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_suspicions_figure_refuses_nodes_without_a_failure_detector():
     with pytest.raises(LabkitError, match="no node has the attribute suspects"):
         suspicions(ring_run())

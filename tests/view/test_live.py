@@ -76,6 +76,7 @@ async def test_an_advance_runs_the_cluster_and_sends_only_what_is_new():
     assert len(view.sent) == 2, "its own progress is no news to the view"
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_a_long_trace_is_sent_in_several_messages():
     cluster = Cluster(Raft, size=20, seed=1)
@@ -90,6 +91,7 @@ async def test_a_long_trace_is_sent_in_several_messages():
     assert len(view.sent) > 1
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_one_request_blocks_the_kernel_only_for_its_time_budget():
     cluster = Cluster(Raft, size=40, seed=1)
@@ -99,6 +101,7 @@ async def test_one_request_blocks_the_kernel_only_for_its_time_budget():
     assert 0 < cluster.now < 100
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_a_fault_from_the_player_is_recorded_like_any_other():
     cluster = Cluster(Raft, size=3, seed=1)
@@ -121,6 +124,7 @@ async def test_a_refused_fault_is_answered_with_its_error_message():
     assert "the view does not support the action 'run'" in view.sent[-1]["error"]
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_notices_of_a_growing_trace_are_rate_limited():
     cluster = Cluster(Raft, size=3, seed=1)
@@ -143,6 +147,7 @@ async def test_a_view_opens_at_its_creation_time_and_after_a_reload_at_the_curre
     assert view.sent[-1]["open_at"] == 0.5
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_pausing_saves_one_recording():
     cluster = Cluster(Raft, size=3, seed=1)

@@ -101,7 +101,7 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
     return trace
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("kind", narrators(), ids=lambda kind: kind.__name__)
 @pytest.mark.parametrize("seeds", [range(10), in_audit(range(10, 100))], ids=["few", "many"])
 def test_unusual_attribute_values_still_give_a_valid_story(kind, seeds):

@@ -45,6 +45,7 @@ def test_the_state_has_a_bridge_on_both_sides():
     assert cluster.trace.at(cluster.now).sides == [["n1", "n2"], ["n2", "n3"]]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("one_way", [False, True])
 def test_later_summaries_still_give_the_direction(one_way):
     cluster = partitioned("n1 | n2 n3", one_way=one_way)

@@ -78,6 +78,7 @@ def test_a_still_has_the_question_the_events_and_the_outcome():
     assert all(sentence in still.alt for sentence in story)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_still_says_whether_it_leaves_messages_out():
     assert "left out" not in rally().still().svg
     assert "left out" in rally(5.0).still().svg
@@ -249,6 +250,7 @@ def test_a_red_state_without_room_between_two_badges_is_written_below_them():
     assert boxes[words].top > boxes["n2"].bottom
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_state_drops_a_known_term_to_stand_at_the_event_that_caused_it():
     class Veteran(Player):
         def start(self):
@@ -323,6 +325,7 @@ def test_a_token_outside_the_ring_does_not_break_its_picture(token):
     assert len(Replay(cluster, views=["ring"]).still().svg) < 5000
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "make", [rally, lambda: rally(5.0), lambda: Replay(eventful_run()), lambda: violated("W" * 200)]
 )
@@ -386,6 +389,7 @@ def test_an_opening_that_ends_in_silence_rests_on_its_last_messages():
     assert {"Ball 1", "Ball 2", "crashed"} <= set(texts(Replay(cluster).opening()))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("make", [lambda: rally(8.0), lambda: Replay(big_run(9, 0.6))])
 def test_the_pictures_of_a_long_run_stay_small(make):
     replay = make()
@@ -436,6 +440,7 @@ def test_intermingled_sides_have_letters_if_there_is_room(size, sides, letters):
     assert " ".join(re.findall(r">([A-Z]+)</text>", svg)) == letters
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_links_of_a_node_that_bridges_a_partition_are_not_dotted():
     assert dotted_links(partitioned(3, ["n1", "n2"], ["n2", "n3"])) == 1
 

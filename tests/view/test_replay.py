@@ -34,6 +34,7 @@ def unpack(page: str) -> dict:
     return json.loads(zlib.decompress(base64.b64decode(packed)))
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_page_holds_the_whole_run():
     document = eventful_run()
     packed = unpack(Replay(document).html())
@@ -43,6 +44,7 @@ def test_the_page_holds_the_whole_run():
     assert packed["marks"] == [mark | {"time": packed["events"]["time"][mark["seq"]]}]
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_page_loads_no_external_resources():
     page = Replay(eventful_run()).html()
     for tag, attributes in Attributes(page).tags:
@@ -53,12 +55,14 @@ def test_the_page_loads_no_external_resources():
             )
 
 
+@pytest.mark.usefixtures("slow")
 def test_ten_thousand_events_stay_below_300_kilobytes():
     document = big_run(50, 1.6)
     assert len(document["events"]["time"]) >= 10_000
     assert len(Replay(document).fragment()) < 300_000
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_replay_opens_at_the_violation_and_describes_it():
     replay = Replay(eventful_run())
     assert replay.moment.mark["label"].startswith("two leaders at once")
@@ -66,6 +70,7 @@ def test_a_replay_opens_at_the_violation_and_describes_it():
     assert "two leaders at once" in repr(replay)
 
 
+@pytest.mark.usefixtures("slow")
 def test_without_scripts_a_replay_shows_its_still():
     replay = Replay(eventful_run(), at=0.5)
     assert replay.still().html() in replay.fragment()
@@ -76,6 +81,7 @@ def test_without_scripts_a_replay_shows_its_still():
     assert "labkit-run" in frame["srcdoc"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_names_and_notes_cannot_break_out_of_the_page():
     document = eventful_run() | {"title": '</script><img src=x onerror="alert(1)">'}
     for text in (Replay(document).html(), Replay(document).fragment()):

@@ -110,6 +110,7 @@ def test_a_value_displays_as_text_and_as_well_formed_self_contained_html(cluster
     assert max(map(len, bundle["text/plain"].splitlines())) < 300
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_cluster_displays_its_leader_its_crashed_nodes_and_their_state(cluster):
     bundle = cluster._repr_mimebundle_()
     assert re.search(r"^n3 +crashed", bundle["text/plain"], re.MULTILINE)
@@ -135,6 +136,7 @@ def test_a_long_trace_is_summarised_by_its_end(monkeypatch, cluster):
     assert short.groups == whole.groups and short.sentence() == whole.sentence()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_output_stays_small_for_many_nodes_and_events():
     cluster = Cluster(Raft, size=300, seed=1)
     cluster.run(0.03)
@@ -145,6 +147,7 @@ def test_the_output_stays_small_for_many_nodes_and_events():
     assert len(cluster.trace._repr_mimebundle_()["text/html"]) < 60_000
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_rendering_error_falls_back_to_plain_text():
     class Rude:
         def __repr__(self):
@@ -160,6 +163,7 @@ def test_a_rendering_error_falls_back_to_plain_text():
         assert thing._repr_mimebundle_()["text/plain"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_cluster_without_a_trace_shows_its_nodes():
     class Count(Message):
         pass
@@ -182,6 +186,7 @@ def test_a_cluster_without_a_trace_shows_its_nodes():
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_long_names_and_large_groups_are_abbreviated():
     names = ["a-server-in-frankfurt-am-main", *(f"n{n}" for n in range(20))]
     cluster = Cluster(nodes=dict.fromkeys(names, Raft), seed=1)

@@ -26,7 +26,7 @@ def test_a_story_agrees_with_its_trace(name):
     )
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", [2, 7])
 @pytest.mark.parametrize("name", WITH_FAULTS)
 def test_a_story_agrees_with_its_trace_under_a_nemesis(name, seed):

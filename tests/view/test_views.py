@@ -34,6 +34,7 @@ def test_an_unknown_view_name_gets_a_suggestion_and_the_list_of_views():
         Replay(eventful_run(), views=["table", "cluster", "table"])
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_replay_carries_its_views_in_order():
     assert unpack(Replay(eventful_run(), views=["spacetime", "table"]).html())["views"] == [
         "spacetime",
@@ -42,6 +43,7 @@ def test_a_replay_carries_its_views_in_order():
     assert unpack(Replay(eventful_run()).html())["views"] == list(views.DEFAULT_VIEWS)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_trace_saved_as_a_page_plays_the_views_asked_for(tmp_path):
     trace = Trace.from_document(eventful_run())
     trace.save(tmp_path / "run.html", views=["spacetime"])
@@ -55,12 +57,14 @@ def test_more_views_make_the_frame_taller():
     assert usual._height() < Replay(eventful_run(), views=[*usual.views, "logs"])._height()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_views_argument_overrides_those_named_in_the_document():
     document = eventful_run() | {"views": ["cluster", "logs"]}
     assert unpack(Replay(document).html())["views"] == ["cluster", "logs"]
     assert Replay(document, views=["logs"]).views == ["logs"]
 
 
+@pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_the_recording_of_a_live_view_shows_what_the_reader_chose():
     cluster = Cluster(Raft, size=3, seed=1)

@@ -58,6 +58,7 @@ def test_a_short_run_is_kept_whole(run: Cluster):
     assert last(run.trace, len(run.trace)) == run.trace.document()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_shortened_run_does_not_bring_back_faults_that_have_ended():
     faults = [
         Fault(0.1, "pause", "n1"),

@@ -98,7 +98,7 @@ def check_order(order, operations):
     } <= set(order)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("count", [2_000, in_audit(10_000)])
 def test_verdicts_on_corrupted_histories_match_brute_force(count):
     outcomes = Counter()
@@ -189,6 +189,7 @@ def test_a_search_keeps_to_its_budget_however_many_outcomes_are_unknown():
     assert model.steps < 30_000
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_history_with_many_keys_does_not_run_out_of_memory():
     hard = "".join(f"{n} enqueue {n}\n" for n in range(7)) + "".join(f"{n} ok\n" for n in range(7))
     hard += "".join(f"R dequeue\nR ok {n}\n" for n in (6, 4, 5, 1, 3, 9)) + "R peek\nR ok 0"
@@ -324,6 +325,7 @@ def test_a_violation_is_explained_from_the_clients_point_of_view(history, said):
     assert explain_violation(linearizable(parse_history(history), "register")) == said
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_budget_alone_decides_how_far_a_search_gets():
     asked = "".join(f"{n} add {2**n}\n" for n in range(12))
     history = parse_history(asked + "R read\nR ok -1\n")

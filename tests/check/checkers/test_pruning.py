@@ -101,7 +101,7 @@ def swap_answers(events, rng):
         one["result"], other["result"] = other["result"], rng.choice([one, other])["result"]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("workload", WORKLOADS)
 @pytest.mark.parametrize("seeds", [range(300), in_audit(range(300, 3_000))])
 def test_verdicts_on_small_histories_match_brute_force(workload, seeds):
@@ -167,6 +167,7 @@ def test_the_stale_read_of_etcd_is_found():
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_recorded_postgres_history_satisfies_only_read_committed():
     levels = serializable(recorded("postgres-read-committed")).levels
     assert [level for level in levels if levels[level] != "violated"] == [
@@ -176,11 +177,13 @@ def test_recorded_postgres_history_satisfies_only_read_committed():
     assert levels["read-committed"] == "holds"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_adds_that_valkey_lost_are_found():
     verdict = linearizable(recorded("valkey-lost-adds"), "set", max_steps=0)
     assert verdict.outcome == "violated" and verdict.operation.f == "read"
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("workload", ["unique set", "unique queue"])
 def test_sets_and_queues_of_unique_values_need_no_budget(workload):
     rng = Random(1)

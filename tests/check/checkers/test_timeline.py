@@ -89,6 +89,7 @@ def test_a_write_that_may_be_merely_late_is_not_called_lost(steps):
     assert stale_reads(history) and not lost_writes(history)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "workload", ["register", "cas", "strings", "mixed", "lists", "set", "unique set"]
 )
@@ -134,12 +135,14 @@ def test_faults_last_until_their_own_repair():
     ]
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_picture_of_thousands_of_operations_and_processes_stays_small():
     history = in_turn(*((n, "write", n) for n in range(3000)), ("<b>", "read", 7), (1, "write", 0))
     svg = timeline(history).svg()
     assert len(list(ElementTree.fromstring(svg).iter())) < 100 and len(svg) < 50_000
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_verdict_on_lost_writes_is_short_and_counts_them():
     history = recorded("valkey-lost-adds")
     final = max((op for op in history if op.f == "read"), key=lambda op: op.invoked)
@@ -157,6 +160,7 @@ def test_the_description_of_the_picture_begins_with_its_title():
     assert 'alt="Default reads. The operations' in result._repr_mimebundle_()["text/html"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_read_committed_gets_one_example_of_each_anomaly():
     found = timeline(recorded("postgres-read-committed"))
     assert next(iter(found.examples)) == "lost update" and {"read skew", "write skew"} < set(

@@ -416,7 +416,7 @@ def snapshots_explain(ops, lists):
     return go_on(frozenset(), frozenset(), ())
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @given(
     st.integers(0, 2**32),
     st.integers(2, 5),

@@ -79,6 +79,7 @@ def explained(question: DefenceQuestion) -> str:
     return text_of(revealed(question, question.answer).html)
 
 
+@pytest.mark.usefixtures("slow")
 def test_answers_match_the_program_and_rare_outcomes_are_asked_as_often() -> None:
     answer_counts: Counter[str] = Counter()
     for question in asked(Oracle, 90, "effects"):
@@ -106,6 +107,7 @@ class Recorder(Node):
         return Reply(lucky=higher)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_value_question_offers_the_computed_value_among_distinct_options() -> None:
     generated = [
         question for question in asked(Recorder, 30, "value") if "`highest`" in question.text
@@ -119,6 +121,7 @@ def test_a_value_question_offers_the_computed_value_among_distinct_options() -> 
         assert len(set(question.options)) == 4
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_explanation_shows_the_branch_that_was_taken_and_the_line_with_each_effect() -> None:
     generated = {question.answer: question for question in asked(Recorder, kind="effects")}
     question = generated["sends Reply(lucky=True); changes highest"]
@@ -137,6 +140,7 @@ def test_an_explanation_shows_the_branch_that_was_taken_and_the_line_with_each_e
     assert "self.refused + 1 Changes refused." in text
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_assignment_that_leaves_the_value_unchanged_is_shown_too() -> None:
     class Maximum(Recorder):
         @on(Ask)
@@ -151,6 +155,7 @@ def test_an_assignment_that_leaves_the_value_unchanged_is_shown_too() -> None:
     assert "No line that runs in this step changes highest." in explained(question)
 
 
+@pytest.mark.usefixtures("slow")
 def test_one_question_asks_what_survives_a_restart_and_is_explained_by_start() -> None:
     (question,) = asked(Recorder, kind="restart")
     assert question.answer == "only highest"
@@ -168,6 +173,7 @@ class Doorman(Node):
             if guests % 3: self.send(sender, Reply(lucky=True))  # noqa: E701  # fmt: skip
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_question_shows_private_attributes_and_the_variables_of_a_suspended_coroutine() -> None:
     for question in asked(Doorman, 4):
         text = text_of(question_html(question, 1))
@@ -178,11 +184,13 @@ def test_a_question_shows_private_attributes_and_the_variables_of_a_suspended_co
         )
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_variables_of_a_suspended_coroutine_are_listed_by_name() -> None:
     text = text_of(question_html(asked(Doorman, 1)[0], 1))
     assert re.findall(r"\b(_|guests|sender) = (?!await)", text) == ["_", "guests", "sender"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_checksum_is_the_same_in_every_version_of_python() -> None:
     """The grader refuses a student's code if its own Python arrives at other questions."""
     generated = asked(Recorder)
@@ -191,6 +199,7 @@ def test_the_checksum_is_the_same_in_every_version_of_python() -> None:
     assert answer_code(generated, answers) == "BCDCABCDACCB-0c02"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_outcome_of_a_one_line_if_is_not_guessed() -> None:
     for question in asked(Doorman, 4):
         assert "The condition is tested." in explained(question)
@@ -205,6 +214,7 @@ class Gambler(Node):
         return Reply(lucky=self.random.choice([True, False]))
 
 
+@pytest.mark.usefixtures("slow")
 def test_random_values_that_decide_the_answer_are_part_of_the_question() -> None:
     for question in asked(Gambler, 6):
         text = text_of(question_html(question, 1))
@@ -230,6 +240,7 @@ class Alarm(Node):
             self.send(client, Reply(lucky=True))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_question_shows_the_arguments_of_its_timer_and_the_state_of_parts() -> None:
     for question in asked(Alarm, 4):
         text = text_of(question_html(question, 1))
@@ -249,12 +260,14 @@ class Impatient(Node):
             return await self.call(self.id, msg, timeout=0.045)
 
 
+@pytest.mark.usefixtures("slow")
 def test_no_question_is_about_a_reply_to_a_timed_out_call() -> None:
     replies = [question for question in asked(Impatient, 20) if "receives `Reply" in question.text]
     assert replies
     assert all(question.case.step.sent for question in replies)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_nondeterministic_program_gets_a_warning() -> None:
     counter = itertools.count()
 
@@ -274,6 +287,7 @@ def test_a_lab_without_a_defence_does_not_blame_the_program(lab: str) -> None:
         defend(lab)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_unwritten_program_yields_no_questions() -> None:
     class Unwritten(Oracle):
         @on(Ask)
@@ -283,7 +297,7 @@ def test_an_unwritten_program_yields_no_questions() -> None:
     assert not list(questions(EXERCISE, builder(lambda name: Unwritten, "Oracle"), "monday"))
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("lab", "handlers"), [("rpc", 4), ("raft-election", 5), ("two-phase-commit", 5)]
 )

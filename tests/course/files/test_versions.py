@@ -55,6 +55,7 @@ def test_a_lab_has_one_version_in_the_source_and_in_a_handout_without_answers(co
     assert recorded == version_in(tmp_path / "handout", "second")
 
 
+@pytest.mark.usefixtures("slow")
 def test_prose_and_line_endings_do_not_change_a_version(course):
     before = version_in(course.root)
     checks = course.lab("first").folder / "checks.py"
@@ -84,6 +85,7 @@ def test_a_new_deadline_rule_and_points_are_shown_and_cause_no_warning(
         assert "Mon 1 Mar 2027, 23:59 UTC+01:00" in text and "Late work keeps 80%" in text
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_imported_name_is_not_taken_for_the_lab_of_that_name(course):
     labkit("lab", "new", "second")
     (course.lab("first").folder / "rules.py").write_text("from ..first.checks import second")
@@ -92,6 +94,7 @@ def test_an_imported_name_is_not_taken_for_the_lab_of_that_name(course):
     assert version_in(course.root) == before
 
 
+@pytest.mark.usefixtures("slow")
 def test_code_in_another_lab_counts_only_if_it_is_imported(course):
     labkit("lab", "new", "second")
     shared = read_course(course.root).lab("second").folder / "shared.py"
@@ -158,6 +161,7 @@ def test_a_deleted_check_comes_with_advice_that_restores_it(copy, session):
     assert session.run(ONE_RUN).version_warning == ""
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_imports_of_a_students_own_file_do_not_change_a_version(course):
     labkit("lab", "new", "second")
     labkit("release")
@@ -169,6 +173,7 @@ def test_the_imports_of_a_students_own_file_do_not_change_a_version(course):
     assert lab_version(course, lab, files) == before
 
 
+@pytest.mark.usefixtures("slow")
 def test_imports_count_in_a_file_with_a_byte_order_mark(course):
     labkit("lab", "new", "second")
     (course.lab("first").folder / "rules.py").write_text("from ..second import shared", "utf-8-sig")

@@ -204,6 +204,7 @@ def test_a_cluster_to_touch_asks_for_no_move_when_there_is_none():
     assert game.next_stop().kind == "over"
 
 
+@pytest.mark.usefixtures("slow")
 def test_after_a_loss_only_rewinding_allows_another_move():
     browser = Browser(ONE_CHANCE)
     browser.run_to(100.0)
@@ -255,6 +256,7 @@ def test_the_picture_starts_by_itself_only_if_it_pauses_before_the_first_move_is
     assert not Browser(COUNTING).offer["starts_by_itself"]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_bad_luck", [True, False])
 def test_every_way_of_trying_again_after_bad_luck_gets_other_random_numbers(is_bad_luck):
     browser = Browser(with_goal(why_lost=lambda _: Loss("No.", is_bad_luck=is_bad_luck)))
@@ -285,6 +287,7 @@ def test_the_status_and_the_buttons_are_sent_with_their_times():
     ]
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_impossible_goal_is_explained_after_three_attempts_in_which_something_was_tried():
     browser = Browser()
     browser.send("goal", index=1)
@@ -320,6 +323,7 @@ def test_an_impossible_goal_is_explained_after_many_moves():
     assert browser.latest["replaced"]["notes"]["explanation"] == "Counts only grow."
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_closest_attempt_ends_with_the_explanation():
     browser = Browser()
     browser.send("goal", index=1)
@@ -344,6 +348,7 @@ def test_a_request_about_a_replaced_run_is_ignored():
     assert browser.cluster.now == 1.1
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_start_page_shows_a_goal_that_was_won():
     assert "★ any goal" not in overview().text
     progress.save(progress.ReachedGoal(name="stop the rumour", key="any goal"))
@@ -352,6 +357,7 @@ def test_the_start_page_shows_a_goal_that_was_won():
     assert reached_goals() == []
 
 
+@pytest.mark.usefixtures("slow")
 def test_outside_a_notebook_a_challenge_prints_its_goals(capsys):
     challenge("stop the rumour")
     assert capsys.readouterr().out.startswith("Challenge: ")

@@ -1,5 +1,7 @@
 """The steps that are listed for a counterexample."""
 
+import pytest
+
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Scenario
 from labkit.authoring.parts import Judge, Part
@@ -37,6 +39,7 @@ def inject_faults(s: Scenario) -> None:
     cluster.run(0.5)
 
 
+@pytest.mark.usefixtures("slow")
 def test_every_crash_restart_and_partition_is_listed_in_order():
     never = Rule("Never", "No run is right.", "liveness")
     never.on_end(lambda past: Violation("no", ["n1"]))

@@ -23,7 +23,7 @@ MAX_NOTEBOOK_BYTES = 2_000_000
 
 
 @pytest.fixture(scope="module")
-def result() -> ExerciseResult:
+def result(slow: None) -> ExerciseResult:
     suite = lab_suite("raft-election")
     source = suite.solution.replace('self.disk["voted_for"] = voted_for', "pass")
     return suite.only(["memory"]).evaluate(suite.build(source), range(20), is_interactive=True)
@@ -76,6 +76,7 @@ def test_elsewhere_a_failure_brings_the_guide_along(monkeypatch, tmp_path) -> No
     assert "href" not in guide_html()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_bug_in_unit_2_shows_as_a_stale_value_in_the_step_that_the_evidence_cites() -> None:
     sources = {cell.id: cell.source for cell in cells.read(COURSE.units[1].notebook).cells}
     with notebook() as session:

@@ -58,6 +58,7 @@ def shown(result) -> str:
     return " ".join(result._repr_mimebundle_().values())
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_failure_is_tried_first_even_if_its_seed_is_not_among_the_parts_own(session):
     seed = fail_with_a_rare_seed(session)
     (part,) = session.run("check('first')").parts
@@ -65,6 +66,7 @@ def test_a_failure_is_tried_first_even_if_its_seed_is_not_among_the_parts_own(se
     assert "still does" in part.retried.text
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_edit_that_only_changes_the_schedule_does_not_hide_the_bug(session):
     seed = fail_with_a_rare_seed(session)
     define(session, edit="self.random.random()")
@@ -74,6 +76,7 @@ def test_an_edit_that_only_changes_the_schedule_does_not_hide_the_bug(session):
     assert "a similar run fails" in shown(result)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_real_fix_gets_its_points_and_an_account_of_what_was_tried(session):
     fail_with_a_rare_seed(session)
     define(session, limit=0)
@@ -84,6 +87,7 @@ def test_a_real_fix_gets_its_points_and_an_account_of_what_was_tried(session):
     assert not session.run("check('first')").parts[0].retried
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_failure_outlives_the_kernel_but_not_a_change_of_the_lab(course, session):
     fail_with_a_rare_seed(session)
     session.run(f"del {FAILURES_VARIABLE}")
@@ -92,6 +96,7 @@ def test_a_failure_outlives_the_kernel_but_not_a_change_of_the_lab(course, sessi
     assert session.run("check('first')").score == 10
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("faults", ["not JSON", '[[0.1, "crash", ["n9"], {}]]'])
 def test_a_damaged_failure_is_tried_with_its_seed_alone(session, faults):
     seed = fail_with_a_rare_seed(session)
@@ -110,6 +115,7 @@ def test_runs_that_the_learner_chose_show_no_points(session, runs):
     assert not any(points in text for points in ("10 of 10", "10/10", "10 / 10"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_check_hides_output_and_names_the_call_that_shows_it(session, capsys):
     define(session, edit="print('booting')", limit=0)
     result = session.run("result = check('first'); result")

@@ -35,6 +35,7 @@ def check_solution(course: Course, *calls: str) -> None:
             assert session.run(call).score > 0
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_points_of_each_part_are_recorded_unless_the_seeds_were_chosen(course: Course) -> None:
     check_solution(course, "check('first', seeds=1)")
     assert overview().text.startswith("Begin → Lab: The largest number")
@@ -90,6 +91,7 @@ def test_concurrent_writers_lose_no_record() -> None:
     assert len(list(Path(os.environ["LABKIT_PROGRESS"]).glob("*.json"))) == 40
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_folder_that_cannot_be_written_is_reported_once(
     course: Course, monkeypatch, capsys
 ) -> None:
@@ -100,6 +102,7 @@ def test_a_folder_that_cannot_be_written_is_reported_once(
     assert "4.5 of 10 points" in overview().text
 
 
+@pytest.mark.usefixtures("slow")
 def test_overview_suggests_the_first_incomplete_entry_from_the_latest_work_on() -> None:
     assert overview().text.startswith("Begin → Unit 1:")
     progress.save(PassedStep(name="retry"))
@@ -112,6 +115,7 @@ def test_overview_suggests_the_first_incomplete_entry_from_the_latest_work_on() 
     assert not progress.load_all(PassedStep) and progress.load_all(PartScore)
 
 
+@pytest.mark.usefixtures("slow")
 def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
     goals = [goal.text for goal in find_challenge("two leaders").goals[:2]]
     for goal in goals:
@@ -121,6 +125,7 @@ def test_overview_shows_every_won_goal_and_the_parts_of_the_course() -> None:
     assert html.count("</section>") == len({unit.part for unit in COURSE.units}) == 8
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_start_page_stores_the_progress_without_running_the_courses_code(
     course: Course, tmp_path: Path
 ) -> None:
@@ -136,6 +141,7 @@ def test_the_start_page_stores_the_progress_without_running_the_courses_code(
     assert "greatest number" in (copy.root / START).read_text("utf-8")
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_start_page_keeps_the_learners_cells_and_follows_new_points(course: Course) -> None:
     folder = course.root / "work"
     labkit("start", folder, "--no-lab")
@@ -153,6 +159,7 @@ def test_the_start_page_keeps_the_learners_cells_and_follows_new_points(course: 
     assert "my_notes = 1" in text and "9 of 20 points" in text
 
 
+@pytest.mark.usefixtures("slow")
 def test_overview_links_to_every_notebook(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(COURSE.root / "notebooks")
     links = {Path(link).resolve() for link in re.findall(r'href="(.*?)"', overview().html)}
@@ -207,6 +214,7 @@ def defend(monkeypatch: pytest.MonkeyPatch) -> Iterator[Defend]:
         yield run
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_defence_is_answered_with_letters_and_keeps_its_code_for_the_same_program(
     defend: Defend,
 ) -> None:
@@ -217,6 +225,7 @@ def test_a_defence_is_answered_with_letters_and_keeps_its_code_for_the_same_prog
     assert "Defence of" not in defend("monday", node=Lucky)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_practice_defence_keeps_its_questions_until_it_is_finished(defend: Defend) -> None:
     assert defend(None, "A") == defend(None)
     assert defend(None, "AAAAA").endswith("answers are correct.")

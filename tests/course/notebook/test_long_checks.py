@@ -113,6 +113,7 @@ def test_workers_never_judge_by_other_checks_than_the_kernel(
     assert "`exercises.first.checks.FAILING_SEED` is not the same" in result.notes[0]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("command", ["check", "submit"])
 def test_an_interrupted_check_is_provisional(session: Notebook, monkeypatch, command) -> None:
     interrupt_at(monkeypatch, "restarts", 2)
@@ -130,6 +131,7 @@ def test_an_interrupted_check_is_provisional(session: Notebook, monkeypatch, com
     assert not progress.load_all(progress.PartScore)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_interrupted_check_keeps_a_violation_that_it_has_seen(
     session: Notebook, monkeypatch
 ) -> None:
@@ -143,6 +145,7 @@ def test_an_interrupted_check_keeps_a_violation_that_it_has_seen(
     assert "FAIL 0/4.5" in text and "ZeroDivisionError" in text
 
 
+@pytest.mark.usefixtures("slow")
 def test_only_a_learner_gets_a_provisional_result(course: Course) -> None:
     def build(**options):
         raise KeyboardInterrupt

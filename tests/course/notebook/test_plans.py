@@ -70,6 +70,7 @@ def test_the_weeks_of_the_whole_course_are_balanced() -> None:
     assert all(6 <= statistics.mean(week.hours) <= 12 for week in weeks_of(COURSE))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_learners_plan_is_remembered_and_decides_what_follows_a_lab() -> None:
     overview("build-a-store")
     with pytest.raises(CourseError, match="Did you mean 'survey'"):

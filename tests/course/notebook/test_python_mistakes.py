@@ -73,7 +73,7 @@ def test_similar_but_correct_code_is_not_reported(text: str) -> None:
     assert find_mistake([text], "") == ""
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("lab", LABS)
 def test_no_mistake_is_reported_in_any_correct_answer(lab: str) -> None:
     suite = lab_suite(lab)
@@ -127,7 +127,7 @@ def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
     assert not steps
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("unit", UNITS, ids=lambda unit: unit.name)
 def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(
     unit: Unit, session: Notebook
@@ -146,7 +146,7 @@ def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(
         ), name
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("lab", COURSE.labs, ids=LABS)
 def test_every_lab_explains_a_stub_and_a_cell_that_does_not_compile(
     lab: Lab, session: Notebook
@@ -183,7 +183,7 @@ def with_mistake(code: str, kind: str, name: str) -> str:
     )
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("number", "tried"), [(1, 1), (2, 2)])
 def test_tasks_explain_each_mistake_and_then_accept_a_correct_answer(
     number: int, tried: int, session: Notebook
@@ -204,7 +204,7 @@ def test_tasks_explain_each_mistake_and_then_accept_a_correct_answer(
         assert "✓" in session.run(call).html
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", ["bully", "vector-clocks"])
 def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(
     name: str, session: Notebook
@@ -224,6 +224,7 @@ def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(
     assert session.run(call).parts[0].passed
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_task_asks_to_run_the_cells_above_if_they_never_ran(session: Notebook) -> None:
     assert "Your turn" in session.run("from labkit.course import step\nstep('once')").text
     session.run("from labkit import Node\nclass Careful(Node): pass")

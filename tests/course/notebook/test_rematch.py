@@ -62,6 +62,7 @@ def game_against(code: str) -> RematchGame:
     return RematchGame(match, match.replay_own_attacks())
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("unit", "step"), REPAIRS)
 def test_the_solution_breaks_the_faulty_code_but_not_the_model_answer(unit, step):
     replayed = rematch(unit, step)
@@ -89,6 +90,7 @@ def test_the_view_plays_the_stored_attack_to_its_verdict(code, kind, words):
     assert words in f"{stop.heading}. {stop.text}"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_solution_that_was_only_shown_is_not_replayed():
     game = cafe()
     game.show_solution()
@@ -112,12 +114,14 @@ def test_a_win_by_faults_that_the_task_rules_out_is_not_replayed():
     assert match.replay_own_attacks().kind == "nothing"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_win_that_was_stored_without_its_moves_is_acknowledged():
     progress.save(progress.ReachedGoal(name="pay twice", key=cafe().attempt.goal.text))
     card = judge(UNIT, "once")
     assert passes(card) and "your earlier win were not kept" in card.html
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_replay_that_runs_away_is_cut_short():
     win()
     busy = HANDLER.format("while True: await self.sleep(1e-9)")
@@ -125,6 +129,7 @@ def test_a_replay_that_runs_away_is_cut_short():
     assert "endless loop" in match.replay_own_attacks().reason
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_the_goal_cannot_read_gets_only_the_checks_verdict():
     win()
     card = judge(UNIT, "once", "class Careful(Shop):\n    def start(self): pass")
@@ -132,6 +137,7 @@ def test_a_fix_that_the_goal_cannot_read_gets_only_the_checks_verdict():
     assert "cannot be replayed" not in card.html
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_win_against_the_fix_is_replayed_next_time():
     win()
     game = game_against(LAST_NUMBER)
@@ -146,6 +152,7 @@ def test_a_win_against_the_fix_is_replayed_next_time():
     assert not progress.load_all(progress.BrokenFix)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_learners_code_stays_under_attack_after_the_reference_has_replaced_it():
     win()
     notebook = solved(UNIT, HANDLER.format("assert Careful.last == 0"), step="once")
@@ -167,7 +174,7 @@ def test_a_message_is_found_again_among_others_that_the_fix_sends():
     assert trace.message(drop).number == 2
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("unit", "step"), REPAIRS)
 def test_the_model_answer_withstands_random_attacks(unit, step):
     """Otherwise a learner could store an attack with which no answer passes."""

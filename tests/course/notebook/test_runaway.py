@@ -32,6 +32,7 @@ PROGRAMS = {
 }
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_a_runaway_program_is_stopped_and_its_cause_is_reported(name: str) -> None:
     line, replacement, expected = PROGRAMS[name]

@@ -123,6 +123,7 @@ def test_a_failure_shows_the_violation_then_hints_then_the_reference_code(notebo
     assert order == sorted(order)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("source", [STUB, SILENT])
 def test_the_reference_code_stands_in_until_the_step_passes(notebook, source):
     names, cell = notebook

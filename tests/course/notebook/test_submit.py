@@ -13,6 +13,8 @@ from labkit.catalog import Course, CourseError, cells, use_course
 from labkit.course.notebook.checking import HAND_IN_NOTICE
 from tests.harness.courses import Notebook, labkit, notebook
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 
 @pytest.fixture
 def session(course: Course) -> Iterator[Notebook]:

@@ -82,6 +82,7 @@ def test_an_exception_names_its_cell_and_quotes_its_line(session: Notebook, name
     assert session.run("no_errors(cluster.trace)").message.endswith(expected)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_evidence_names_the_call_in_the_other_cell(session: Notebook) -> None:
     session.run(PROGRAMS["in another cell"][0])
     report = session.run("explore(Faulty, strategy='exhaustive', progress=False)")

@@ -62,6 +62,7 @@ def pass_first(source: Course) -> str:
         return first.run("check('first')").notes[-1]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_lab_builds_on_the_courses_answer_until_the_learners_own_has_passed(
     source, session, capsys
 ) -> None:
@@ -74,6 +75,7 @@ def test_a_lab_builds_on_the_courses_answer_until_the_learners_own_has_passed(
         session.run("earlier('first', 'Shop')")
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_audit_never_builds_on_a_learners_saved_answer(source: Course) -> None:
     pass_first(source)
     names = {"__name__": "__main__"}
@@ -128,11 +130,13 @@ def test_a_released_answer_is_used_in_a_handout(source: Course, session: Noteboo
     assert session.run("check('second')").score == 10
 
 
+@pytest.mark.usefixtures("slow")
 def test_check_reports_when_the_passing_code_cannot_be_saved(source: Course) -> None:
     (source.root / "exercises" / "passed").write_text("a file is in the way")
     assert "cannot be saved" in pass_first(source)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "cell",
     [
@@ -151,6 +155,7 @@ def test_check_refuses_a_program_that_imports_a_reference(cell: str, session: No
         session.run("check('second')")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_reference_protocol_may_be_tried_beside_the_learners_program(
     source: Course, session: Notebook
 ) -> None:
@@ -172,6 +177,7 @@ def test_grading_needs_earlier_answers_but_not_the_labs_own(source: Course, tmp_
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_graded_defence_builds_on_the_reference_answer(source, session) -> None:
     pass_first(source)
     session.run("Earlier = earlier('first', 'Replica')")

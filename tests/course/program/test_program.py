@@ -218,7 +218,7 @@ def test_data_that_is_not_a_notebook_is_refused(data: bytes) -> None:
         read_notebook(data)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", LABS)
 def test_the_answer_in_a_solved_notebook_is_found_and_passes_the_first_part(name: str) -> None:
     lab = COURSE.lab(name)

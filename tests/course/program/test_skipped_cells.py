@@ -94,6 +94,7 @@ def test_a_skipped_cell_gets_one_sentence_that_says_what_to_run(unit, executed, 
     assert sentence.startswith("This cell needs") and "\n" not in sentence
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_node_that_crashes_for_a_skipped_cell_gets_the_sentence_too(unit, capsys):
     unit.error_of("imports", "base", "child")
     capsys.readouterr()
@@ -106,6 +107,7 @@ def test_running_the_cell_that_the_sentence_names_helps(unit):
     assert not unit.error_of("higher", "limit?")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "source", ["Chlid", "class Base(Child):\n    pass", "def f():\n    x += 1\nf()", "1 / 0"]
 )
@@ -141,16 +143,19 @@ def test_a_failing_prediction_shows_its_error_but_not_its_code(unit):
     assert "secret" not in error
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_host_that_does_not_name_the_file_gets_the_sentence_too(kernel):
     assert RUN_ALL_ABOVE in kernel.error_of('step("timeout")')
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_step_names_the_skipped_cell_that_its_task_needs(kernel):
     imports = "from labkit import *\nfrom labkit.course import step"
     sentence = kernel.error_of(imports, 'step("silence")')
     assert "run the cell that begins with `class AreYouWell" in sentence
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_check_names_the_skipped_cell_that_the_answer_needs(course, tmp_path, monkeypatch):
     lab = course.lab("first")
     answer = "class Replica(Node):\n    def start(self):\n        helper()"
@@ -171,6 +176,7 @@ def test_no_prediction_of_the_course_has_its_code_in_its_cell():
         assert not [source for source in sources if "answer=" in source], unit.name
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_notebook_that_the_host_does_not_name_is_searched_for_once(kernel, monkeypatch):
     assert RUN_ALL_ABOVE in kernel.error_of('step("rumour")')
     monkeypatch.delattr("labkit.course.program.skipped_cells._notebook_containing")
@@ -178,6 +184,7 @@ def test_a_notebook_that_the_host_does_not_name_is_searched_for_once(kernel, mon
     assert "This cell needs `Villager`" in kernel.error_of("Villager  # in a new cell")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_deleted_cell_is_quoted_from_the_notebooks_original(unit: Kernel, tmp_path: Path) -> None:
     files = {"course.toml": b"", "unit.ipynb": (tmp_path / "unit.ipynb").read_bytes()}
     for name, content in with_manifest(files, Manifest(labkit="")).items():

@@ -52,6 +52,7 @@ def test_a_broken_course_file_gets_one_message_with_the_file_and_the_problem(
     assert str(tmp_path / "course.toml") in result.output and re.search(problem, result.output)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_course_is_found_from_the_working_directory_or_the_notebook(
     course: Course, tmp_path, monkeypatch
 ) -> None:
@@ -71,6 +72,7 @@ def test_the_error_for_an_unknown_lab_suggests_a_similar_name(course: Course) ->
         load("frist")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("text", "problem"),
     [
@@ -98,6 +100,7 @@ def test_a_lab_that_fails_to_import_is_reported_and_does_not_break_others(
     assert labkit("audit", "first", "--seeds", 1).exit_code == 0
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_audit_names_the_line_at_which_a_scenario_raises(
     course: Course, tmp_path: Path
 ) -> None:
@@ -108,6 +111,7 @@ def test_the_audit_names_the_line_at_which_a_scenario_raises(
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_switching_courses_reimports_a_lab_of_the_same_name(course: Course, tmp_path: Path) -> None:
     assert labkit("course", "new", tmp_path / "copy", "--from", course.root).exit_code == 0
     use_course(course.root)
@@ -121,6 +125,7 @@ def test_switching_courses_reimports_a_lab_of_the_same_name(course: Course, tmp_
     assert load("first").title == "Another"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_points_in_the_course_file_scale_the_parts(course: Course) -> None:
     before = mark_version("first")
     replace_in(course.file, "\nreleased = false", "\npoints = 33.33")
@@ -137,6 +142,7 @@ def test_the_version_of_a_lab_changes_with_any_of_its_files(course: Course) -> N
     assert mark_version("first") != before
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_copy_of_a_course_has_its_solutions_but_no_learners_work(
     course: Course, tmp_path: Path
 ) -> None:
@@ -147,6 +153,7 @@ def test_a_copy_of_a_course_has_its_solutions_but_no_learners_work(
     assert labkit("audit", "--seeds", 2).exit_code == 0
 
 
+@pytest.mark.usefixtures("slow")
 def test_new_courses_and_labs_never_overwrite_a_file(course: Course) -> None:
     (course.root / "exercises" / "second").mkdir()
     before = snapshot(course.root)

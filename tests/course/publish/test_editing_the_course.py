@@ -114,6 +114,7 @@ def test_random_edits_give_a_correct_handout_or_a_named_problem(
     assert min(outcomes["written"], outcomes["refused"]) >= count / 4
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_reference_is_a_link_only_while_its_target_is_handed_out(course: Course) -> None:
     course = without(course, "clocks", "third")
     expected_texts = {
@@ -134,6 +135,7 @@ def test_a_reference_is_a_link_only_while_its_target_is_handed_out(course: Cours
     assert "- Unit 3 (week 3): On logs." in text.of_cell("{{next}}", course.lab("second"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_other_links_lead_to_the_same_file_from_the_learners_notebook(course: Course) -> None:
     text = CourseText(course)
     source = "![A node](../../../docs/node.png) and [terms](../../../terms.md#a-node)"
@@ -159,6 +161,7 @@ def test_the_start_page_of_a_handout_does_not_claim_that_nothing_is_done(release
     assert "0 of" not in start_page
 
 
+@pytest.mark.usefixtures("slow")
 def test_new_points_reach_the_notebook_and_the_released_answer(course: Course) -> None:
     replace_in(course.file, "points = 10", "points = 20\nreleased = true")
     files = handout.build(use_course(course.root), week=1)
@@ -188,6 +191,7 @@ def test_worked_answers_are_handed_out_only_when_released_and_due(course: Course
     assert "'votes' is released, but it has no worked answers" in refusal(course)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_dropped_lab_can_be_put_back_even_in_a_copy(course: Course, tmp_path: Path) -> None:
     listing = course.file.read_text()
     without(course, "third")
@@ -236,6 +240,7 @@ def test_a_problem_is_named_and_the_previous_handout_stays(
     assert problem in refusal(course)
 
 
+@pytest.mark.usefixtures("slow")
 def test_running_a_generated_notebook_is_not_an_edit(course: Course) -> None:
     file = course.unit("intro").notebook
     notebook = nbformat.read(file, as_version=4)
@@ -283,6 +288,7 @@ def test_a_link_beside_a_generated_file_is_not_written_through(tmp_path: Path) -
     assert not (tmp_path / "victim").exists()
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", ["course/solutions/notes", "copy/exercises", "copy/.gitignore"])
 def test_course_new_follows_no_link(name: str, course: Course, tmp_path: Path) -> None:
     (tmp_path / "copy").mkdir()
@@ -296,6 +302,7 @@ def test_course_new_follows_no_link(name: str, course: Course, tmp_path: Path) -
 # --- the stock course
 
 
+@pytest.mark.usefixtures("slow")
 def test_no_stock_notebook_states_what_course_toml_decides() -> None:
     by_hand = re.compile(
         r"\b[Uu]nits? \d|\b(next|previous|last) (unit|lab)\b|Prerequisites?:|\*About \w|\d points"

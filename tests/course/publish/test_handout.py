@@ -16,11 +16,13 @@ from tests.harness.courses import labkit, notebook, replace_in, snapshot
 from tests.harness.suites import COURSE, LABS, lab_suite
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_generated_files_of_the_stock_course_are_up_to_date() -> None:
     result = labkit("release", "--check")
     assert (result.exit_code, result.output) == (0, "")
 
 
+@pytest.mark.usefixtures("slow")
 def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: Course) -> None:
     lab = course.lab("first")
     replace_in(lab.solved, "Several replicas", "3 replicas")

@@ -71,6 +71,7 @@ def run_opening(file: Path) -> None:
     nbformat.write(notebook, file)
 
 
+@pytest.mark.usefixtures("slow")
 def test_every_stock_unit_opens_on_a_folded_cell_with_a_picture() -> None:
     for unit in COURSE.units:
         cell = nbformat.read(unit.notebook, as_version=4).cells[1]
@@ -78,6 +79,7 @@ def test_every_stock_unit_opens_on_a_folded_cell_with_a_picture() -> None:
         assert opening_of(unit.notebook), unit.name
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("repair", "problem"),
     [
@@ -138,6 +140,7 @@ def test_a_release_restores_the_picture_of_a_notebook_that_was_run(unit: Unit) -
     assert opening_of(unit.notebook)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("has_work", [False, True])
 def test_an_update_brings_a_new_picture_and_sees_no_work_in_the_old_one(
     unit: Unit, tmp_path: Path, has_work: bool
@@ -157,6 +160,7 @@ def test_an_update_brings_a_new_picture_and_sees_no_work_in_the_old_one(
     assert bool(report.backup) == has_work
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_update_replaces_a_conflicting_opening_and_quotes_the_students_code(
     unit: Unit, tmp_path: Path
 ) -> None:
@@ -173,6 +177,7 @@ def test_an_update_replaces_a_conflicting_opening_and_quotes_the_students_code(
     assert 'my_experiment("counting")' in note.source
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_start_page_keeps_the_pictures_of_a_unit_that_was_run(unit: Unit, tmp_path) -> None:
     apply_update(tmp_path / "work", handout.build(use_course(unit.root)))
     run_opening(use_course(tmp_path / "work").unit("pings").notebook)

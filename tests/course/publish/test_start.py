@@ -45,6 +45,7 @@ def source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return folder
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_copy_has_only_prerequisite_answers_and_hides_them(source: Path) -> None:
     assert "Copied the course" in start().output
     copy = read_course(source / "labkit-work")
@@ -54,6 +55,7 @@ def test_a_copy_has_only_prerequisite_answers_and_hides_them(source: Path) -> No
     assert is_available(copy.labs[0]) and not (copy.root / "solutions").exists()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_second_start_updates_the_copy_and_keeps_the_learners_work(
     source: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -87,6 +89,7 @@ def test_an_instructors_handout_is_opened_unchanged(
     assert contents(target) == before
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_copy_still_opens_after_its_source_has_gone(source: Path) -> None:
     start()
     copy = (source / "labkit-work").rename(source.parent / "moved")
@@ -119,6 +122,7 @@ def test_release_refuses_a_handout_that_students_would_refuse(source: Path) -> N
     assert result.exit_code == 2 and "may not contain 'sitecustomize.py'" in result.output
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_folder_with_other_files_is_refused(source: Path) -> None:
     (source / "thesis").mkdir()
     (source / "thesis" / "draft.tex").touch()

@@ -95,6 +95,7 @@ exercises/rpc/__pycache__/checks.pyc venv/lib/site-packages/a.py node_modules/a/
 """
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_handout_with_a_dangerous_path_is_refused(folder: Path) -> None:
     for path in [*HOSTILE_PATHS.split(), "title\x1b[2J"]:
         output = refusal(folder, pack(handout("Corrected.", extra={path: b"hostile"})))

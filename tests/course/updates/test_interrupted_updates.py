@@ -104,6 +104,7 @@ def test_work_between_a_kill_and_the_next_start_is_kept(folder: Path, files) -> 
     assert {b"mine", b"later notes"} <= set(tree(folder).values())
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("function", ["fsync", "replace"])
 def test_a_full_disk_at_any_step_changes_nothing(
     function, folder: Path, files, monkeypatch

@@ -141,7 +141,7 @@ def test_a_stub_that_moves_into_a_new_cell_does_not_hide_the_answer(merge) -> No
     assert [text for text in merged if text != NOTE] == [answer]
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_every_stock_notebook_keeps_its_answers_when_every_cell_changes(editor) -> None:
     def edited(original: dict, edit) -> dict:
         result = copy.deepcopy(original)

@@ -180,7 +180,7 @@ def program_of(blocks):
     return program
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @settings(max_examples=150)
 @example(blocks=[[], [("wait_for", 1, [("shielded join", 0), ("raise", 0)])], [], [("cancel", 1)]])
 @given(st.lists(block, min_size=TASKS, max_size=TASKS))

@@ -89,12 +89,13 @@ plain_data = st.recursive(
 )
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @given(plain_data)
 def test_any_plain_data_arrives_equal(value):
     assert by_value(Free(value=value)).value == value
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_oversized_message_is_refused():
     class Blob(Message):
         data: bytes

@@ -85,6 +85,7 @@ def test_signatures_work_over_tcp_but_twins_are_refused():
             cluster.twin("n1")
 
 
+@pytest.mark.usefixtures("slow")
 def test_signatures_work_in_an_exhaustive_search():
     class Checker(Node):
         def start(self):
@@ -138,6 +139,7 @@ def test_an_exception_is_a_violation_only_in_a_node_without_a_twin():
         assert (no_errors(cluster.trace) is None) == excused
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("asynchronous", [False, True])
 def test_a_system_model_with_twins_finds_and_shrinks_an_equivocation(asynchronous):
     one_vote = Rule("One vote", "No node hears two votes of one signer.")

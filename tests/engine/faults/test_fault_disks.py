@@ -44,6 +44,7 @@ def fresh(seed, **settings):
     return "".join(key for key in sorted(read) if read[key] == NEW)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_crash_keeps_a_prefix_a_subset_or_none_of_the_unsynced_writes():
     prefixes = ["", "a", "ab", "abc", "abcd", "abcde"]
     assert (
@@ -56,6 +57,7 @@ def test_a_crash_keeps_a_prefix_a_subset_or_none_of_the_unsynced_writes():
     assert {fresh(seed, survive="none") for seed in range(10)} == {""}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_torn_write_is_unreadable_or_without_a_checksum_mixes_old_and_new():
     seen = set()
     for seed in range(30):

@@ -23,6 +23,7 @@ def flights(cluster, src="n1", dst="n2"):
     ]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("model", SHAPES, ids=lambda model: type(model).__name__)
 def test_a_distribution_works_for_a_cluster_and_for_a_link(model):
     for cluster in (Cluster(Source, size=2, latency=model), Cluster(Source, size=2, latency=0.5)):
@@ -35,12 +36,14 @@ def test_a_distribution_works_for_a_cluster_and_for_a_link(model):
         assert min(seen) >= model.quantile(0.0) - 1e-9
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_mean_of_an_exponential_includes_its_floor():
     cluster = Cluster(Source, size=2, latency=latency.Exponential(mean=0.03, floor=0.01))
     cluster.run(400.0)
     assert statistics.mean(flights(cluster)) == pytest.approx(0.03, rel=0.05)
 
 
+@pytest.mark.usefixtures("slow")
 def test_samples_are_replayed_in_order_from_a_seeded_position():
     samples = (0.01, 0.02, 0.03, 0.04, 0.05)
 

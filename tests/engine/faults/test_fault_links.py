@@ -75,6 +75,7 @@ def test_a_full_queue_drops_messages():
     assert drops(cluster, "queue") == 6
 
 
+@pytest.mark.usefixtures("slow")
 def test_bursts_keep_the_loss_rate_but_lose_more_in_a_row():
     def runs(**settings):
         cluster = Cluster(Source, size=2, latency=0.01, seed=4)
@@ -91,6 +92,7 @@ def test_bursts_keep_the_loss_rate_but_lose_more_in_a_row():
     assert share == pytest.approx(0.2, abs=0.03) and length == pytest.approx(10, rel=0.2)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_corrupted_message_is_dropped_on_arrival():
     cluster = Cluster(Source, size=2, latency=0.05)
     cluster.link("n1", "n2", corrupt=0.5)
@@ -102,6 +104,7 @@ def test_a_corrupted_message_is_dropped_on_arrival():
     assert all(e.time == pytest.approx(sends[e.id] + 0.05) for e in cluster.trace.select("drop"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_without_a_checksum_the_receiver_gets_a_valid_message_with_other_contents():
     class Posts(Node):
         def start(self):
@@ -151,7 +154,7 @@ DATA = st.recursive(
 
 
 @given(value=DATA, draw=st.randoms(use_true_random=False))
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_corruption_changes_a_value_within_its_type(value, draw):
     def shape(value):
         if isinstance(value, list | tuple):
@@ -174,6 +177,7 @@ def test_a_torn_list_has_a_new_prefix_and_an_old_suffix(old, new, draw):
     assert any(mixture == new[:cut] + old[cut:] for cut in range(len(new) + 1))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_clogged_link_releases_its_messages_in_order():
     cluster = Cluster(Source, size=3, latency=(0.001, 0.05))
     cluster.run(1.0)

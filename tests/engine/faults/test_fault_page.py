@@ -3,6 +3,8 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from labkit import Cluster, Fault, Faults, latency
 from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS
 from labkit.engine.faults.message_faults import in_flight
@@ -22,6 +24,7 @@ def n1_sends_to_n2(cluster):
     return any(one[:3] == ("n1", "n2", "AppendEntries") for one in in_flight(cluster.network))
 
 
+@pytest.mark.usefixtures("slow")
 def test_every_line_of_code_in_the_docs_runs():
     done = set()
     rows = re.findall(r"^\|[^|]*\|([^|]*)\|", PAGE, flags=re.MULTILINE)
@@ -47,6 +50,7 @@ def test_every_line_of_code_in_the_docs_runs():
     assert done == set(FAULTS), "each fault needs an example in a table of docs/faults.md"
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_example_in_the_docs_runs():
     (program,) = re.findall(r"```python\n(.*?)```", PAGE, flags=re.DOTALL)
     exec(program, dict(NAMES))

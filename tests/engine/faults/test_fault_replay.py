@@ -111,7 +111,7 @@ def run(cluster, seconds=1.5):
 
 @settings(deadline=None, max_examples=40)
 @given(script=st.lists(faults, max_size=12), seed=st.integers(0, 10**6))
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_any_faults_replay_from_their_record_their_repr_and_json(script, seed):
     def build(faults):
         return Cluster(Keeper, size=3, seed=seed, faults=faults)
@@ -126,7 +126,7 @@ def test_any_faults_replay_from_their_record_their_repr_and_json(script, seed):
         assert run(build(again)) == digest
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @settings(deadline=None, max_examples=40)
 @given(
     done=st.lists(st.tuples(deeds, st.sampled_from([0.0, 0.01, 0.13])), max_size=12),
@@ -193,11 +193,13 @@ def others(*faults):
     return seen
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("trouble", TROUBLES, ids=str)
 def test_links_draw_from_independent_random_streams(trouble):
     assert others(Fault(0.0, "link", "n1", "n2", one_way=True, **trouble)) == others()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_faults_of_one_link_draw_independently():
     def lost(**more):
         cluster = Cluster(Deaf, size=2, seed=3, latency=0.01)
@@ -249,6 +251,7 @@ ONE_OF_EACH = [
 ]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("fault", ONE_OF_EACH, ids=repr)
 def test_every_kind_of_fault_has_a_caption_and_pictures(fault):
     from labkit.view import Replay

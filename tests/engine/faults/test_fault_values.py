@@ -20,6 +20,7 @@ def test_faults_merge_shift_and_filter():
     assert CRASHES + Faults([Fault(0.5, "heal")]) == Faults([Fault(0.5, "heal"), *CRASHES])
 
 
+@pytest.mark.usefixtures("slow")
 def test_invalid_faults_are_refused_on_construction():
     for make, text in (
         (lambda: Fault(1.0, "crash"), "the id of one node"),
@@ -49,6 +50,7 @@ def test_invalid_faults_are_refused_on_construction():
 # --- the faults of an attack
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", range(4))
 def test_the_faults_of_an_attack_are_deterministic_and_printable(seed):
     faults = random_faults(seed, 5, 3.0)
@@ -57,6 +59,7 @@ def test_the_faults_of_an_attack_are_deterministic_and_printable(seed):
     assert eval(str(faults), names) == faults == Faults.from_json(faults.to_json())
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", range(12))
 def test_an_attack_undoes_all_faults_at_its_end(seed):
     cluster = Cluster(RaftElection, size=5, seed=seed, faults=random_faults(seed, 5, 5.0))

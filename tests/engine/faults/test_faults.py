@@ -40,6 +40,7 @@ def count(cluster, kind, src=None, dst=None, why=None):
     return found
 
 
+@pytest.mark.usefixtures("slow")
 def test_loss_duplication_and_reordering_occur_with_their_probabilities():
     cluster = Cluster(Chatty, size=2, seed=3)
     cluster.link("n1", "n2", loss=0.3, duplicate=0.2, one_way=True)
@@ -50,6 +51,7 @@ def test_loss_duplication_and_reordering_occur_with_their_probabilities():
     assert count(cluster, "drop", "n2") == 0
 
 
+@pytest.mark.usefixtures("slow")
 def test_reordered_messages_are_overtaken():
     class Order(Chatty):
         def start(self):
@@ -112,6 +114,7 @@ def test_messages_to_a_node_that_is_down_are_dropped():
     assert count(cluster, "drop", dst="n2", why="down") > 20
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_fault_on_one_link_does_not_change_random_draws_on_others():
     def latencies(**fault):
         cluster = Cluster(Chatty, size=3, seed=9)

@@ -125,6 +125,7 @@ def test_the_table_the_types_and_the_cluster_name_the_same_kinds():
     report([f"{name!r} needs {what}" for what, names in missing.items() for name in sorted(names)])
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("case", CASES, ids=str)
 def test_a_fault_is_injected_judged_shown_repaired_replayed_and_shrunk(case: Case):
     cluster = running_cluster()
@@ -178,6 +179,7 @@ def test_the_frontend_has_the_current_table():
         report(["kinds.js is out of date. Run: make frontend"])
 
 
+@pytest.mark.usefixtures("slow")
 def test_no_kind_is_misspelt_where_mypy_does_not_look():
     """mypy checks `kind == "crash"`, but neither `kind in ("start", "crash")` nor a `match`."""
     known_names = {*EVENTS, *FAULTS, "own"}  # "own" is a narrator's step without an event.

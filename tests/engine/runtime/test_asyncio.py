@@ -22,6 +22,7 @@ def run(body):
     return [event.data for event in cluster.trace.select("note", "error")]
 
 
+@pytest.mark.usefixtures("slow")
 def test_sleep_gather_and_wait_for():
     async def body(say):
         async def work(name, seconds):

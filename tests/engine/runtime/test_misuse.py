@@ -240,6 +240,7 @@ def test_unknown_ids_and_invalid_cluster_arguments_are_refused():
         cluster.run(-1)
 
 
+@pytest.mark.usefixtures("slow")
 def test_nodes_that_never_let_time_pass_are_stopped_and_the_cluster_stays_usable():
     class Hot(Node):
         def start(self):
@@ -255,6 +256,7 @@ def test_nodes_that_never_let_time_pass_are_stopped_and_the_cluster_stays_usable
     assert cluster.now == 0.0
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
 
     class Spinner(Node):
@@ -268,6 +270,7 @@ def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
     assert not cluster.up("n1")
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
     class Stuck(Node):
         def start(self):
@@ -283,6 +286,7 @@ def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
     assert "an endless loop?" in capsys.readouterr().err
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_storm_of_messages_is_stopped(monkeypatch):
     from labkit.engine.runtime import loop
 
@@ -334,6 +338,7 @@ def test_changes_to_arrays_and_deques_are_traced():
     ]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_timer_leak_is_stopped(monkeypatch):
     from labkit.engine.runtime import loop
 
@@ -355,6 +360,7 @@ def test_a_timer_leak_is_stopped(monkeypatch):
     assert set(cluster.nodes) == {"n1", "n2"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_endless_loop_that_sets_timers_is_stopped(capsys, monkeypatch):
 
     monkeypatch.setattr(watchdog, "PENDING_LIMIT", 10_000)
@@ -373,6 +379,7 @@ def test_an_endless_loop_that_sets_timers_is_stopped(capsys, monkeypatch):
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_interrupt_between_two_lines_leaves_a_traceback_that_ipython_can_print():
     class Caption(Node):
         def start(self):

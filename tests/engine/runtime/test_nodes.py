@@ -32,6 +32,7 @@ def test_a_call_to_a_dead_node_times_out():
     assert cluster.nodes["n1"].when == 0.5
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_late_reply_is_ignored():
     class Hasty(Node):
         async def start(self):
@@ -81,6 +82,7 @@ def test_a_node_can_be_a_single_loop_around_receive():
     assert cluster.nodes["n1"].seen == [("n2", 0), ("n2", 1), ("n2", 2)]
 
 
+@pytest.mark.usefixtures("slow")
 def test_timers_fire_reset_and_cancel():
     class Clocked(Node):
         def start(self):
@@ -124,6 +126,7 @@ def test_the_disk_survives_a_crash_and_memory_does_not():
     assert (cluster.nodes["n1"].boots, cluster.nodes["n1"].memory) == (2, 1)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_crash_loses_only_a_suffix_of_the_unsynced_writes():
     class Lazy(Node):
         def start(self):
@@ -158,6 +161,7 @@ def test_disk_values_are_not_shared_with_memory():
     assert cluster.nodes["n1"].again == ["x"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_dead_nodes_code_never_runs_again():
 
     late = []
@@ -209,6 +213,7 @@ def test_tasks_are_named_after_their_node():
     assert [node.name for node in cluster.nodes.values()] == ["n1-task-1", "n2-task-1", "n3-task-1"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_subclass_overrides_a_handler_by_its_name():
     class Tripler(Doubler):
         def ask(self, msg, sender):
@@ -253,6 +258,7 @@ def test_notes_and_clock_skew():
     assert [(e.time, e.data) for e in kinds(cluster, "note")] == [(0.0, "at 100"), (0.5, "at 101")]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_topology_limits_the_possible_receivers(capsys):
     import networkx as nx
 
@@ -322,6 +328,7 @@ def test_a_timer_cancelled_and_set_again_fires_once():
     assert cluster.nodes["n1"].fired == [3.0]
 
 
+@pytest.mark.usefixtures("slow")
 def test_private_attributes_are_not_copied_at_every_step():
     made = []
 

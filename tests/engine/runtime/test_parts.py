@@ -315,6 +315,7 @@ class Server(Node):
         return self.some.command(msg, sender)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_node_can_be_in_two_raft_groups_that_both_keep_the_invariants(tmp_path):
     faults = [
         Fault(2.0, "crash", "n1"),
@@ -431,6 +432,7 @@ def test_parts_give_the_same_trace_in_the_sandbox_while_nodes_join_and_leave():
     }
 
 
+@pytest.mark.usefixtures("slow")
 def test_parts_talk_over_real_sockets_too():
     with TcpCluster(Pair, size=2) as cluster:
         cluster.run(0.1)

@@ -48,6 +48,7 @@ def is_intercepted():
 # --- mocks
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", MOCKS)
 @pytest.mark.parametrize("first_to_end", ["mock", "run"])
 @pytest.mark.parametrize("first_to_begin", ["mock", "run"])
@@ -84,6 +85,7 @@ def test_a_patch_does_not_restore_a_mock_that_has_ended():
 # --- threads and interrupts
 
 
+@pytest.mark.usefixtures("slow")
 def test_runs_in_several_threads_overlap_while_another_reads_the_clock():
     before = snapshot()
     is_over = threading.Event()
@@ -147,6 +149,7 @@ def test_an_interrupt_at_any_call_leaves_no_patch_behind():
 # --- searches
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("strategy", ["auto", "exhaustive"])
 def test_a_search_warns_if_two_runs_with_one_seed_differ(strategy):
     generator = random.Random(1)

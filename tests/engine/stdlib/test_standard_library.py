@@ -227,6 +227,7 @@ def test_conditions_and_other_threads_see_real_time_during_a_run():
     assert len(readings) > 1 and min(readings) > EPOCH + 86_400
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("generation", [None, 0, 1, 2])
 def test_a_reference_that_is_stored_between_two_runs_is_virtual(generation):
     evaluate(time.time)
@@ -237,6 +238,7 @@ def test_a_reference_that_is_stored_between_two_runs_is_virtual(generation):
     assert readings == [[datetime(2025, 1, 1, 0, 0, 5), date(2025, 1, 1), EPOCH]]
 
 
+@pytest.mark.usefixtures("slow")
 def test_calls_that_python_has_optimized_outside_a_run_are_intercepted():
     def read():
         clocks = time.time(), time.monotonic_ns(), datetime.now().timestamp()

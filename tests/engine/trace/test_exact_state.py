@@ -255,6 +255,7 @@ class Clock:
         return self.ticks == other.ticks
 
 
+@pytest.mark.usefixtures("slow")
 def test_own_values_keep_their_classes_and_their_identities():
     job = Store("job")
     ring = collections.UserList([1])
@@ -370,6 +371,7 @@ def search(program, rule, model, **options):
     return explore(program, None, [rule], model, workers=1, progress=False, **options)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("strategy", ["nemeses", "exhaustive"])
 def test_none_that_becomes_a_dataclass_is_seen(strategy):
     class Decider(Node):
@@ -386,6 +388,7 @@ def test_none_that_becomes_a_dataclass_is_seen(strategy):
     assert report.outcome == "violated"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_dataclass_that_becomes_none_is_gone():
     class Turns(Node):
         async def start(self):

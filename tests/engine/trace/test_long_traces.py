@@ -53,6 +53,7 @@ def short(monkeypatch):
     monkeypatch.setattr(module, "CHECKPOINT_INTERVAL", 70)
 
 
+@pytest.mark.usefixtures("slow")
 def test_archived_events_read_back_unchanged(short, monkeypatch):
     trace = run()
     compact(trace)
@@ -75,6 +76,7 @@ def test_archived_events_read_back_unchanged(short, monkeypatch):
     assert trace.digest() == plain.digest()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_chunk_that_cannot_be_encoded_losslessly_is_not_archived(short):
     class Table(Message):
         rows: dict[int, str]
@@ -116,6 +118,7 @@ def test_the_digest_does_not_depend_on_when_it_is_computed(short):
     assert cluster.trace.digest() == once
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_long_trace_is_unchanged_by_saving_and_opening(short, tmp_path):
     trace = run()
     trace.save(tmp_path / "run.jsonl")
@@ -123,6 +126,7 @@ def test_a_long_trace_is_unchanged_by_saving_and_opening(short, tmp_path):
     assert again.document() == trace.document()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_state_from_a_checkpoint_equals_a_full_replay(short):
     trace = run()
     moment = ClusterState()

@@ -16,7 +16,7 @@ SMALL = 30  # steps
 
 
 @pytest.fixture(scope="module")
-def missed_decision():
+def missed_decision(slow):
     model = SystemModel(2, (Crashes(),))
     report = explore(TellsOnce, decide, [all_learn], model, runs=100, workers=1, progress=False)
     return report.counterexample
@@ -55,6 +55,7 @@ def test_a_story_in_a_stored_counterexample_is_ignored(missed_decision):
     assert stored.view().fragment() == missed_decision.view().fragment()
 
 
+@pytest.mark.usefixtures("slow")
 def test_lone_surrogates_in_a_state_and_an_exception_are_reported():
     class Garbling(Node):
         async def start(self):
@@ -67,6 +68,7 @@ def test_lone_surrogates_in_a_state_and_an_exception_are_reported():
     assert Counterexample.from_json(report.counterexample.to_json()).steps
 
 
+@pytest.mark.usefixtures("slow")
 def test_text_from_a_program_is_escaped_and_stored_only_in_part():
     class Hostile(Node):
         def start(self):
@@ -87,6 +89,7 @@ def leaderless_at_the_end(trace):
     return Violation("no leader", property="A leader", seq=len(trace) - 1, time=trace.now)
 
 
+@pytest.mark.usefixtures("slow")
 def test_messages_are_not_withheld_from_a_function_that_requires_progress():
     experiment = Experiment(Forgetful, elect, [election_safety])
     run = next(run for seed in range(300) if (run := experiment.run(Plan(seed))).violation)

@@ -110,6 +110,7 @@ def reasons(counterexample):
     return {f"{step.node} {step.text}": step.reason for step in counterexample.steps}
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_traced", [True, False])
 def test_a_cited_call_brings_its_request_and_the_step_that_answered(is_traced):
     found = counterexample(is_traced=is_traced)
@@ -121,17 +122,20 @@ def test_a_cited_call_brings_its_request_and_the_step_that_answered(is_traced):
     )
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_cited_message_brings_its_arrival():
     listed = reasons(counterexample(the_first_copy))
     assert listed["n1 receives Put(key='jam') from c1"] == "n1 copies jam"
     assert listed["n2 receives Copy(key='jam') from n1"].startswith("Receives the Copy that")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_traced", [True, False])
 def test_a_step_that_wrongly_did_nothing_is_listed(is_traced):
     assert "n2 receives Copy(key='tea') from n1" in reasons(counterexample(is_traced=is_traced))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_step_that_handles_the_cited_key_is_listed():
     def the_key(past, call):
         return [cite(call, "c1 does not find tea", key="jam")]
@@ -140,6 +144,7 @@ def test_a_step_that_handles_the_cited_key_is_listed():
     assert reason.startswith("Changes `self.keys['jam']`, under the key that step")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_step_that_reads_the_cited_value_and_leaves_it_alone_is_listed():
     def the_keys(past, call):
         return [past.cite("n2", "keys", "n2 gets its last key")]
@@ -152,6 +157,7 @@ def test_a_step_that_reads_the_cited_value_and_leaves_it_alone_is_listed():
     assert reason == "Reads `self.keys`, which the evidence cites, and leaves it as it is"
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_traced", [True, False])
 @pytest.mark.parametrize("evidence_of", [the_get, the_first_copy])
 def test_each_reason_names_only_listed_steps_and_no_heartbeat_is_listed(evidence_of, is_traced):
@@ -161,14 +167,17 @@ def test_each_reason_names_only_listed_steps_and_no_heartbeat_is_listed(evidence
     assert named and named <= {step.number for step in steps}
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_text_does_not_repeat_the_evidence_as_a_reason():
     assert counterexample().text().count("does not find tea") == 1
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_debugging_tip_points_at_no_particular_step():
     assert "debug(step=N)" in counterexample_html(counterexample())
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_writer_of_a_value_that_the_evidence_read_is_listed():
     def the_earlier_get(past, call):
         return [cite(past.calls[-2], "c1 finds jam")]
@@ -177,6 +186,7 @@ def test_the_writer_of_a_value_that_the_evidence_read_is_listed():
     assert reason.startswith("Changes `self.keys['jam']`, which step")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_violation_without_evidence_is_explained_from_its_last_step():
     found = counterexample()
     listed = reasons(replace(found, violation=replace(found.violation, evidence=())))
@@ -184,6 +194,7 @@ def test_a_violation_without_evidence_is_explained_from_its_last_step():
     assert "n2 receives Copy(key='tea') from n1" in listed
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_text_has_the_same_numbers_as_the_replay():
     found = counterexample()
     numbers = [step["number"] for step in found.picture["debugger"]["listed"]]
@@ -208,6 +219,7 @@ def last_beats(trace, end, node):
     return [state["beats"] for state in states if "beats" in state][-1]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_short_run_is_shown_whole():
     found = counterexample()
     debugger = found.picture["debugger"]
@@ -231,6 +243,7 @@ class GreedyHoarder(Hoarder):
     SIZE = 30
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("program", [Replica, Hoarder, GreedyHoarder])
 def test_a_run_that_does_not_fit_keeps_its_listed_steps(program, monkeypatch):
     monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 6_500)
@@ -243,6 +256,7 @@ def test_a_run_that_does_not_fit_keeps_its_listed_steps(program, monkeypatch):
     assert_steps_are_drawn(found)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_value_that_does_not_fit_is_not_drawn_as_none(monkeypatch):
     monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 6_500)
     found = replace(counterexample(program=GreedyHoarder))
@@ -250,6 +264,7 @@ def test_a_value_that_does_not_fit_is_not_drawn_as_none(monkeypatch):
     assert hoards and set(hoards) == {picture.TOO_LARGE}
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_list_of_steps_has_a_space_before_each_time():
     assert "Get(key=&#39;tea&#39;) at 0." in counterexample()._repr_mimebundle_()["text/html"]
 
@@ -268,17 +283,20 @@ def judged(**options):
     return [part.judge(judge, [0]).counterexample for part in parts]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_check_shrinks_and_traces_only_the_failure_that_it_shows():
     shown, hidden = judged(is_interactive=True)
     assert shown.recording and not shown.faults
     assert hidden.recording is None and hidden.faults
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_audit_neither_traces_nor_explains(monkeypatch):
     monkeypatch.setattr("labkit.explore.counterexamples.presentation.explain", None)
     assert [(found.recording, len(found.faults)) for found in judged()] == [(None, 0), (None, 0)]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_long_test_is_not_saved_with_the_report():
     found = replace(counterexample(), test="# a delivery\n" * 1_000)
     html = found._repr_mimebundle_()["text/html"]

@@ -2,9 +2,13 @@
 
 import pickle
 
+import pytest
+
 from labkit import Message, Node, on
 from labkit.check import linearizable
 from labkit.explore import Delays, SystemModel, explore
+
+pytestmark = pytest.mark.usefixtures("slow")
 
 
 class Get(Message):

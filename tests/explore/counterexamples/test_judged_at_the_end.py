@@ -3,6 +3,8 @@
 from dataclasses import replace
 from functools import cache
 
+import pytest
+
 from labkit import Message, Node, on
 from labkit.check import Rule, Violation, cite
 from labkit.explore import Experiment, Plan, SystemModel
@@ -60,6 +62,7 @@ def debugger_of_violation_in_count():
     return replace(found, violation=violation).picture["debugger"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_violation_that_no_step_is_to_blame_for_opens_at_its_evidence():
     debugger = counterexample().picture["debugger"]
     assert debugger["opening"] == debugger["evidence"][0]["step"] < debugger["total"]
@@ -70,6 +73,7 @@ def test_the_writer_of_a_cited_key_is_listed_before_later_steps_with_its_path():
     assert 2 in [step.number for step in counterexample().steps]
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_replay_mentions_no_step_after_the_violation():
     debugger = debugger_of_violation_in_count()
     assert not debugger["notices"]

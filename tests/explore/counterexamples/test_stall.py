@@ -138,6 +138,7 @@ def opening(counterexample):
     )
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_traced", [True, False])
 def test_retries_to_a_node_that_is_down_are_the_story_and_heartbeats_are_not(is_traced):
     found = stall(Stubborn, lambda cluster: cluster.crash("n2"), is_traced)
@@ -151,6 +152,7 @@ def test_retries_to_a_node_that_is_down_are_the_story_and_heartbeats_are_not(is_
     assert found.text().splitlines()[1:4] == [world, turn, progress]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_stall_opens_at_the_step_that_ignores_the_retries():
     found = stall(Deaf)
     world, turn, _ = situation(found)
@@ -160,10 +162,12 @@ def test_a_stall_opens_at_the_step_that_ignores_the_retries():
     assert "and sends n1 nothing but Beat in the remaining" in found.text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_request_that_is_ignored_tells_more_than_one_that_is_answered_in_the_same_loop():
     assert opening(stall(Curious)) == "n2 receives Fetch() from n1"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_stall_opens_at_the_answer_to_the_retries_and_not_at_other_traffic_that_they_cause():
     found = stall(Unsatisfied)
     assert opening(found) == "n1 receives Done() from n2"
@@ -185,6 +189,7 @@ def test_a_timer_that_repeats_in_vain_is_listed_once():
     assert reason.endswith("times during the stall, without ending it")
 
 
+@pytest.mark.usefixtures("slow")
 def test_if_nothing_repeats_the_last_step_that_could_have_acted_is_named():
     found = stall(Forgetful)
     _, line = found.picture["debugger"]["situation"]
@@ -193,6 +198,7 @@ def test_if_nothing_repeats_the_last_step_that_could_have_acted_is_named():
     assert opening(found) == "n1 receives Ask() from c1"
 
 
+@pytest.mark.usefixtures("slow")
 def test_what_follows_the_violation_is_not_taken_for_the_work_of_the_last_step():
     found = stall(Deaf)
     run = FailingRun(found.recording, found.trace, found.violation)

@@ -21,6 +21,8 @@ from labkit.explore import (
 )
 from labkit.explore.runs.experiment import TOO_LONG
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 PARTITIONS = SystemModel(faults=(Partitions(),))
 
 

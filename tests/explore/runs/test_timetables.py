@@ -22,6 +22,7 @@ def arrivals(trace):
     ]
 
 
+@pytest.mark.usefixtures("slow")
 def test_listed_messages_arrive_on_time_and_the_others_never():
     trace = run(Timetable([("n1", "n3", "Open", 1, 0.25), ("n3", "n1", "Open", 1, 0.5)], rest=None))
     assert arrivals(trace) == [(0.25, "n3", "Open"), (0.75, "n1", "Open")]

@@ -32,6 +32,7 @@ def test_an_unknown_verdict_raises_undecided():
         raises_undecided(Cluster(Idle, 1).trace)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("check", [returns_unknown, raises_undecided])
 def test_undecided_runs_are_counted(check):
     report = explore(Idle, rules=[check], runs=20, workers=1)
@@ -49,6 +50,7 @@ def test_an_exhaustive_search_stops_at_an_undecided_run():
     assert report.outcome == "unknown" and "could not be decided" in report.headline()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_single_undecided_run_makes_the_verdict_unknown():
     def undecided_once(trace):
         return UNKNOWN if trace.seed == 1 else None

@@ -75,6 +75,7 @@ def attacked(model, strategy, seed, faults=None):
     return cluster
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("strategy", ["chains", "pct"])
 def test_an_attack_replays_from_its_faults_and_leaves_a_stable_network(strategy):
     actions = set()
@@ -89,6 +90,7 @@ def test_an_attack_replays_from_its_faults_and_leaves_a_stable_network(strategy)
     assert cluster.fork().trace.digest() == cluster.trace.digest()
 
 
+@pytest.mark.usefixtures("slow")
 def test_chains_crash_a_node_between_two_writes_and_restart_it_at_once():
     model = SystemModel(faults=(Crashes(),))
     for seed in range(5):
@@ -100,6 +102,7 @@ def test_chains_crash_a_node_between_two_writes_and_restart_it_at_once():
     pytest.fail("no step was torn")
 
 
+@pytest.mark.usefixtures("slow")
 def test_chains_keep_to_the_bounds_of_crashes():
     crashes = Crashes(of=("Server",), at_once=1, downtime=(0.05, 0.2), spacing=0.1)
     model = SystemModel(faults=(crashes, MessageLoss(of=("Server",))))
@@ -119,6 +122,7 @@ def test_chains_keep_to_the_bounds_of_crashes():
     assert crash_count >= 8
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("other", [NodeLoss(at_most=2), Twins()])
 def test_other_nemeses_do_not_take_more_nodes_down_than_crashes_allow(other):
     model = SystemModel(clusters=4, faults=(Crashes(at_once=1), other))
@@ -132,6 +136,7 @@ def test_other_nemeses_do_not_take_more_nodes_down_than_crashes_allow(other):
             assert down_count <= 1
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_messages_that_a_repair_releases_trigger_no_crash(monkeypatch):
     class Echo(Node):
         def start(self):
@@ -156,6 +161,7 @@ def test_the_messages_that_a_repair_releases_trigger_no_crash(monkeypatch):
     assert all(map(leaves_a_node_down, seeds)), "a seed has lost its race: search for another"
 
 
+@pytest.mark.usefixtures("slow")
 def test_no_fault_makes_a_message_faster_than_a_healthy_link():
     model = SystemModel(faults=(Delays(), Duplicates()), latency=0.3)
     for seed in range(10):
@@ -166,6 +172,7 @@ def test_no_fault_makes_a_message_faster_than_a_healthy_link():
             assert event.time - sent[event.id] > 0.3 - 1e-9
 
 
+@pytest.mark.usefixtures("slow")
 def test_bounded_delays_do_not_add_up_when_other_messages_are_lost():
     class Chatty(Server):
         def start(self):
@@ -188,6 +195,7 @@ def test_a_hard_ending_drops_single_messages_while_the_clients_pause():
     assert any(fault.time > 0.75 for fault in cluster.faults.only("drop"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_attack_beside_a_workload_sometimes_loses_and_delays_even_the_first_messages():
     class Greeter(Server):
         def start(self):
@@ -205,6 +213,7 @@ def test_an_attack_beside_a_workload_sometimes_loses_and_delays_even_the_first_m
     assert all(fault.options.get("seconds", 0) <= 0.1 for fault in faults)
 
 
+@pytest.mark.usefixtures("slow")
 def test_priorities_delay_only_the_messages_that_the_model_allows():
     def late_links(delays):
         links = set()
@@ -226,6 +235,7 @@ def test_a_strategy_that_the_model_does_not_allow_is_refused():
         attacked(SystemModel(faults=(Delays(up_to=0.1),)), "pct", seed=0)
 
 
+@pytest.mark.usefixtures("slow")
 def test_twins_go_on_sending_after_the_attack():
     cluster = attacked(SystemModel(clusters=4, faults=(Twins(),)), "auto", seed=0)
     (twin,) = cluster.faults.only("twin")

@@ -30,6 +30,7 @@ def test_consecutive_runs_cover_every_combination_of_choices() -> None:
     assert sorted(drawn) == list(product("ab", [3], range(3)))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("numbers", [Range(1, 1000), Range(0.0, 0.5)])
 def test_a_range_gives_both_bounds_often_and_numbers_between_them(numbers: Range) -> None:
     counts = Counter(s.draw(size=numbers) for s in scenarios(100))
@@ -38,6 +39,7 @@ def test_a_range_gives_both_bounds_often_and_numbers_between_them(numbers: Range
     assert {type(size) for size in counts} == {type(numbers.low)}
 
 
+@pytest.mark.usefixtures("slow")
 def test_replays_and_variations_draw_the_same() -> None:
     drawn = []
 

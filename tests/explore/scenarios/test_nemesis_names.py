@@ -1,11 +1,14 @@
 """An audit checks the names that a lab uses, which must not include those that a nemesis meets."""
 
+import pytest
+
 from labkit import Cluster
 from labkit.check.runs.names import recording_usage
 from labkit.explore import Delays, Scenario, SystemModel
 from labkit.protocols.raft import RaftElection
 
 
+@pytest.mark.usefixtures("slow")
 def test_delaying_a_message_does_not_count_as_using_its_name():
     clusters = [Cluster(RaftElection, size=3, seed=seed) for seed in range(8)]
     with recording_usage() as usage:

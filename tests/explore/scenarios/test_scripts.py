@@ -19,6 +19,7 @@ def drive(s):
     s.call("c2", "n3", Read(key="x"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_script_extracted_from_a_run_reproduces_it():
     run = Experiment(Register, drive).run(Plan(0))
     script = Script.of(run.trace, run.seconds)

@@ -66,6 +66,7 @@ def boots_once(moment):
     return all(node["boots"] == 1 for node in moment.state.values())
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_report_counts_only_the_crashes_that_happened():
     def reboot(s):
         s.wait(0.1)
@@ -76,6 +77,7 @@ def test_the_report_counts_only_the_crashes_that_happened():
     assert search(Counter, reboot, runs=2).coverage.faults == {"crash": 2}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_model_without_faults_means_no_faults_and_exactly_its_latency():
     def takes_10_ms(trace):
         assert {round(send.due - send.time, 9) for send in trace.select("send")} == {0.01}
@@ -86,10 +88,12 @@ def test_a_model_without_faults_means_no_faults_and_exactly_its_latency():
     assert "delivers a message in 10 ms. No faults occur." in report.text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_same_program_fails_if_the_model_allows_delays():
     assert search(Pinger, model=SystemModel(2, (Delays(),)), runs=200).counterexample
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_delays_of_one_message_do_not_add_up_to_outlast_the_attack():
     class Talker(Counter):
         def start(self):
@@ -103,10 +107,12 @@ def test_the_delays_of_one_message_do_not_add_up_to_outlast_the_attack():
     assert 2.9 < max(arrivals) < 3.5
 
 
+@pytest.mark.usefixtures("slow")
 def test_only_the_faults_of_the_model_are_injected():
     assert set(search(Counter, model=CRASHES).coverage.faults) == {"crash"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_strategy_that_the_model_rules_out_is_refused():
     with pytest.raises(LabkitError, match=r'^the strategy "pct" needs Delays'):
         search(Counter, model=CRASHES, strategy="pct")
@@ -129,6 +135,7 @@ def spawns(s):
     s.spawn(client())
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("workload", [calls, spawns, Script(c1=[("n1", Ping())] * 10)])
 def test_a_workload_that_injects_no_faults_is_attacked_while_it_runs(workload):
     def answered(trace):
@@ -141,6 +148,7 @@ def test_a_workload_that_injects_no_faults_is_attacked_while_it_runs(workload):
     assert any(experiment.run(Plan(seed)).violation for seed in range(1, 20))
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_added_attack_is_followed_by_a_calm_period_as_long_as_the_rules_need():
     judged_seeds = []
     patient = Rule("Patient", "All nodes are up after 10 calm seconds.", "liveness")
@@ -154,6 +162,7 @@ def test_the_added_attack_is_followed_by_a_calm_period_as_long_as_the_rules_need
     assert set(judged_seeds) == set(range(6))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_workload_that_attacks_is_the_whole_run_and_need_not_repeat_the_model():
     def attacks_late(s):
         s.wait(1.0)
@@ -165,12 +174,14 @@ def test_a_workload_that_attacks_is_the_whole_run_and_need_not_repeat_the_model(
     assert min(fault.time for run in runs for fault in run.faults) >= 1.0
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_workload_with_faults_of_its_own_gets_no_others_and_the_report_says_so():
     report = search(Counter, lambda s: s.isolate("n1"), [boots_once], CRASHES)
     assert not report
     assert "no violation in 30 runs, but the model's faults were not searched" in report.headline()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_workload_cannot_attack_with_other_faults_than_the_report_states():
     with pytest.raises(LabkitError, match="attacks with other faults"):
         search(Counter, lambda s: s.attack(SystemModel(faults=(Partitions(),)), 1.0), (), CRASHES)
@@ -181,6 +192,7 @@ def test_a_workload_that_would_escape_the_faults_is_refused():
         search(Counter, lambda s: s.cluster.run(1.0))
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_expectation_waits_for_the_end_of_an_added_attack():
     def expects_all_up(s):
         s.wait(0.04)
@@ -189,6 +201,7 @@ def test_an_expectation_waits_for_the_end_of_an_added_attack():
     assert search(Counter, expects_all_up, (), CRASHES)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_expectation_that_faults_make_fail_for_good_is_a_violation():
     def expects_a_count(s):
         operation = s.call("c1", "n1", Ping())
@@ -201,6 +214,7 @@ def test_an_expectation_that_faults_make_fail_for_good_is_a_violation():
     assert counterexample.faults
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_workload_that_trips_over_a_crashed_node_gives_the_exception_of_that_node():
     class Broken(Node):
         @on(Ping)
@@ -211,6 +225,7 @@ def test_a_workload_that_trips_over_a_crashed_node_gives_the_exception_of_that_n
     assert "n1 raised ValueError" in report.counterexample.violation.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_adversary_makes_the_same_runs_as_explore():
     adversary = Adversary(1, CRASHES, spawns, (boots_once,), runs=5)
     build = builder({"Counter": Counter}.get, "Counter")
@@ -222,12 +237,14 @@ def test_an_adversary_makes_the_same_runs_as_explore():
 # --- invariants
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("strategy", ["auto", "nemeses", "chains", "pct", "exhaustive"])
 def test_an_invariant_is_checked_in_every_strategy(strategy):
     report = search(Counter, calls, [boots_once], strategy=strategy, runs=200)
     assert report.counterexample.violation.property == "boots_once"
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_invariant_sees_no_node_before_it_has_booted():
     @invariant
     def has_attributes(moment):
@@ -279,11 +296,13 @@ def all_orders(*faults, workload=None, rules=boots_once, **bounds):
     return explore(Counter, workload, rules, model, strategy="exhaustive", progress=False, **bounds)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_exhaustive_search_refuses_a_model_that_bounds_delays():
     with pytest.raises(LabkitError, match="asynchronous=True"):
         search(Pinger, model=SystemModel(clusters=2, latency=0.01), strategy="exhaustive")
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_exhaustive_search_has_the_faults_of_the_model_and_states_their_bounds():
     assert "(no crashes, no duplicates)" in all_orders().headline()
     assert "(at most 1 crash, no restarts, no duplicates)" in all_orders(NodeLoss()).headline()
@@ -311,11 +330,13 @@ def test_faults_that_an_exhaustive_search_cannot_inject_are_named():
     assert "were not searched: ClockSkew(" in all_orders(ClockSkew(drift=0.1)).headline()
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_exhaustive_search_does_not_duplicate_the_requests_of_clients():
     once = invariant(lambda moment: moment.state["n1"]["pings"] <= 1)
     assert all_orders(Duplicates(), workload=Script(c1=[("n1", Ping())]), rules=once)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_goal_beyond_the_depth_makes_the_verdict_unknown():
     def two_pings(moment):
         return moment.state["n1"]["pings"] == 2

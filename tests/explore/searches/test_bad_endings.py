@@ -53,6 +53,7 @@ def after(calls):
     return interrupted
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("program", [Player, Coroutine])
 def test_an_interrupted_exhaustive_search_returns_a_report(program):
     report = all_orders(program, drive, [after(8)], size=4, depth=12)
@@ -109,6 +110,7 @@ def test_rules_must_be_functions(rules):
         explore(Player, drive, rules, progress=False)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_endless_loop_in_a_node_is_a_violation_that_names_its_line():
     class Stuck(Node):
         def start(self):
@@ -120,12 +122,14 @@ def test_an_endless_loop_in_a_node_is_a_violation_that_names_its_line():
     assert "`while True:`" in violation.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_run_beyond_its_budget_of_steps_is_a_violation_that_names_the_budget():
     report = explore(Player, steps=5, workers=1, progress=False)
     assert report.counterexample.violation.property == "Bounded work"
     assert "raise steps=" in report.text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_run_displays_its_violation_and_a_replay():
     def never(trace):
         from labkit.check import Violation

@@ -39,6 +39,7 @@ write = [("n1", Write(key="x", value="1"))]
 TWO_READS = Script(c1=write, c2=[("n1", Read(key="x")), ("n2", Read(key="x"))])
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("prop", [atomic, answers_linearizable("kv")], ids=["history", "trace"])
 def test_a_register_without_write_back_lets_a_later_read_see_an_older_value(prop):
     report = all_orders(NoWriteBack, TWO_READS, prop, size=3)
@@ -53,6 +54,7 @@ def test_a_register_without_write_back_lets_a_later_read_see_an_older_value(prop
     assert "c2 read nothing" in report.counterexample.violation.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_register_is_atomic_in_all_states_with_two_clients():
     report = all_orders(AskingOnce, Script(c1=write, c2=[("n2", Read(key="x"))]), atomic, size=3)
     assert report
@@ -60,12 +62,14 @@ def test_the_register_is_atomic_in_all_states_with_two_clients():
     assert not report.stopped
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_verdict_mentions_the_requested_bound():
     report = all_orders(AskingOnce, TWO_READS, atomic, size=3, depth=8)
     assert report
     assert "to depth 8" in report.headline()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_lost_reply_leaves_a_request_pending():
     report = all_orders(AskingOnce, Script(c1=write), atomic, size=3, depth=4, losses=1, crashes=1)
     assert report
@@ -130,6 +134,7 @@ class Primary(Eager):
 ONE_WRITE = Script(c1=[("n1", Put(value=1))], c2=[("n1", Get()), ("n2", Get())])
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("program", "holds"), [(Eager, False), (Primary, True)])
 def test_nodes_that_await_other_nodes_can_be_searched_with_clients(program, holds):
     report = all_orders(program, ONE_WRITE, atomic, size=2)
@@ -181,6 +186,7 @@ def nothing_is_lost(moment):
     return all(node["one"] + node["other"] == 1 for node in moment.state.values())
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(("program", "holds"), [(Account, False), (Slow, False), (Together, True)])
 def test_a_crash_between_two_writes_is_found(program, holds):
     script = Script(c1=[("n1", Put(value=1))])
@@ -202,18 +208,21 @@ def drive(s):
     s.call("c2", "n2", Get())
 
 
+@pytest.mark.usefixtures("slow")
 def test_client_requests_are_taken_from_a_fault_free_run_of_the_workload():
     report = all_orders(Eager, drive, atomic, size=2, depth=14)
     assert "c1 asks Put(value=1) of n1; c2 asks Get() of n1, then Get() of n2" in report.text()
     assert not report
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_script_works_with_every_strategy():
     report = explore(Eager, ONE_WRITE, atomic, runs=200, workers=1, progress=False)
     assert not report
     assert report.counterexample.length <= 6
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_counterexample_with_clients_exports_a_failing_test():
     report = all_orders(Eager, ONE_WRITE, atomic, size=2, depth=14)
     text = report.counterexample.as_test()

@@ -33,6 +33,7 @@ def search_paxos(clients, server=paxos.Server):
     return found, found.run()
 
 
+@pytest.mark.usefixtures("slow")
 def test_paxos_with_two_clients_has_as_many_states_as_in_stateright():
     found, schedule = search_paxos(2)
     assert (found.states, found.stopped, schedule) == (16_668, "", None)
@@ -46,6 +47,7 @@ class Hasty(paxos.Server):
         super().prepared(paxos.Prepared(ballot=msg.ballot, accepted=None), sender)
 
 
+@pytest.mark.usefixtures("slow")
 def test_paxos_that_adopts_no_accepted_value_is_not_linearizable():
     assert search_paxos(2, Hasty)[1]
 
@@ -89,7 +91,7 @@ def choices(trace, schedule, timers):
                     yield Choice("timer", node, what="timer", which=which)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("seed", range(12))
 def test_the_counterexample_is_as_short_as_by_brute_force(seed):
     program, allowed = protocol(seed)
@@ -101,6 +103,7 @@ def test_the_counterexample_is_as_short_as_by_brute_force(seed):
 # --- elections
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_election_is_safe_in_all_states():
     report = search(Election, size=3, rules=[one_leader], timers=2, crashes=1)
     assert report
@@ -108,6 +111,7 @@ def test_an_election_is_safe_in_all_states():
     assert "Held in all 8,081 states" in report.headline()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_vote_forgotten_in_a_crash_is_found_by_a_shortest_schedule():
     report = search(Forgetful, size=3, rules=[one_leader], timers=2, crashes=1)
     counterexample = report.counterexample
@@ -118,10 +122,12 @@ def test_a_vote_forgotten_in_a_crash_is_found_by_a_shortest_schedule():
     assert eval(repr(counterexample.schedule)) == counterexample.schedule
 
 
+@pytest.mark.usefixtures("slow")
 def test_forgetting_votes_is_harmless_without_a_crash():
     assert search(Forgetful, size=3, rules=[one_leader], timers=2)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_search_continues_from_a_goal():
     report = search(
         Forgetful,
@@ -138,12 +144,14 @@ def test_a_search_continues_from_a_goal():
     assert f"Goal 1, led: reached after {steps} steps" in report.text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_unreachable_goal_is_reported():
     report = search(Election, size=3, goals=[lambda moment: len(moment.state) > 3], timers=1)
     assert report.outcome == "unknown"
     assert "never reached" in report.stopped
 
 
+@pytest.mark.usefixtures("slow")
 def test_states_outside_the_within_predicate_are_not_expanded():
     def in_the_first_term(moment):
         return all(node["term"] < 2 for node in moment.state.values())
@@ -164,6 +172,7 @@ class Generous(Waiting):
         return Vote(term=self.term, granted=True)
 
 
+@pytest.mark.usefixtures("slow")
 def test_nodes_with_coroutines_are_searched_too():
     assert search(Waiting, size=3, rules=[one_leader], depth=12, timers=2)
     report = search(Generous, size=3, rules=[one_leader], depth=12, timers=4)
@@ -249,6 +258,7 @@ as_rule = Rule("In step", "No node is two steps ahead.")
 as_rule.on_change("step")(far_ahead)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("far_ahead", [as_function, as_rule])
 def test_a_trace_property_is_checked_for_every_order(far_ahead):
     report = search(Walker, rules=[far_ahead], size=2, depth=3)
@@ -256,6 +266,7 @@ def test_a_trace_property_is_checked_for_every_order(far_ahead):
     assert report.unit == "orders"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_liveness_rule_is_neither_checked_nor_said_to_hold():
     arrives = Rule("Arrives", "Every node takes a step.", "liveness")
     arrives.on_end(lambda past: None if past.state["n1"]["step"] else Violation("n1 has not moved"))
@@ -265,6 +276,7 @@ def test_a_liveness_rule_is_neither_checked_nor_said_to_hold():
     assert report.headline().endswith("but only safety was checked, and not Arrives")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_violation_of_election_safety_is_found_without_an_invariant():
     report = search(Generous, rules=[election_safety], size=2, depth=8, timers=4)
     assert report.counterexample.violation.property == "Election Safety"
@@ -307,6 +319,7 @@ def test_clocks_and_continuous_draws_cause_an_exact_search_that_the_report_menti
     assert why in search(one(body), size=2, depth=2).text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_random_module_is_searched_and_the_time_module_is_a_clock():
     class Dice(Node):
         def start(self):
@@ -326,6 +339,7 @@ def test_the_random_module_is_searched_and_the_time_module_is_a_clock():
     assert "reads its clock" in search(Watch, size=1).text()
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_expired_lease_is_found():
     class Lease(Node):
         def start(self):
@@ -340,6 +354,7 @@ def test_an_expired_lease_is_found():
     assert [choice.do for choice in report.counterexample.schedule] == ["timer"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_error_of_a_node_is_found():
     class Fragile(Node):
         def start(self):
@@ -365,6 +380,7 @@ def test_an_error_at_the_first_boot_is_found():
     assert "no config" in search(one(start), size=2).counterexample.violation.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_lost_and_duplicated_messages_are_searched_within_their_limits():
     class Counter(Node):
         def start(self):
@@ -408,6 +424,7 @@ def test_every_prefix_of_the_unsynced_writes_is_searched():
 # --- bounds and bad input
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_headline_mentions_the_bound_that_was_reached():
     assert "to depth 3" in search(Election, size=3, depth=3).headline()
     few = search(Election, size=3, runs=2_000)
@@ -453,6 +470,7 @@ def test_state_outside_a_node_is_detected():
         search(Sneaky, size=2)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_clock_keeps_running_while_its_node_is_down():
     class Holder(Node):
         def start(self):

@@ -19,6 +19,8 @@ from labkit.explore import (
 )
 from labkit.explore.scenarios.system_model import Quantity
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 CRASHES = SystemModel(faults=(Crashes(),))
 
 

@@ -45,6 +45,7 @@ def type_in(monkeypatch):
     return lambda *lines: monkeypatch.setattr(sys, "stdin", io.StringIO("\n".join([*lines, ""])))
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("strategy", ["auto", "exhaustive"])
 def test_a_search_hides_output_and_logs_and_says_how_to_see_them(strategy, capsys, caplog):
     report = search(Talker, runs=3, strategy=strategy)
@@ -52,6 +53,7 @@ def test_a_search_hides_output_and_logs_and_says_how_to_see_them(strategy, capsy
     assert "runs=1" in report.remarks[0]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_single_run_prints_and_logs_once(capsys):
     search(Talker, runs=1)
     printed, logged = capsys.readouterr()
@@ -66,6 +68,7 @@ def test_a_silent_program_gets_no_remark_even_if_it_raises():
     assert not any("print" in remark for remark in search(Fragile, runs=2).remarks)
 
 
+@pytest.mark.usefixtures("slow")
 def test_endless_output_is_cut_short(capsys):
     class Chatterbox(Node):
         def start(self):
@@ -77,6 +80,7 @@ def test_endless_output_is_cut_short(capsys):
     assert len(printed) < MAX_CHARACTERS_ALOUD + 100 and printed.endswith("is not shown.]\n")
 
 
+@pytest.mark.usefixtures("slow")
 def test_logging_still_works_after_a_search_has_set_it_up(monkeypatch, capsys):
     class Logger(Node):
         def start(self):
@@ -101,6 +105,7 @@ def test_a_breakpoint_does_not_stop_a_search_and_the_report_says_how_to_reach_it
     assert "debug(step=1)" in report.remarks[0]
 
 
+@pytest.mark.usefixtures("slow")
 def test_debug_stops_in_a_resumed_coroutine_and_prints_from_there_on(type_in, capsys):
     report = search(Counter, runs=2)
     type_in("p 'count', self.count", "next", "next", "p 'count', self.count", "continue")
@@ -113,6 +118,7 @@ def test_debug_stops_in_a_resumed_coroutine_and_prints_from_there_on(type_in, ca
     assert sys.gettrace() is tracer
 
 
+@pytest.mark.usefixtures("slow")
 def test_debug_refuses_a_step_that_the_run_does_not_have():
     with pytest.raises(LabkitError, match="from 1 to"):
         debug(search(Counter, runs=2), step=99)
@@ -135,6 +141,7 @@ def test_quitting_pdb_ends_a_plain_run_and_crashes_no_node(type_in):
     assert not list(cluster.trace.select("error", "note"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_log_call_with_wrong_arguments_does_not_crash_its_node():
     class Careless(Node):
         def start(self):
@@ -143,6 +150,7 @@ def test_a_log_call_with_wrong_arguments_does_not_crash_its_node():
     assert search(Careless, runs=2).counterexample is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_debug_stops_in_the_program_as_it_was_when_it_failed(type_in, capsys, monkeypatch):
     class Limited(Node):
         def start(self):

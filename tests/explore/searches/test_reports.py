@@ -37,7 +37,7 @@ def wrong(trace):
 
 
 @pytest.fixture(scope="module")
-def report():
+def report(slow):
     model = SystemModel(faults=(Crashes(),), asynchronous=True)
     return explore(Forgetful, elect, election_safety, model, runs=600, workers=1)
 
@@ -53,6 +53,7 @@ def command(*arguments):
     return CliRunner().invoke(main, ["explore", *map(str, arguments)])
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_exported_test_lists_the_names_that_it_cannot_import(monkeypatch):
     monkeypatch.setattr(Forgetful, "__module__", "passed.raft-log")
     report = explore(Forgetful, elect, lambda trace: Violation("always"), runs=1)
@@ -137,6 +138,7 @@ def test_the_exit_status_of_the_command_gives_the_verdict(program):
     assert document["counterexample"]["steps"]
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("name", "options", "message"),
     [

@@ -1,6 +1,7 @@
 """A failure is tried again after an edit, in runs that every correct program passes."""
 
 import msgspec
+import pytest
 
 from labkit import Fault, Faults, Message, Node, on
 from labkit.check import Rule, Violation
@@ -45,6 +46,7 @@ def program(delay: float, *, is_correct: bool) -> type[Node]:
     return Trader
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_shrunk_run_is_retimed_for_a_changed_timeout_and_a_fix_passes_it():
     plan = Plan(
         seed=0,
@@ -64,6 +66,7 @@ def test_a_shrunk_run_is_retimed_for_a_changed_timeout_and_a_fix_passes_it():
     assert retried(program(0.37, is_correct=True)).violation is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_faults_that_were_timed_for_the_old_program_do_not_count_once_the_run_diverges():
     def experiment_with(delay):
         class Timed(Node):
@@ -165,6 +168,7 @@ def test_liveness_is_not_judged_if_withheld_messages_make_an_expectation_fail():
     assert experiment.run(Plan(0, schedule=Timetable(rest=None))).violation is None
 
 
+@pytest.mark.usefixtures("slow")
 def test_another_course_is_described_by_the_words_that_differ():
     class Order(Message):
         number: int

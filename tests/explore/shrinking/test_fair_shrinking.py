@@ -28,6 +28,8 @@ from labkit.protocols.raft.invariants import election_safety
 from labkit.tracing import recording_of
 from tests.explore.samples import Decide, Decided, Forgetful, TellsOnce, all_learn, decide
 
+pytestmark = pytest.mark.usefixtures("slow")
+
 LEASE = 0.3  # seconds
 MAX_DELAY = 0.1  # seconds
 
@@ -204,7 +206,6 @@ def shrunk(case):
     return run, counterexample_of(experiment, run, model=experiment.model, shrinking=50_000)
 
 
-@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("case", CASES)
 def test_the_corrected_program_passes_the_counterexample_and_its_test(case):
     experiment, corrected = CASES[case]
@@ -223,7 +224,6 @@ def test_the_corrected_program_passes_the_counterexample_and_its_test(case):
     test()
 
 
-@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("case", ["lock", "liveness", "expectation", "chains", "pct"])
 def test_most_faults_of_an_attack_are_omitted(case):
     run, counterexample = shrunk(case)
@@ -234,7 +234,6 @@ def reported_steps(run):
     return explain(recording_of(run.trace), run.trace, run.violation).total
 
 
-@pytest.mark.usefixtures("sweep")
 @pytest.mark.parametrize("case", CASES)
 def test_shrinking_never_adds_steps_whenever_its_budget_ends(case):
     experiment, _ = CASES[case]

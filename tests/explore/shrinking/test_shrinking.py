@@ -71,7 +71,7 @@ def length(run):
     return len(CausalPast(run.trace, run.violation).steps)
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_removing_any_fault_or_delivery_from_a_shrunk_run_makes_it_pass():
     run = first_failing_run()
     shrunk = shrink(ELECTION, run, model=ELECTION.model, budget=1_000_000)
@@ -88,6 +88,7 @@ def test_removing_any_fault_or_delivery_from_a_shrunk_run_makes_it_pass():
         assert not ELECTION.run(plan._replace(schedule=fewer)).violation
 
 
+@pytest.mark.usefixtures("slow")
 def test_shrinking_stops_at_its_limit_and_keeps_the_best():
     run = first_failing_run()
     shrunk = shrink(ELECTION, run, model=ELECTION.model, budget=3_000)
@@ -96,12 +97,14 @@ def test_shrinking_stops_at_its_limit_and_keeps_the_best():
     assert len(shrunk.run.faults) < len(run.faults)
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_same_run_is_shrunk_to_the_same_plan():
     run = first_failing_run()
     one, other = (shrink(ELECTION, run, model=ELECTION.model, budget=6_000) for _ in range(2))
     assert one.run.plan == other.run.plan
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_past_of_a_violation_is_closed_under_causes():
     run = first_failing_run()
     past = CausalPast(run.trace, run.violation)
@@ -122,6 +125,7 @@ def missed_decision():
     return CausalPast(run.trace, run.violation)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_crash_counts_as_a_step_even_if_it_only_prevents_a_delivery():
     past = missed_decision()
     events = [past.trace[first_seq(step)] for step in past.steps]
@@ -129,6 +133,7 @@ def test_a_crash_counts_as_a_step_even_if_it_only_prevents_a_delivery():
     assert ("n2", "crash") in steps and steps[-1] == ("n2", "start")
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_idle_loop_of_a_liveness_violation_is_not_counted_as_steps():
     past = missed_decision()
     assert {step.cause for step in past.loop} == {"message", "timer"}
@@ -137,11 +142,13 @@ def test_the_idle_loop_of_a_liveness_violation_is_not_counted_as_steps():
     assert not timers, "heartbeats lead to no change"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_violation_of_safety_has_no_loop():
     run = first_failing_run()
     assert not CausalPast(run.trace, run.violation).loop
 
 
+@pytest.mark.usefixtures("slow")
 def test_faults_injected_by_the_scenario_are_shrunk_too():
     def stormy(s):
         for pair in (("n1", "n2"), ("n2", "n3"), ("n1", "n3")):
@@ -156,6 +163,7 @@ def test_faults_injected_by_the_scenario_are_shrunk_too():
     assert experiment.run(plan).violation.cause == run.violation.cause
 
 
+@pytest.mark.usefixtures("slow")
 def test_whole_kinds_of_faults_are_omitted_within_a_few_runs():
     needed = [Fault(0.14, "crash", "n2"), Fault(0.3, "restart", "n2")]
     jumps = [Fault(number / 1000, "clock", "n1", jump=1.0) for number in range(1, 300)]
@@ -165,6 +173,7 @@ def test_whole_kinds_of_faults_are_omitted_within_a_few_runs():
     assert shrink(experiment, run, model=None, budget=four_runs).run.faults == needed
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_needless_fault_stays_if_the_run_would_be_longer_without_it():
     needed = [Fault(0.14, "crash", "n2"), Fault(0.3, "restart", "n2")]
     faults = Faults([Fault(0.05, "crash", "n3"), *needed])  # n3 sends no heartbeats.
@@ -174,6 +183,7 @@ def test_a_needless_fault_stays_if_the_run_would_be_longer_without_it():
     assert shrink(experiment, run, model=None, budget=10_000).run.faults == faults
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_pass_that_gains_nothing_is_abandoned_before_the_budget_ends():
     run = first_failing_run()
     search = Candidates(ELECTION, run, budget=10_000)

@@ -106,6 +106,7 @@ def test_the_search_makes_the_run_that_replaces_an_undecided_one_in_a_notebook()
     assert verdict.parts[-1].seed == echo.checked(solution).parts[-1].seed == echo.RUNS
 
 
+@pytest.mark.usefixtures("slow")
 def test_submit_finds_what_only_further_runs_show_and_check_then_repeats_it(tmp_path, monkeypatch):
     monkeypatch.setattr("labkit.course.notebook.progress.is_kept", lambda: False)
     solution = echo.wrong(f"n == {100 + echo.RUNS + echo.STRICT_RUNS - 1}")

@@ -147,6 +147,7 @@ def test_a_missing_class_costs_only_the_parts_that_need_it():
     assert first.passed and "does not define Shop" in second.message
 
 
+@pytest.mark.usefixtures("slow")
 def test_given_nodes_behave_the_same_in_a_notebook():
     space = {}
     exec(GIVEN + RIGHT, space)

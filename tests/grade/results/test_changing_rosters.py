@@ -94,6 +94,7 @@ def test_a_roster_finds_students_by_former_ids_but_never_a_classmate(earlier, ro
     assert (student and student.id) == id
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_work_of_a_student_who_leaves_stays_theirs() -> None:
     files = {moodle_file("Wang Yang", 7): 10, moodle_file("Yang Wang", 8): 3}
     grade(files, roster=saved(moodle("7,Wang Yang,", "8,Yang Wang,")))
@@ -103,6 +104,7 @@ def test_the_work_of_a_student_who_leaves_stays_theirs() -> None:
     assert len(feedback_zip()) == 1 and "not in that zip" not in said
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_new_email_address_keeps_the_earlier_attempt_and_its_adjustment() -> None:
     file = moodle_file("Ann Lee", 7)
     grade({file: 9}, roster=saved(moodle("7,Ann Lee,ann@uni.edu")))
@@ -112,6 +114,7 @@ def test_a_new_email_address_keeps_the_earlier_attempt_and_its_adjustment() -> N
     assert "Allow updating records" in said and "Allow updating records" not in grade()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_row_for_a_student_who_has_joined_since_asks_for_a_new_roster() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN)))
     record_on_paper("1,4", "--roster", saved(canvas(ANN, BO)))
@@ -121,6 +124,7 @@ def test_a_row_for_a_student_who_has_joined_since_asks_for_a_new_roster() -> Non
     assert uploaded() == {"Lee, Ann": "9", "Li, Bo": "EX"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_mark_by_hand_without_a_submission_has_a_page_in_moodles_zip() -> None:
     grade({moodle_file("Ann Lee", 7): 9}, roster=saved(moodle("7,Ann Lee,", "8,Bo Li,", "9,Cy,")))
     add_rows("adjustments", "Bo Li,echo,3,Shown in the office hour,")
@@ -130,6 +134,7 @@ def test_a_mark_by_hand_without_a_submission_has_a_page_in_moodles_zip() -> None
         assert b"office hour" in archive.read("Bo Li_8_assignsubmission_file/feedback.html")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_group_may_be_written_in_the_ids_of_another_lms() -> None:
     grade({CANVAS_ON_TIME: 5}, roster=saved(canvas(ANN, BO)))
     add_rows("groups", "Otters,1,\nOtters,2,")
@@ -138,6 +143,7 @@ def test_a_group_may_be_written_in_the_ids_of_another_lms() -> None:
     assert uploaded() == {"Ann Lee": "9", "Bo Li": "9"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_defences_under_two_ids_are_one_students() -> None:
     grade({moodle_file("Ann Lee", 7): 6}, roster=saved(moodle("7,Ann Lee,ann@uni.edu")))
     record_on_paper("ann@uni.edu,2", "--roster", saved(canvas(ANN)))
@@ -149,12 +155,14 @@ def test_defences_under_two_ids_are_one_students() -> None:
     assert uploaded("defence") == {"Lee, Ann": "3"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_defence_without_a_row_in_the_upload_is_named() -> None:
     grade({moodle_file("Ann Lee", 7): 6}, roster=saved(moodle("7,Ann Lee,", "8,Ann Lee,")))
     worksheet = saved(moodle("17,Ann Lee,", "18,Ann Lee,"))
     assert "no row for Ann Lee (7)" in record_on_paper("Ann Lee (7),4", "--roster", worksheet)
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("email", ["", "ann@uni.edu"])
 @pytest.mark.parametrize("has_roster_first", [False, True])
 def test_moodles_number_tells_a_namesake_who_joins_apart(email, has_roster_first) -> None:
@@ -170,6 +178,7 @@ def test_moodles_number_tells_a_namesake_who_joins_apart(email, has_roster_first
     assert [cells["Grade"] for cells in rows] == ["3", "10"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_file_that_was_imported_for_two_students_is_listed() -> None:
     Path("mail.ipynb").write_bytes(nb("10", "echo"))
     assert "to review" not in grade(None, "mail.ipynb", "--student", "ann")
@@ -178,6 +187,7 @@ def test_a_file_that_was_imported_for_two_students_is_listed() -> None:
     assert "to review" not in grade()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_worksheet_that_comes_alone_must_be_for_the_same_assignment() -> None:
     files = {moodle_file("Ann Lee", 7): 9, moodle_file("Bo Li", 8): 3}
     grade(files, roster=saved(moodle("7,Ann Lee,", "8,Bo Li,")))
@@ -187,6 +197,7 @@ def test_a_worksheet_that_comes_alone_must_be_for_the_same_assignment() -> None:
     assert uploaded() == {"Ann Wu": "9", "Bo Li": "3"}
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("ann", ["1", "ann@uni.edu"])
 def test_a_group_keeps_the_work_and_the_extension_of_a_member_who_leaves(ann: str) -> None:
     grade({"ann_LATE_1_11_echo.ipynb": 9}, roster=saved(canvas(ANN, BO, CY)))
@@ -196,6 +207,7 @@ def test_a_group_keeps_the_work_and_the_extension_of_a_member_who_leaves(ann: st
     assert uploaded() == {"Li, Bo": "9"} and "is not used" not in said
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_first_worksheet_that_comes_alone_must_fit_the_stored_files() -> None:
     files = {moodle_file("Ann Lee", 7): nb("9", "echo"), moodle_file("Bo Li", 8): nb("3", "echo")}
     Path("in.zip").write_bytes(zipped(files))
@@ -204,6 +216,7 @@ def test_a_first_worksheet_that_comes_alone_must_fit_the_stored_files() -> None:
         assert "the same assignment" in refusal("--lab", "echo", "--roster", saved(other))
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_group_keeps_the_extension_of_a_leaver_who_uploaded_nothing() -> None:
     grade({"bo_LATE_2_12_echo.ipynb": 10}, roster=saved(canvas(ANN, BO, CY)))
     add_rows("groups", "Otters,1,\nOtters,2,")
@@ -212,6 +225,7 @@ def test_a_group_keeps_the_extension_of_a_leaver_who_uploaded_nothing() -> None:
     assert uploaded() == {"Li, Bo": "10"}
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("was_listed", [True, False])
 def test_a_group_keeps_a_leavers_work_from_before_the_first_roster(was_listed: bool) -> None:
     Path("in.zip").write_bytes(zipped({moodle_file("Ann Lee", 7): nb("9", "echo")}))
@@ -223,12 +237,14 @@ def test_a_group_keeps_a_leavers_work_from_before_the_first_roster(was_listed: b
     assert uploaded() == {"Bo": "9"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_name_that_two_students_have_is_refused() -> None:
     grade({moodle_file("Ann", 7): 9}, roster=saved(moodle("7,Ann,a@x", "8,Ann,b@x")))
     Path("mail.ipynb").write_bytes(nb("10", "echo"))
     assert "--student a@x or b@x" in refusal("mail.ipynb", "--student", "Ann")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_roster_that_is_refused_is_not_stored() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN)))
     add_rows("groups", "bo,1,")
@@ -236,6 +252,7 @@ def test_a_roster_that_is_refused_is_not_stored() -> None:
     grade()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_roster_with_swapped_logins_is_questioned_and_once_undone_not_believed() -> None:
     grade({"1.ipynb": 9, "2.ipynb": 3}, roster=saved("id,login\n1,ann\n2,bo"))
     said = grade(None, "--lab", "echo", "--roster", saved("id,login\n1,bo\n2,ann"))
@@ -248,6 +265,7 @@ def test_a_roster_with_swapped_logins_is_questioned_and_once_undone_not_believed
     assert (row(0)["student"], row(0)["score"]) == ("ann", "9")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("files", "roster", "pages"),
     [
@@ -271,6 +289,7 @@ def test_each_partner_has_a_page_in_the_zip(files, roster, pages) -> None:
     assert sorted(feedback_zip()) == pages
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_page_never_goes_to_the_classmate_who_uploaded_the_file() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
     Path("ann_1_12_echo.ipynb").write_bytes(nb("4", "echo"))
@@ -278,6 +297,7 @@ def test_a_page_never_goes_to_the_classmate_who_uploaded_the_file() -> None:
     assert feedback_zip() == ["ann_1_11_feedback.html"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_undo_keeps_what_another_import_has_brought_too() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
     second_download = {CANVAS_ON_TIME: 9, "bo_LATE_2_12_echo.ipynb": 10}
@@ -291,6 +311,7 @@ def test_undo_keeps_what_another_import_has_brought_too() -> None:
     assert uploaded() == {"Lee, Ann": "9", "Li, Bo": "8"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_undo_takes_back_the_imports_roster_and_no_other() -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(CY)))
@@ -302,6 +323,7 @@ def test_undo_takes_back_the_imports_roster_and_no_other() -> None:
     assert uploaded() == {"Wu, Cy": "4"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_undoing_the_only_roster_asks_for_one_and_removes_no_mark() -> None:
     Path("in.zip").write_bytes(zipped({moodle_file("Ann Lee", 7): nb("6", "echo")}))
     grade(None, "in.zip")
@@ -310,6 +332,7 @@ def test_undoing_the_only_roster_asks_for_one_and_removes_no_mark() -> None:
     assert "echo now has no roster" in said and "no longer has a mark" not in said
 
 
+@pytest.mark.usefixtures("slow")
 def test_undo_lists_the_change_of_a_student_whose_id_returns() -> None:
     file = moodle_file("Ann Lee", 7)
     grade({file: 6}, roster=saved(moodle("7,Ann Lee,ann@uni.edu")))
@@ -318,6 +341,7 @@ def test_undo_lists_the_change_of_a_student_whose_id_returns() -> None:
     assert "8 -> 6" in said and "no longer has a mark" not in said
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     "arguments", [["in.zip", "--undo"], ["--undo", "7"], ["in.zip", "--undo", "1"]]
 )
@@ -333,6 +357,7 @@ def test_an_upload_does_not_repeat_an_old_mark_from_the_export() -> None:
     assert uploaded() == {"Lee, Ann": "9"}
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_result_that_arrives_after_an_undo_goes_to_no_other_notebook(monkeypatch) -> None:
     grade({CANVAS_ON_TIME: 9}, roster=saved(canvas(ANN, BO)))
     Path("wrong.ipynb").write_bytes(nb("10", "echo"))

@@ -66,6 +66,7 @@ def test_a_full_disk_is_explained_and_loses_nothing(tmp_path: Path) -> None:
         assert [one.submission.file for one in book.attempts()] == ["a"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_disguised_copy_is_found_and_untouched_stubs_are_not_paired() -> None:
     course = current_course()
     programs = lab_suite("raft-election")

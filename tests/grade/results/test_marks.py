@@ -106,6 +106,7 @@ def page() -> str:
     return " ".join(re.sub("<[^>]*>", " ", html).split())
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("names", [(ON_TIME, LATE), (CANVAS_ON_TIME, CANVAS_LATE)])
 @pytest.mark.parametrize(
     ("scores", "late_share", "mark", "status", "review"),
@@ -129,6 +130,7 @@ def test_the_best_attempt_after_the_rule_counts(names, scores, late_share, mark,
     assert review in row()["review"] and bool(review) == bool(row()["review"])
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_new_rule_date_or_extension_grades_nothing_and_lists_each_change() -> None:
     grade({ON_TIME: 6, LATE: 10})
     assert "Tue 2 Mar 2027, 23:00 UTC-05:00, late 10 × 80% = 8 Mark 8 of 10" in page()
@@ -146,6 +148,7 @@ def test_a_new_rule_date_or_extension_grades_nothing_and_lists_each_change() -> 
     assert "0 graded" in grade() and row(0)["score"] == row(1)["score"] == "10"
 
 
+@pytest.mark.usefixtures("slow")
 def test_marks_by_hand_keep_their_share_when_the_points_change() -> None:
     grade({"ann.ipynb": 9, "bo.ipynb": 8})
     add_rows("adjustments", "ann,echo,5,,\nbo,echo,-2,,\nbo,echo,add 1,,")
@@ -159,6 +162,7 @@ def test_marks_by_hand_keep_their_share_when_the_points_change() -> None:
     assert "14 -> 12 of 20" in grade()
 
 
+@pytest.mark.usefixtures("slow")
 def test_after_a_change_of_the_points_an_edited_row_must_name_its_total() -> None:
     grade({ON_TIME: 10})
     add_rows("adjustments", "ann,echo,7.5,,")
@@ -175,6 +179,7 @@ def test_after_a_change_of_the_points_an_edited_row_must_name_its_total() -> Non
     assert "15 -> 16 of 20" in grade()
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("runs_between", [0, 2])
 def test_after_a_change_of_the_points_a_new_row_must_name_its_total(runs_between: int) -> None:
     grade({ON_TIME: 10})
@@ -185,6 +190,7 @@ def test_after_a_change_of_the_points_a_new_row_must_name_its_total(runs_between
     assert re.search("line 5: .*`add 1 of 10` or `add 1 of 20`", refusal())
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("due", "extension", "time", "late"),
     [
@@ -203,6 +209,7 @@ def test_a_deadline_to_the_minute_includes_that_minute(due, extension, time, lat
     assert row()["late"] == late and row()["submitted"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_possible_late_penalty_is_questioned_once_unless_its_reason_is_lateness() -> None:
     grade({LATE: 10})
     add_rows("adjustments", "ann,echo,-1,Style,")
@@ -213,6 +220,7 @@ def test_a_possible_late_penalty_is_questioned_once_unless_its_reason_is_latenes
     assert grade().count("late penalty") == grade().count("late penalty") == 1
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_unusable_file_marked_by_hand_gets_its_reason_first_and_no_tutorial() -> None:
     assert "counts as on time" not in grade({"ann.ipynb": "unreadable"})
     add_rows("adjustments", "ann,echo,7,Graded by hand,Eve")
@@ -228,6 +236,7 @@ def test_a_download_for_another_assignment_is_refused_before_it_is_imported() ->
         assert not book.attempts()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_long_line_of_the_summary_ends_with_an_ellipsis() -> None:
     assert "word ...\n" in grade({f"ann/{'word ' * 45}.ipynb": "does not load", "ann/b.ipynb": 5})
 
@@ -238,6 +247,7 @@ def test_students_are_told_when_the_deadline_has_passed(year: int, has_passed: b
     assert ("has passed" in text) == has_passed and "keeps 80%" in text
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("title", ["unit-echo", "Week 1: rpc and echo"])
 def test_a_column_that_names_another_assignment_is_never_guessed(title: str) -> None:
     with Path("course.toml").open("a") as file:
@@ -253,6 +263,7 @@ def test_a_column_that_names_another_assignment_is_never_guessed(title: str) -> 
     assert "--column" in labkit("grade", "in.zip", "--roster", "class.csv").output
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_unknown_time_is_said_once_and_the_instructor_can_state_it() -> None:
     said = grade({"ann/echo.ipynb": 10, "bo/echo.ipynb": 5})
     assert said.count("is unknown") == 1 and (row()["score"], row()["review"]) == ("10", "")
@@ -264,6 +275,7 @@ def test_an_unknown_time_is_said_once_and_the_instructor_can_state_it() -> None:
     assert (row()["score"], row()["attempts"]) == ("8", "1")
 
 
+@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
     ("due", "extension", "time", "late"),
     [
@@ -289,6 +301,7 @@ def set_time_zone(name: str) -> None:
     use_course(Path.cwd())
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_misspelt_zone_is_refused_and_a_due_date_with_the_wrong_offset_too() -> None:
     grade({ON_TIME: 10})
     set_time_zone("America/NewYork")
@@ -299,6 +312,7 @@ def test_a_misspelt_zone_is_refused_and_a_due_date_with_the_wrong_offset_too() -
     assert "is 2027-04-02T00:59:00-04:00" in labkit("release").output
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_time_that_was_stated_too_early_can_be_undone() -> None:
     grade({CANVAS_LATE: 10})
     Path("mail.ipynb").write_bytes(nb("10", "echo"))
@@ -312,6 +326,7 @@ def test_a_time_that_was_stated_too_early_can_be_undone() -> None:
     assert "10 -> 8" in said and "0 graded" in said
 
 
+@pytest.mark.usefixtures("slow")
 def test_undoing_a_wrong_student_leaves_neither_a_mark_nor_a_page() -> None:
     grade({ON_TIME: 6})
     Path("mail.ipynb").write_bytes(nb("10", "echo"))
@@ -334,6 +349,7 @@ def test_a_class_list_that_is_used_again_does_not_replace_a_newer_one(tmp_path: 
     assert class_list is not None and class_list.find("bo")
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_roster_of_another_lms_leaves_the_ids_of_an_earlier_lab_alone() -> None:
     Path("moodle.csv").write_text(WORKSHEET.format(1))
     grade({MOODLE_FILE: 6}, roster="moodle.csv")
@@ -346,6 +362,7 @@ def test_the_roster_of_another_lms_leaves_the_ids_of_an_earlier_lab_alone() -> N
     assert (row()["student"], row()["name"], row()["score"]) == ("ann@uni.edu", "Ann Lee", "6")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_student_stays_one_when_an_assignment_moves_between_two_lmss() -> None:
     Path("moodle.csv").write_text(WORKSHEET.format(1))
     Path("late.csv").write_text(WORKSHEET.format(2))
@@ -365,6 +382,7 @@ def feedback_zip() -> list[str]:
         return archive.namelist()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_page_that_the_zip_lacks_is_named() -> None:
     Path("mail.ipynb").write_bytes(nb("10", "echo"))
     assert "feedback pages to send yourself" in grade(None, "mail.ipynb", "--student", "bo")
@@ -374,6 +392,7 @@ def test_a_page_that_the_zip_lacks_is_named() -> None:
     assert re.search("Not in the zip.*Bo Li", Path("grades/review.html").read_text("utf-8"))
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_zip_of_feedback_is_for_the_lms_of_the_roster() -> None:
     Path("moodle.csv").write_text(WORKSHEET.format(1))
     Path("canvas.csv").write_text(CANVAS_EXPORT)
@@ -383,6 +402,7 @@ def test_the_zip_of_feedback_is_for_the_lms_of_the_roster() -> None:
     assert re.search(r"not in that zip.*\n +Lee, Ann \(1001\)", said)
 
 
+@pytest.mark.usefixtures("slow")
 def test_only_marks_that_had_fewer_runs_are_called_provisional(monkeypatch) -> None:
     assert "provisional" not in grade({ON_TIME: 6}, "--seeds", "1")  # A unit has no runs to limit.
 
@@ -396,12 +416,14 @@ def test_only_marks_that_had_fewer_runs_are_called_provisional(monkeypatch) -> N
     assert "provisional" not in grade()
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_possible_strangers_file_is_named_and_never_counts() -> None:
     grade({"ann/echo.ipynb": 5})
     grade({"ann-marie/echo.ipynb": 10})
     assert row()["score"] == "5" and "ann-marie/echo.ipynb does not count" in row()["review"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_canvas_lateness_yields_to_an_extension_until_a_time_is_stated() -> None:
     grade({CANVAS_LATE: 10})
     add_rows("extensions", "ann,echo,2027-03-04")
@@ -409,6 +431,7 @@ def test_canvas_lateness_yields_to_an_extension_until_a_time_is_stated() -> None
     assert "10 -> 8" in grade({CANVAS_LATE: 10}, "--handed-in", "2027-03-05 09:00")
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_old_moodle_worksheet_does_not_date_a_new_file() -> None:
     Path("old.csv").write_text(WORKSHEET.format(1))
     Path("new.csv").write_text(WORKSHEET.format(2))
@@ -418,6 +441,7 @@ def test_an_old_moodle_worksheet_does_not_date_a_new_file() -> None:
     assert (row()["score"], row()["review"]) == ("8", "")
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_gradebook_of_version_1_keeps_its_marks_until_a_rule_is_set() -> None:
     set_policy(None, due="")
     grade({ON_TIME: 10, LATE: 6})
@@ -490,6 +514,7 @@ def marks_after(imports: list[tuple[Submission, str]], late_share: float | None)
     return seen
 
 
+@pytest.mark.usefixtures("slow")
 def test_marks_do_not_depend_on_the_order_of_importing() -> None:
     # Hypothesis's own choices are so alike that two copies of the same code rarely disagree.
     @settings(max_examples=30, deadline=None)

@@ -170,6 +170,7 @@ def test_a_prediction_shows_its_question_then_its_votes_then_its_answer(
     assert slide.locator(".bars .hardest").inner_text() == "second"
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_figure_needs_five_hand_ins_and_a_group_is_one(
     unit_class: list[GradingResult], tmp_path: Path
 ) -> None:

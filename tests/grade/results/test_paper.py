@@ -94,6 +94,7 @@ def test_an_unreleased_answer_is_never_printed(tmp_path: Path) -> None:
     assert "released = true" in result.output and not (tmp_path / "defence").exists()
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_best_defence_is_uploaded_and_a_table_can_be_corrected(tmp_path: Path) -> None:
     hand_in(tmp_path, "bully")
     enter_marks(tmp_path, "paper 1", "101,4,5", "102,0,5", "103,5,5")

@@ -67,7 +67,7 @@ def test_full_marks_with_internals_are_listed_for_the_staff_only(echo_course: Pa
     assert mark.score == 4 and "sys.modules" in reason and "touches the internals" not in page
 
 
-@pytest.mark.usefixtures("sweep")
+@pytest.mark.usefixtures("slow")
 def test_a_pasted_reference_protocol_is_found_even_if_it_is_padded() -> None:
     course = current_course()
     pasted = (similarity.PROTOCOLS / "tendermint/nodes.py").read_text()
@@ -83,6 +83,7 @@ def test_a_pasted_reference_protocol_is_found_even_if_it_is_padded() -> None:
     assert share < similarity.MIN_SHARE and name == "labkit's reference protocol tendermint"
 
 
+@pytest.mark.usefixtures("slow")
 def test_copiers_form_clusters_and_a_declared_group_does_not(tmp_path: Path) -> None:
     (tmp_path / "groups.csv").write_text("group,student,lab\nred,s8,\nred,s9,\nblue,s0,\nblue,s1,")
     originals = [
@@ -100,6 +101,7 @@ def test_copiers_form_clusters_and_a_declared_group_does_not(tmp_path: Path) -> 
     assert overview.count("Similar code, cluster") == 2 and "cluster 1: 3 submissions" in overview
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_short_common_beginning_does_not_join_unrelated_programs() -> None:
     course = current_course()
     beginning = similarity.tokens([lab_suite("bully").solution])[:300]
@@ -126,6 +128,7 @@ def test_strings_do_not_disguise_a_copy() -> None:
     assert similarity.tokens([disguised]) == similarity.tokens([original])
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_copy_is_still_found_after_the_lab_is_corrected_and_its_answer_released(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

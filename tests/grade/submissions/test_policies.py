@@ -52,6 +52,7 @@ def column(book: Gradebook, title: str, name: str = "grades.csv") -> list[str]:
     return [row[title] for row in csv.DictReader(read(book, name).splitlines())]
 
 
+@pytest.mark.usefixtures("slow")
 def test_each_member_gets_the_groups_mark_and_a_page_of_their_own(book: Gradebook) -> None:
     earn(book, "1", 3, layout="canvas", order=11, feedback="ann_1_11_feedback.html")
     publish(book)
@@ -65,6 +66,7 @@ def test_each_member_gets_the_groups_mark_and_a_page_of_their_own(book: Gradeboo
     assert "Not in the zip" in read(book, "review.html")  # Canvas would ignore that page.
 
 
+@pytest.mark.usefixtures("slow")
 def test_the_best_submission_of_a_group_counts(book: Gradebook) -> None:
     earn(book, "red", 3, order=1)
     earn(book, "ann", 1, order=2)
@@ -83,6 +85,7 @@ def test_an_extension_that_cannot_be_verified_is_listed_for_review(book: Gradebo
     assert ["no times" in reason for reason in column(book, "review")] == [True, False, False]
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_excused_student_has_no_score_and_is_neither_late_nor_missing(book: Gradebook) -> None:
     earn(book, "ann", 3, late=True)
     publish(book, adjustments="ann,echo,Excused,Ill,Eve\nbo,echo,excused,,")
@@ -94,6 +97,7 @@ def test_an_excused_student_has_no_score_and_is_neither_late_nor_missing(book: G
         assert "You are excused" in read(book, page)
 
 
+@pytest.mark.usefixtures("slow")
 def test_moodle_gets_a_page_for_each_member_and_only_numbers_as_marks(book: Gradebook) -> None:
     book.set_roster("echo", Roster(MOODLE.encode()), "Bewertung")
     earn(book, "zoe", 3, layout="moodle", feedback="Zoë_4711_assignsubmission_file/feedback.html")
