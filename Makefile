@@ -1,6 +1,6 @@
 # labkit's commands: `make` lists them. Everything is installed into .venv, nothing outside this folder.
 .DEFAULT_GOAL := help
-.PHONY: help lab install dev lock test test-all lint frontend types tests audit bench bench-view notebooks readme check-notebooks clean
+.PHONY: help lab install dev lock test test-all first-tier second-tier lint frontend types tests audit bench bench-view notebooks readme check-notebooks clean
 
 # Another Python needs another environment: make test VENV=.venv-3.13 PYTHON=python3.13
 VENV := .venv
@@ -56,13 +56,19 @@ lock: | $(VENV)/bin/python ## Fit constraints.txt to pyproject.toml, and keep th
 	@$(RUN) uv pip compile pyproject.toml --all-extras --universal --python-version 3.11 \
 	  --quiet --annotation-style line --custom-compile-command "make lock" --output-file $(LOCK) $(LOCK_ARGS)
 
-# The tests start while mypy still runs. With worksteal, the tests of a file mostly stay in one process, and share its fixtures.
-test: $(DEV) ## Check format, lint and types, and run the first tier of tests: a few minutes
-	@$(MAKE) --no-print-directory --jobs 2 types lint tests TEST_ARGS="--tier 1 --dist worksteal"
+# The tests start first, because they take longest.
+test: $(DEV) ## Check format, lint and types, and run the first tier of tests: about 90 seconds
+	@$(MAKE) --no-print-directory --jobs 2 first-tier types lint
 
-test-all: test ## The same, and then the second tier: every mutant, every solved notebook, the sandbox, the browser
-	@echo "Running the second tier of tests (pytest)."
-	@$(PYTEST) --tier 2 -n $(SECOND_TIER_PROCESSES)
+test-all: test ## The same, and then the second tier: searches, mutants, solved notebooks, the sandbox, the browser
+	@$(MAKE) --no-print-directory second-tier
+
+# With worksteal, the tests of a file mostly stay in one process, and share its fixtures.
+first-tier: ## Run the first tier of tests alone
+	@$(MAKE) --no-print-directory tests TEST_ARGS="--tier 1 --dist worksteal $(TEST_ARGS)"
+
+second-tier: ## Run the second tier of tests alone
+	@$(MAKE) --no-print-directory tests TEST_ARGS="--tier 2 -n $(SECOND_TIER_PROCESSES) $(TEST_ARGS)"
 
 lint: $(DEV) ## Check format and lint
 	@echo "Checking format and lint (ruff)."

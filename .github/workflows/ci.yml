@@ -19,8 +19,12 @@ concurrency:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [quick, browser, no-browser, newest-python] # see .ci/run
     runs-on: ubuntu-latest # has Chrome and npm
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
@@ -34,7 +38,7 @@ jobs:
         run: |
           make lock LOCK_ARGS=--upgrade
           git diff --unified=0 constraints.txt
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.part }}
 
   learner:
     strategy:
