@@ -43,7 +43,8 @@ def inject_now(cluster: Any, fault: PlayerFault) -> None:
 
 def fork_with_fault(cluster: Any, time: float, count: int, fault: PlayerFault) -> Any:
     """Return a fork of a `cluster` that has a `fault` after `count` events, at a virtual `time`."""
-    if count == cluster.trace.count(time):
+    # A fault before the first event has no event to be tied to, so it follows the nodes' boot.
+    if count in (0, cluster.trace.count(time)):
         fork = cluster.fork(at=time)
         inject_now(fork, fault)
         return fork

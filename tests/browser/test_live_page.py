@@ -81,12 +81,15 @@ def test_the_picture_and_the_table_never_contradict_each_other(page: Page):
     assert page.evaluate(watch) == []
 
 
-def test_the_fork_notice_appears_when_the_fault_buttons_are_hovered(live_page: Page):
+def test_the_notice_about_the_past_appears_on_hovering_and_moves_no_button(live_page: Page):
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("Home")
     expect(live_page.locator(".lk-fault-row .lk-past-notice")).to_be_hidden()
-    live_page.hover("[data-name=split]")
+    partition_button = live_page.locator("[data-name=split]")
+    place = partition_button.bounding_box()
+    partition_button.hover()
     expect(live_page.locator(".lk-fault-row .lk-past-notice")).to_be_visible()
+    assert partition_button.bounding_box() == place
 
 
 def test_at_most_two_advance_requests_are_unanswered(empty_page: Page):
@@ -384,6 +387,30 @@ def shown(page: Page) -> list[str]:
         "() => view.all('.lk-node').values().filter((node) => node.style.display !== 'none')"
         ".map((node) => node.dataset.node).toArray()"
     )
+
+
+@pytest.mark.parametrize("way", ["cut off", "pick", "draw"])
+def test_a_partition_in_the_past_leaves_out_a_node_that_joins_later(page: Page, way: str):
+    document = changing_run().trace.document()
+    open_widget(page, document, known=document["now"], openAt=0.4, stay=True)
+    expect(page.locator(".lk-clock")).to_contain_text("0.400")
+    node = page.locator(".lk-node[data-node=n1] .lk-ring")
+    if way == "cut off":
+        node.click()
+        page.get_by_role("button", name="Cut off").click()
+    elif way == "pick":
+        page.click("[data-name=split]")
+        node.click()
+        page.click("[data-name=apply]")
+    else:
+        box = node.bounding_box()
+        below_node = box["y"] + box["height"] + 5
+        page.mouse.move(box["x"] - 100, below_node)
+        page.mouse.down()
+        page.mouse.move(box["x"] + 200, below_node, steps=4)
+        page.mouse.up()
+    (request,) = sent_messages(page, "fork")
+    assert sorted(request["args"]) == [["n1"], ["n2", "n3"]]
 
 
 def test_every_view_keeps_working_while_nodes_join_and_leave(page: Page):

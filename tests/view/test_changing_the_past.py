@@ -8,6 +8,7 @@ from unittest.mock import patch
 import pytest
 
 from labkit import Cluster, Fault, Faults, LabkitError
+from labkit.engine.runtime.watchdog import watchdog
 from labkit.view import live
 from labkit.view.live import show_live
 from labkit.view.player_faults import inject_now, requested_fault
@@ -106,6 +107,17 @@ async def test_a_fault_in_the_past_replaces_the_run_and_leaves_the_cluster_alone
     assert (cluster.now, cluster.trace.digest()) == (1.0, digest)
 
 
+@in_a_loop
+async def test_a_fault_before_the_first_event_takes_effect_at_time_zero():
+    _, view = viewed_cluster()
+    view.answer({"type": "fork", "action": "crash", "args": ["n1"], "time": 0.0, "count": 0})
+    assert view.sent[-1]["type"] == "replaced"
+
+    view.answer({"type": "pull", "run": 1})
+    columns = view.sent[-1]["columns"]
+    assert columns["time"][columns["kind"].index("crash")] == pytest.approx(0.0)
+
+
 @pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_a_further_fault_keeps_the_earlier_ones_and_replaces_the_later_ones():
@@ -120,9 +132,11 @@ async def test_a_further_fault_keeps_the_earlier_ones_and_replaces_the_later_one
 @in_a_loop
 async def test_a_replaced_copy_is_freed():
     _, view = viewed_cluster()
-    crash_in_the_past(view, "n1", 0.5)
-    first_copy = weakref.ref(view._cluster)
-    crash_in_the_past(view, "n2", 0.4, run=1)
+    # The watchdog's thread would hold the cluster that it saw last until its next check.
+    with patch.object(watchdog, "watch", lambda loop: None):
+        crash_in_the_past(view, "n1", 0.5)
+        first_copy = weakref.ref(view._cluster)
+        crash_in_the_past(view, "n2", 0.4, run=1)
     gc.collect()
     assert first_copy() is None
 

@@ -420,6 +420,8 @@ export interface Scene {
   step: [number, number];
   /** The nodes, in the order of `trace.nodes`. */
   nodes: SceneNode[];
+  /** The nodes that belong to the cluster at the cursor. A fault can name no others. */
+  memberIds: string[];
   /** The messages to draw. */
   flights: Flight[];
   /** How many messages are omitted from `flights` to keep drawing fast. */

@@ -79,6 +79,7 @@ export function scene(trace, time, options = {}) {
     count,
     step,
     nodes,
+    memberIds: members.map(({ id }) => id),
     flights,
     hidden: allFlights.length - flights.length,
     groups,

@@ -97,6 +97,8 @@ export class Picture {
   /** Identifies the causes whose arrows are drawn. */
   _causesKey = "";
 
+  /** @type {string[]} The nodes that a drawn line can separate. */
+  _memberIds = [];
   /** @type {Point | null} Where the pointer went down to draw a line between the nodes. */
   _cutStart = null;
   /** @type {string[][] | null} The nodes on each side of the drawn line, if both sides have any. */
@@ -180,6 +182,7 @@ export class Picture {
     const inputs = this._currentLayoutInputs();
     if (inputs.some((input, index) => input !== this._layoutInputs[index])) this._layOut();
 
+    this._memberIds = scene.memberIds;
     const labels = this._labelsOf(scene, emphasis);
     this._drawHulls(scene);
     this._drawPanels(scene, emphasis);
@@ -698,8 +701,8 @@ export class Picture {
       foreground.setPointerCapture(event.pointerId);
     }
 
-    const firstSide = this.trace.nodes.filter((id) => cross(start, end, this.centres.get(id)) > 0);
-    const secondSide = this.trace.nodes.filter((id) => !firstSide.includes(id));
+    const firstSide = this._memberIds.filter((id) => cross(start, end, this.centres.get(id)) > 0);
+    const secondSide = this._memberIds.filter((id) => !firstSide.includes(id));
     this._cutSides = firstSide.length && secondSide.length ? [firstSide, secondSide] : null;
 
     setAttribute(cutLine, "x1", start.x);

@@ -169,9 +169,9 @@ export class Controls {
     const focusedName = faultRow.querySelector(":focus")?.getAttribute("data-name");
     setChildren(
       faultRow,
+      pastNotice(player),
       player.isChoosingPartition ? this._partitionControls() : this._networkButtons(canHeal),
       faultCount > 0 && player.offers("advanced") && this._exportButton(),
-      pastNotice(player),
     );
     if (focusedName) {
       /** @type {HTMLElement | null} */
@@ -232,8 +232,8 @@ export class Controls {
   }
 
   _chosenSides() {
-    const { partitionSide, trace } = this.player;
-    return [[...partitionSide], trace.nodes.filter((id) => !partitionSide.has(id))];
+    const { partitionSide, scene } = this.player;
+    return [[...partitionSide], scene.memberIds.filter((id) => !partitionSide.has(id))];
   }
 
   _applyPartition() {

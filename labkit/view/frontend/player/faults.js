@@ -295,7 +295,7 @@ export function messageFaultControls(player, messageId) {
 /** @param {Player} player */
 export function pastNotice(player) {
   if (!player.inPast()) return null;
-  const text = "This is the past: a fault here replaces the future on screen";
+  const text = "A fault here replaces the future.";
   return html("small", { class: "lk-past-notice" }, text);
 }
 

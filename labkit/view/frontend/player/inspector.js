@@ -154,7 +154,7 @@ export class Inspector {
     const findForms = () => [...this.element.querySelectorAll("details")];
     const openTitles = findForms().filter((form) => form.open).map((form) => form.dataset.fold);
 
-    const otherIds = scene.nodes.map(({ id }) => id).filter((id) => id !== node.id);
+    const otherIds = scene.memberIds.filter((id) => id !== node.id);
     const controls = this.isLive && nodeFaultControls(this.player, node, otherIds);
     this._nodeDetails = html("div");
     this._nodeRowsKey = "";
