@@ -39,6 +39,7 @@ from labkit.engine.data.tracebacks import compile_cell, program_stack
 from labkit.engine.stdlib.quiet import noticing, quietly
 from labkit.engine.trace.descriptions import join_names
 from labkit.engine.trace.trace import Trace
+from labkit.errors import Unreadable
 from labkit.explore.counterexamples import last_failure
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.counterexamples.counterexample_view import (
@@ -509,7 +510,7 @@ def _explain_exception(error: Exception, notebook: Mapping[str, Any]) -> str:
     for place in reversed(program_stack(error)):
         if place.file in notebook_files:
             return f"Your code raised {type(error).__name__}: {error} ({place})."
-    if isinstance(error, AssertionError | CourseError):
+    if isinstance(error, AssertionError | CourseError | Unreadable):
         return ended(str(error) or "An assertion of the check has failed")
     return (
         f"Your code did something that this check does not expect ({type(error).__name__}: "

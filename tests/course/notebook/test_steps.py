@@ -111,6 +111,14 @@ def test_a_step_that_cannot_be_decided_has_not_passed(notebook):
     assert "the history is too long" in check_step(check, names).text
 
 
+def test_a_value_that_rules_cannot_read_is_named_in_a_plain_sentence(notebook):
+    names, cell = notebook
+    cell("class Asker(Node):\n    def start(self):\n        self.heard = iter([1])")
+    failure = find_failure(ASK, names.__getitem__, names)
+    assert failure.startswith("`heard` holds a value that rules cannot read")
+    assert "Unreadable" not in check_step(ASK, names).text
+
+
 def test_a_failure_shows_the_violation_then_hints_then_the_reference_code(notebook):
     names, cell = notebook
     cell(SILENT)
