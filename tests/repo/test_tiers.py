@@ -145,7 +145,7 @@ from labkit.grade.sandboxing.sandbox import probe
 def test_first_use(sandbox): probe()
 def test_cached_use(): probe()
 
-def test_long_search(monkeypatch):
+def test_long_search(slow, monkeypatch):
     monkeypatch.setattr(workers, "SECONDS_BEFORE_POOL", 0)
     monkeypatch.setattr(workers, "MIN_SECONDS_PER_WORKER", 1e-9)
     explore(Node, runs=3)
