@@ -20,7 +20,7 @@ COLOURS = {
     "blue": ("b", "#0072b2", "#56b4e9"),
     "on-blue": ("o", "#ffffff", "#0d1a24"),
     "amber": ("a", "#b87a00", "#f0b429"),
-    "fault": ("f", "#c22f1f", "#ff7d6e"),
+    "fault": ("f", "#c8242b", "#ff7d7d"),
     "page": ("p", "#f7f9fb", "#1d2126"),
     "soft": ("i", "#e4eef6", "#1f3242"),
     "fault-soft": ("w", "#fbe6dc", "#46291c"),

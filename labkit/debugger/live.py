@@ -119,7 +119,7 @@ class SessionView(LiveView):
                 return False
             return time <= recorded_until
 
-        return Director(rerun.trace, self._focus, is_as_recorded)
+        return Director(rerun.trace, self._focus, is_as_recorded, self._cast)
 
     def _watch(self, cluster: Any) -> None:
         """Do nothing: no other code has this view's rerun."""

@@ -33,6 +33,7 @@ PINNED_VERSIONS = {
     "ipywidgets": None,
     "comm": "0.2.3",
     "jinja2": "3.1.6",
+    "lucide": "1.1.4",
     "psygnal": "0.17.0",
     "mistune": "3.4.0",
     "msgspec": "0.23.0",

@@ -27,7 +27,7 @@ from labkit.view import assets
 from labkit.view.director import Director, Focus
 from labkit.view.director.drawing_rows import without_first_events
 from labkit.view.kernel import main_loop, shell
-from labkit.view.layout import LAYOUT_EVENTS, Place, positions
+from labkit.view.layout import Cast
 from labkit.view.player_faults import PlayerFault, fork_with_fault, inject_now, requested_fault
 from labkit.view.replay import Replay
 from labkit.view.views import chosen, chosen_layout
@@ -88,7 +88,7 @@ class LiveView(anywidget.AnyWidget):
         self._cluster = cluster
         self._run = 0
         self._director: Director | None = None
-        self._positions_by_nodes: dict[tuple[str, ...], list[Place]] = {}
+        self._cast = Cast(is_live=True)  # all runs share it, so that the cards stay where they are
 
         # While a copy is shown: the time that the notebook's cluster had reached before that.
         self._original_time: float | None = None
@@ -136,7 +136,7 @@ class LiveView(anywidget.AnyWidget):
         return unwatch
 
     def _make_director(self) -> Director:
-        return Director(self._cluster.trace, self._focus)
+        return Director(self._cluster.trace, self._focus, cast=self._cast)
 
     def _current_director(self) -> Director:
         if self._director is None:
@@ -171,7 +171,6 @@ class LiveView(anywidget.AnyWidget):
 
         document |= {
             "story": _story_of_window(story, left_out),
-            "positions": self._positions(),
             "title": self.header["title"],
         }
         replay = Replay(
@@ -301,7 +300,7 @@ class LiveView(anywidget.AnyWidget):
         header: dict[str, Any] = self._cluster.trace.header()
         header.pop("marks", None)
         del header["title"]
-        return header | {"positions": self._positions()}
+        return header | {"story": {"plan": self._current_director().since()["plan"]}}
 
     def _try_action(self, action: Callable[..., object], *args: Any) -> str | None:
         """Do something that the player asked for. Return the error message if it fails."""
@@ -337,8 +336,6 @@ class LiveView(anywidget.AnyWidget):
         start = min(request.get("have") or 0, len(trace))
         stop = min(start + EVENTS_PER_MESSAGE, len(trace))
         columns = trace.columns(start, stop)
-        if start < LAYOUT_EVENTS or "add" in columns["kind"]:
-            extra["positions"] = self._positions()
         message = {
             "type": "events",
             "run": self._run,
@@ -354,19 +351,6 @@ class LiveView(anywidget.AnyWidget):
             "error": error,
         }
         self.send(message | extra)
-
-    def _positions(self) -> list[Place]:
-        """Place the nodes. The result may change until the first run has `LAYOUT_EVENTS` events.
-
-        In later runs the nodes keep their places, whoever talks to whom.
-        """
-        trace = self._cluster.trace
-        nodes = tuple(trace.nodes)
-        if self._run == 0 or nodes not in self._positions_by_nodes:
-            first_events = trace.columns(0, min(len(trace), LAYOUT_EVENTS))
-            places = positions(trace.nodes, trace.edges, first_events, self._focus.groups)
-            self._positions_by_nodes[nodes] = places
-        return self._positions_by_nodes[nodes]
 
     def _story(self, have: int = 0, read: int = 0) -> dict[str, Any]:
         """Return the story of the run, without what the player has (see `Director.since`)."""

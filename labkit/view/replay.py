@@ -14,7 +14,6 @@ from labkit.engine.trace.trace import Trace
 from labkit.view import assets, pictures, shared_player, take_over
 from labkit.view.director import Focus, story
 from labkit.view.fallback import NOTICE
-from labkit.view.layout import positions
 from labkit.view.pictures import Picture
 from labkit.view.scene import Scene, moment
 from labkit.view.verdicts import verdict_document, violation
@@ -179,8 +178,6 @@ class Replay:
         if focus:
             self._focus.check(Trace.from_document(document))
             document["title"] = self._focus.title or document["title"]
-        if self._focus.groups:
-            document["positions"] = positions(document["nodes"], None, groups=self._focus.groups)
 
         if verdict is not None:
             document["verdict"] = verdict_document(verdict, document)
@@ -321,7 +318,7 @@ class Replay:
         }
 
     def _directed_document(self) -> dict[str, Any]:
-        """Return the document with its story, and with what is drawn where."""
+        """Return the document with its story, and with where it opens."""
         document = dict(self.document)
         # The functions of a focus may compare times with those of the trace, which must be exact.
         if self._focus == Focus():
@@ -332,9 +329,6 @@ class Replay:
             document["story"] = story(document, self._focus)
         if outcome := document["story"].get("outcome"):
             document["now"] = max(document["now"], outcome["from"])
-        if not document.get("positions"):
-            edges = document.get("edges")
-            document["positions"] = positions(document["nodes"], edges, document["events"])
 
         if isinstance(self.at, int):
             opens_at: dict[str, Any] = {"seq": self.at, "time": 0}

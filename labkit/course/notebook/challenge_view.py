@@ -15,25 +15,13 @@ from typing import Any
 from labkit.authoring.attempt import Move
 from labkit.authoring.challenge import Parameter
 from labkit.course.notebook.challenge_game import Game
-from labkit.engine.trace.trace import Trace
 from labkit.view import assets
-from labkit.view.director import Director, Focus
+from labkit.view.director import Director
+from labkit.view.layout import Cast
 from labkit.view.live import ADVANCE_BUDGET_SECONDS, ADVANCE_PARTS, LiveView
 
 # Real seconds. No move can be kept waiting, so this only delays the start of playback.
 PREDETERMINED_BUDGET_SECONDS = 0.5
-
-
-def _rehearsal(trace: Trace, focus: Focus) -> dict[str, Any]:
-    """Return what a run brings into the picture, which keeps room for it from the start."""
-    senders = dict.fromkeys(event.node for event in trace.select("send"))
-    clients = [sender for sender in senders if sender not in trace.nodes]
-    story = Director(trace, focus).since()
-    return {
-        "clients": clients,
-        "drawings": story.get("drawings", []),
-        "watched": story.get("watched", {}),
-    }
 
 
 def _described(parameter: Parameter) -> dict[str, Any]:
@@ -165,6 +153,12 @@ class ChallengeView(LiveView):
         """Tell the player what all attempts at the current goal have in common."""
         attempt = self._game.attempt
         rehearsal = self._game.rehearse()
+        # From the start, the picture keeps room for what the rehearsal has brought into it.
+        self._cast = Cast()
+        self._director = None
+        for trace in rehearsal.traces:
+            Director(trace, self._focus, cast=self._cast).since()
+
         offer = {
             "text": attempt.goal.text,
             "hint": attempt.goal.hint,
@@ -178,7 +172,6 @@ class ChallengeView(LiveView):
             "parameters": [_described(parameter) for parameter in attempt.parameters],
             "delay": attempt.challenge.delay,
             "starts_by_itself": rehearsal.starts_by_itself,
-            "rehearsals": [_rehearsal(trace, self._focus) for trace in rehearsal.traces],
         }
         self.send({"type": "offer", "offer": offer})
 

@@ -11,6 +11,7 @@ from labkit.errors import LabkitError
 from labkit.view.director.caption import NarratedStep, RunState
 from labkit.view.director.focus import Watch
 from labkit.view.director.templates import Phrase, short
+from labkit.view.layout.text import text_width
 
 # Each of these has one meaning, which docs/views.md states, so only an author may choose it.
 MEANINGFUL_COLOURS = ("blue", "green", "amber", "red", "violet")
@@ -24,6 +25,8 @@ MAX_COLOURED_VALUES = 1 + len(TINTS)
 MAX_OTHER_VALUES = 2
 # The summary of a run lists at most this many values besides the most common one.
 MAX_MINORITY_VALUES = 3
+# A card abbreviates a value to this length.
+LONG_VALUE = "0" * 10
 
 
 class AttributeRanking:
@@ -38,6 +41,7 @@ class AttributeRanking:
         self._watched_attribute = watched
         # The first distinct values of each attribute, in order of appearance.
         self._first_values: dict[str, list[Any]] = defaultdict(list)
+        self._longest_texts: dict[str, str] = defaultdict(str)
 
     def read(self, step: NarratedStep) -> None:
         """Remember the values that a step assigns."""
@@ -46,6 +50,34 @@ class AttributeRanking:
             limit = MAX_COLOURED_VALUES if isinstance(value, str | bool) else MAX_OTHER_VALUES
             if len(values) < limit and value not in values:
                 values.append(plain(value))
+            text = str(value) if isinstance(value, str | int) else LONG_VALUE
+            if len(text) > len(self._longest_texts[name]):
+                self._longest_texts[name] = text
+
+    def longest_status(self, node: str, carry: Mapping[str, Any], label: str | None) -> str:
+        """Return a text as long as any that a node's card shows beside its name.
+
+        Args:
+            node: The node.
+            carry: The description of its main attribute, which may be empty.
+            label: Its longest label from a `watch` function, which replaces all but its term.
+        """
+        drawn = self._run.drawn.get(node, {})
+
+        def named(attribute: str | None) -> str:
+            if attribute not in self._longest_texts:
+                return ""
+            return f"{attribute} {self._longest_texts[attribute][: len(LONG_VALUE)]}  "
+
+        term = named(drawn.get("term", "term"))
+        if label is not None:
+            parts = [label, term]
+        else:
+            role = self._longest_texts.get(drawn.get("role", "role"), "")
+            carried = named(carry["of"]) if carry.get("kind") == "text" else ""
+            details = named(drawn.get("label")) or term
+            parts = [max(role, carried, key=len), details, named(drawn.get("badge"))]
+        return ", ".join(filter(None, parts))
 
     def carried(self, node: str) -> dict[str, Any] | None:
         """Describe how to draw a node's main attribute. Its first values determine the colours."""
@@ -117,10 +149,12 @@ class WatchLabels:
     Attributes:
         changes: For each node and client, a row for each new result: the step's `seq`, the text and
             the colour. The text is None if the node keeps its usual one.
+        longest: The widest of these texts, for each node and client that has had one.
     """
 
     def __init__(self, watch: Watch):
         self.changes: dict[str, list[list[Any]]] = {}
+        self.longest: dict[str, str] = {}
         self._watch = watch
 
     def read(self, step: NarratedStep, state: Mapping[str, Any]) -> None:
@@ -129,6 +163,9 @@ class WatchLabels:
         rows = self.changes.setdefault(step.node, [])
         if label != self._current_label(step.node):
             rows.append([step.seq, *label])
+        text, _ = label
+        if text is not None:
+            self.longest[step.node] = max(text, self.longest.get(step.node, ""), key=text_width)
 
     def _current_label(self, node: str) -> tuple[str | None, str | None]:
         if not self.changes.get(node):

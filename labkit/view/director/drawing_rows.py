@@ -22,6 +22,7 @@ from typing import Any
 from labkit.errors import LabkitError
 from labkit.view.director.colours import check_colour
 from labkit.view.director.elements import Chart, Countdown, Gauge, Item, Queue, Records, Tag, Tally
+from labkit.view.layout.pictograms import pictogram_path
 
 Row = list[Any]
 # An element with all of its items. Fields that have their default are left out.
@@ -57,8 +58,15 @@ def tag_data(tag: Any) -> dict[str, Any]:
     if not isinstance(tag, Tag):
         raise LabkitError(f"it returned {tag!r}; return a Tag, or None")
     check_colour(tag.colour)
+    if tag.pictogram is not None:
+        pictogram_path(tag.pictogram)
     return _without_defaults(
-        {"text": str(tag.text), "colour": tag.colour, "retry": bool(tag.retry)}
+        {
+            "text": str(tag.text),
+            "colour": tag.colour,
+            "retry": bool(tag.retry),
+            "pictogram": tag.pictogram,
+        }
     )
 
 

@@ -15,9 +15,7 @@ from labkit.view.director.drawing_rows import (
 )
 from labkit.view.director.focus import Focus
 from labkit.view.director.narrator_set import NarratorSet
-
-# Among more nodes than this there is no room for elements, so the narrators are not asked.
-MAX_NODES_WITH_ELEMENTS = 40
+from labkit.view.layout.cast import MAX_NAMED_NODES, Cast
 
 
 class Drawings:
@@ -29,14 +27,21 @@ class Drawings:
         narrators: They draw the nodes for which the focus has nothing.
         call_focus: Calls a function on behalf of the option that is named first. If that fails,
             it reports the error and returns None.
+        cast: It reserves room for all that is drawn.
 
     Attributes:
         rows: The changes so far, in the format of `drawing_rows`.
     """
 
     def __init__(
-        self, run: RunState, focus: Focus, narrators: NarratorSet, call_focus: Callable[..., Any]
+        self,
+        run: RunState,
+        focus: Focus,
+        narrators: NarratorSet,
+        call_focus: Callable[..., Any],
+        cast: Cast,
     ):
+        self._cast = cast
         self.rows: list[Row] = []
         self._run = run
         self._focus = focus
@@ -47,11 +52,6 @@ class Drawings:
         # For each node that the focus draws: its elements, and those that outlast a crash.
         self._chosen: dict[str, list[ElementData]] = {}
         self._durable: dict[str, list[ElementData]] = {}
-
-    @property
-    def authors_nodes(self) -> list[str]:
-        """The nodes and clients that the focus has drawn so far."""
-        return list(self._durable)
 
     def shows_state_of(self, node: str) -> bool:
         """Return whether the focus has drawn a node, or a narrator its records or its queue."""
@@ -79,6 +79,7 @@ class Drawings:
             return
         self.rows.append([step.seq, node, differences(previous, elements)])
         self._current[node] = elements
+        self._cast.reserve_elements(node, elements)
         if any("items" in element for element in elements):
             self._nodes_with_state.add(node)
 
@@ -91,6 +92,8 @@ class Drawings:
         tag = self._focus.messages(flight)
         if tag is not None:
             self.rows.append([seq, flight.id, tag_data(tag)])
+            if tag.pictogram:
+                self._cast.reserve_pictogram(tag.pictogram)
 
     def _ask_focus(self, node: str, state: Mapping[str, Any]) -> None:
         assert self._focus.draw is not None
@@ -105,7 +108,7 @@ class Drawings:
 
     def _ask_narrators(self, node: str) -> list[ElementData]:
         """Return the narrators' elements. Each kind comes from the first narrator that has it."""
-        if len(self._run.nodes) > MAX_NODES_WITH_ELEMENTS:
+        if len(self._run.nodes) > MAX_NAMED_NODES:
             return []
         state = self._run.state.get(node)
         if state is None:

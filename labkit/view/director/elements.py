@@ -1,7 +1,7 @@
 """The elements from which a picture draws its subject: records, queues, votes, levels and timers.
 
 `Focus.draw` and `Narrator.draw` return them for a node, and `Focus.messages` returns a `Tag` for a
-message. They say what to show. The player decides where it goes and how large it is.
+message. They say what to show. The layout decides where it goes and how large it is.
 
 `Records` and a `Tally` that have neither a title nor any content are not drawn, but keep their
 room, so that the nodes of a live run need not move when content arrives.
@@ -218,6 +218,7 @@ class Tag:
         text: What is written on it. Without a text, it is a large mark.
         colour: One of the colours of docs/captions.md, or None.
         retry: Whether it repeats an earlier request.
+        pictogram: The name of an icon from https://lucide.dev/icons, which precedes the text.
 
     Example:
         >>> Tag("pay Mallory", colour="violet").text
@@ -227,6 +228,7 @@ class Tag:
     text: str = ""
     colour: str | None = None
     retry: bool = False
+    pictogram: str | None = None
 
 
 Element = Records | Queue | Tally | Gauge | Chart | Countdown

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from labkit.engine.trace.descriptions import join_names
@@ -12,12 +12,15 @@ from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view.director.caption import NarratedStep, SendRecord
 from labkit.view.director.elements import Element, Tag
+from labkit.view.layout.pictograms import pictogram_path
 from labkit.view.parts import inner
 
 Label = str | tuple[str, str | None] | None  # a text, or a text and its colour
 Watch = Callable[[str, Mapping[str, Any]], Label]
 Draw = Callable[[str, Mapping[str, Any]], Sequence[Element] | None]
 Outcome = str | tuple[str, str]  # a headline, or a headline and a line of detail
+
+MAX_COLUMNS = 3
 
 
 @dataclass(frozen=True)
@@ -36,7 +39,13 @@ class Focus:
             elements to draw there, such as `Records` and a `Tally`, or None for the usual ones.
         messages: A function of a message's `SendRecord`. It returns the `Tag` that the message
             shows, or None.
-        groups: The nodes that share a frame, by the frame's title.
+        groups: The nodes that stand together below a title, by that title.
+        columns: Who stands in each of up to three columns, from the left and from the top, as in
+            `("ann bob", "n*")`. Ids are separated by spaces, and `*` stands for any text. Clients
+            that are not named join the first column, and other nodes the last.
+        ring: Whether the nodes stand on a ring instead, which suits elections and gossip.
+        pictograms: What each node or client is, as the name of an icon from
+            https://lucide.dev/icons. The keys are like `columns`: `{"shop": "store"}`.
         says: The captions, which replace all others except those of faults and lost messages.
             A key is an attribute that changes, the class of a message that arrives, or a kind of
             step ("invoke", "ok", "crash", "drop", ...). A value is a format string, which may use
@@ -52,24 +61,33 @@ class Focus:
     draw: Draw | None = None
     messages: Callable[[SendRecord], Tag | None] | None = None
     groups: Mapping[str, Sequence[str]] | None = None
+    columns: Sequence[str] = ()
+    ring: bool = False
+    pictograms: Mapping[str, str] = field(default_factory=dict)
     watch: str | Watch | None = None
     says: Mapping[str, str | Callable[[NarratedStep], str | None]] = field(default_factory=dict)
     start: float = 0.0
     end: float = math.inf
     outcome: Outcome | Callable[[Any], Outcome] | None = None
 
+    def __post_init__(self) -> None:
+        are_strings = all(isinstance(column, str) for column in self.columns)
+        if isinstance(self.columns, str) or not are_strings or len(self.columns) > MAX_COLUMNS:
+            raise LabkitError(
+                f"columns={self.columns!r}: give up to {MAX_COLUMNS} strings, one for each column, "
+                "as in columns=('ann bob', 'n*')"
+            )
+        if self.columns and self.ring:
+            raise LabkitError("the nodes stand in `columns` or on a `ring`; give only one of them")
+        for name in self.pictograms.values():
+            pictogram_path(name)
+
     def for_any_run(self) -> Focus:
         """Return the options that stay true if the run takes another course.
 
         Those are functions of the state. The captions and the outcome describe one run.
         """
-        return Focus(
-            title=self.title,
-            watch=self.watch,
-            draw=self.draw,
-            messages=self.messages,
-            groups=self.groups,
-        )
+        return replace(self, says={}, start=0.0, end=math.inf, outcome=None)
 
     def check(self, trace: Trace) -> None:
         """Check that these options fit a trace.
@@ -137,7 +155,7 @@ def _check_groups(groups: Mapping[str, Sequence[str]], nodes: Sequence[str]) -> 
             if node in title_by_node:
                 raise LabkitError(
                     f"{node} is in the groups {title_by_node[node]!r} and {title!r}; "
-                    "a node can only be in one frame"
+                    "a node can only be in one group"
                 )
             title_by_node[node] = title
 

@@ -28,7 +28,8 @@ from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
 from labkit.view.director.pacing import Occasion, Pacing
 from labkit.view.director.templates import say
-from labkit.view.layout import frames_by_name
+from labkit.view.layout import Cast, Plan, make_plan
+from labkit.view.layout.seating import groups_by_name
 
 # A step of `Focus.says` labels the messages that it sends, unless they would clutter the picture.
 MAX_LABELLED_SENDS = 4
@@ -46,6 +47,7 @@ class Director:
         is_as_recorded: For a run that can depart from the recording that the focus was written
             for: returns whether it is still the same at a virtual time. From then on, the default
             captions replace the focus's.
+        cast: What other runs have shown in the same picture, which keeps room for that too.
     """
 
     def __init__(
@@ -53,8 +55,14 @@ class Director:
         trace: Trace,
         focus: Focus | None = None,
         is_as_recorded: Callable[[float], bool] | None = None,
+        cast: Cast | None = None,
     ):
         self._trace = trace
+        self._cast = cast or Cast()
+        self._events_in_cast = 0
+        self._plan: Plan | None = None
+        self._planned_version = -1  # of the cast
+        self._planned_at = 0  # the length of the trace when the plan last changed
         self._is_as_recorded = is_as_recorded
         self._focus = focus or Focus()
         self._run = RunState(trace.members(ClusterState()), trace.drawn)
@@ -65,7 +73,9 @@ class Director:
         self._ranking = AttributeRanking(self._run, watch if isinstance(watch, str) else None)
         self._watch_labels = WatchLabels(watch) if callable(watch) else None
         self._carries: dict[str, dict[str, Any]] = {}
-        self._drawings = Drawings(self._run, self._focus, self._narrators, self._call_focus)
+        self._drawings = Drawings(
+            self._run, self._focus, self._narrators, self._call_focus, self._cast
+        )
         self._expects_reply: dict[str, bool] = {}  # by client, for its latest request
         self._client_states: dict[str, dict[str, list[Any]]] = {}
         self._failed_options: set[str] = set()
@@ -90,10 +100,9 @@ class Director:
             - "captions" replace the player's captions from the index "start" on.
             - "carries" is the result of `carries`.
             - "drawings" are the new rows of elements and tags (see `drawing_rows`).
-            - "authors_nodes" lists the nodes that the focus has drawn.
             - "watched" holds each node's new labels, if the focus has a `watch` function.
             - "read" is the number of events that have been read.
-            - "groups" lists the nodes in each frame, by its title.
+            - "plan" is the layout of the picture (see `layout.Plan`), unless the player has it.
             - "problems" lists the errors in narrators and in the focus so far.
         """
         for step in self._reader.steps():
@@ -106,15 +115,17 @@ class Director:
 
         tail = self._pacing.tail(max(self._trace.now, self._run.time))
         start = min(max(0, have - RESENT_CAPTIONS), len(self._pacing.captions))
+        carries = self.carries()
         update = {
             "start": start,
             "captions": self._pacing.captions[start:] + tail,
-            "carries": self.carries(),
+            "carries": carries,
             "drawings": _rows_from(read, self._drawings.rows),
-            "authors_nodes": self._drawings.authors_nodes,
             "read": len(self._trace),
-            "groups": self._groups(),
         }
+        self._update_plan(carries)
+        if read < self._planned_at or not read:
+            update["plan"] = self._plan
         if self._watch_labels:
             changes = self._watch_labels.changes
             update["watched"] = {node: _rows_from(read, rows) for node, rows in changes.items()}
@@ -135,15 +146,35 @@ class Director:
         return [] if has_violation else self.summary()
 
     def carries(self) -> dict[str, Any]:
-        """Return which attribute the circle of each node shows (see `Narrator.carried`)."""
+        """Return which attribute the card of each node shows (see `Narrator.carried`)."""
         for node in self._run.state:
             self._carries[node] = self._choose_carry(node) or {}
         return {node: carry for node, carry in self._carries.items() if carry}
 
-    def _groups(self) -> dict[str, list[str]]:
-        if self._focus.groups is not None:
-            return {title: list(nodes) for title, nodes in self._focus.groups.items()}
-        return {} if self._trace.edges else frames_by_name(self._trace.nodes)
+    def _update_plan(self, carries: Mapping[str, Any]) -> None:
+        cast = self._cast
+        focus = self._focus
+        cast.read(self._trace, self._events_in_cast)
+        self._events_in_cast = len(self._trace)
+        labels = self._watch_labels.longest if self._watch_labels else {}
+        for node in cast.nodes:
+            status = self._ranking.longest_status(node, carries.get(node, {}), labels.get(node))
+            cast.reserve_status(node, status)
+        for client in cast.clients:
+            cast.reserve_status(client, labels.get(client, ""))
+        if cast.version == self._planned_version:
+            return
+
+        groups = focus.groups
+        if groups is None:
+            groups = {} if cast.edges else groups_by_name(cast.nodes)
+        plan = make_plan(
+            cast, groups=groups, columns=focus.columns, is_ring=focus.ring, emblems=focus.pictograms
+        )
+        self._planned_version = cast.version
+        if plan != self._plan:
+            self._plan = plan
+            self._planned_at = len(self._trace)
 
     def _read_step(self, step: NarratedStep) -> None:
         self._caption_marks(before=step)

@@ -44,8 +44,6 @@ export interface EventColumns {
 
 /** Everything about a run except its events. */
 export interface TraceHeader {
-  /** Only in a challenge. */
-  rehearsals?: Rehearsal[];
   /** The cluster's title. */
   title?: string;
   /** How much of the player is shown. */
@@ -58,8 +56,6 @@ export interface TraceHeader {
   joined?: string[];
   /** The links of the topology, or null if every node reaches every other. */
   edges?: [string, string][] | null;
-  /** Where the nodes are drawn, in the order of `nodes`. */
-  positions?: Position[];
   /** The highlighted events. */
   marks?: Mark[];
   /** For each node, the `drawn` dictionary of its class. */
@@ -82,9 +78,6 @@ export interface TraceHeader {
 
 /** How much of the player is shown; see `Replay` in labkit/view/replay.py. */
 export type Layout = "full" | "compact" | "minimal";
-
-/** The x and y of a node, each between -1 and 1. */
-export type Position = [number, number];
 
 /** A highlighted event. */
 export interface Mark {
@@ -169,10 +162,8 @@ export interface Story {
   watched?: Record<string, [seq: number, text: string | null, colour: string | null][]>;
   /** Every change in the nodes' elements, and the messages' tags. */
   drawings?: DrawingRow[];
-  /** The nodes and clients that the `draw` function has drawn. */
-  authors_nodes?: string[];
-  /** The nodes in each frame, by its title. */
-  groups?: Record<string, string[]>;
+  /** The layout of the picture. An update omits it if the player has it already. */
+  plan?: Plan;
   /** How many events the director has read. */
   read?: number;
 }
@@ -211,7 +202,7 @@ export interface Caption {
   title?: Phrase;
 }
 
-/** Which of a node's attributes its circle shows, and how. */
+/** Which of a node's attributes its card shows, and how. */
 export interface Carry {
   /** As the node's fill, or as text. */
   kind: "fill" | "text";
@@ -231,6 +222,7 @@ export interface Tag {
   text?: string;
   colour?: string;
   retry?: boolean;
+  pictogram?: string;
 }
 
 /** A record, or something that waits in a queue. The fields are those of `Item` in Python. */
@@ -275,53 +267,50 @@ export interface DrawnElement {
   timer?: string;
 }
 
-/** The most that the elements in one slot have to show during a run. */
-export interface Demand {
-  kind: DrawnElement["kind"];
-  /** The number of items or slots. */
-  count: number;
-  /** The longest title. */
-  title: string;
-  /** The longest text of an item, a voter or a value. */
-  text: string;
-  /** Whether records are stacked. */
-  isStacked: boolean;
-  /** Whether some items are only counted. */
-  isCut: boolean;
-  /** Whether a live stack may outgrow its rows, so that its heading needs room for a count. */
-  mayBeCut: boolean;
-  /** Whether a queue has marks of several shapes, which a key explains. */
-  hasKey: boolean;
+/* The layout of the picture. labkit/view/layout/plan.py explains these types and their fields. */
+
+export interface Plan {
+  floors: FloorPlan[];
+  links: string[][];
+  clients: string[];
+  emblems: Record<string, string>;
+  pictograms: Record<string, string>;
 }
 
-/** How large an element may be. With no rows, it is drawn as squares without text. */
-export interface Limits {
-  width: number;
-  rows: number;
-  /** Whether records stand in one line with their title. */
-  isFlat?: boolean;
-}
-
-/** The room for an element, and how it is drawn there. */
-export interface ElementSize {
+export interface FloorPlan {
+  bend: number | null;
   width: number;
   height: number;
-  /** How bad it is that this size does not show everything. */
-  loss: number;
-  /** Whether it has a heading and a background. */
-  isCard?: boolean;
-  /** The room for its title, if that is in one line with its records. */
-  titleWidth?: number;
-  /** Whether it is drawn as squares without text. */
-  isSquares?: boolean;
-  /** The rows of records, or of a queue's marks. */
-  rows?: number;
-  /** The distance between a queue's marks. */
-  pitch?: number;
-  /** Whether a queue has a key to its marks. */
-  showsKey?: boolean;
-  /** Whether a tally's slots hold the voters' names. */
-  showsNames?: boolean;
+  stretch: number;
+  lane: number;
+  shapes: Shape[];
+  cards: Record<string, PlannedCard>;
+}
+
+export interface PlannedCard extends Point {
+  drift: number;
+  column: number;
+  facing: number;
+  shape: number;
+  heading: string;
+}
+
+export interface Shape {
+  radius: number;
+  box: number[] | null;
+  name: number[] | null;
+  status: number[] | null;
+  rooms: Room[];
+}
+
+export interface Room {
+  slot: string;
+  box: number[];
+  columns: number;
+  rows: number;
+  title: number[];
+  note: number[];
+  has_key: boolean;
 }
 
 /** A rectangle in pixels. */
@@ -458,8 +447,6 @@ export interface SceneNode {
   term: number | null;
   /** The text below its name, such as "term 3". */
   label: string;
-  /** The value of the attribute chosen as its label, without the attribute's name. */
-  short: string;
   /** The text on its badge. */
   badge: string;
   /** Its public attributes. */
@@ -765,8 +752,6 @@ export interface EventsMessage {
   now: number;
   /** The captions from the index `start` on. */
   story?: Story & { start: number };
-  /** New positions for the nodes. */
-  positions?: Position[];
   /** All marks of the run. */
   marks?: Mark[];
   /** The faults injected so far, as Python code. */
@@ -851,7 +836,6 @@ export interface ChallengeOffer {
   starts_by_itself: boolean;
   /** Whether the learner attacks their own fix. */
   is_rematch: boolean;
-  rehearsals: Rehearsal[];
 }
 
 export interface ChallengeParameter {
@@ -886,11 +870,6 @@ export interface AttemptMessage extends ReplacedMessage {
   /** What "Show me" says, each at a time and after a number of events. */
   remarks: { time: number; count: number; text: string }[];
   notes: ChallengeNotes;
-}
-
-/** What a trial run of a challenge has drawn. The picture keeps room for it from the start. */
-export interface Rehearsal extends Pick<Story, "drawings" | "watched"> {
-  clients: string[];
 }
 
 /** The other messages of a challenge: a goal begins, or the notes have changed. */

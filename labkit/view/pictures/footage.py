@@ -194,7 +194,7 @@ class Footage:
     def clients(self) -> list[str]:
         """The clients that take part in the story."""
         names = [name for journey in self.journeys for name in (journey.source, journey.target)]
-        names += self.story.get("authors_nodes", [])
+        names += self.story["plan"]["floors"][0]["cards"]
         return [name for name in dict.fromkeys(names) if name not in self.nodes]
 
     @cached_property

@@ -7,7 +7,7 @@ from typing import Any
 
 from labkit.view.director.pacing import MIN_HOLD_SECONDS
 from labkit.view.pictures import svg
-from labkit.view.pictures.floor_plan import Size
+from labkit.view.pictures.floor import Size
 from labkit.view.pictures.footage import Beat, Footage, Instant
 from labkit.view.pictures.picture import Picture
 from labkit.view.pictures.ring import Ring
@@ -17,15 +17,15 @@ from labkit.view.pictures.svg import Drawing
 from labkit.view.scene import Scene
 
 MARGIN = 20
-FRAME_WIDTH = 640
+FRAME_WIDTH = 760
 FRAME_HEIGHT = 250
 # With its title and caption, an opening fits below a unit's introduction on a laptop's screen.
-OPENING_WIDTH = 900
-OPENING_STAGE_HEIGHT = 228
+OPENING_WIDTH = 1160
+OPENING_STAGE_HEIGHT = 300
 TITLE_SIZE = 20
 CAPTION_SIZE = 15
 # An opening is stored in its notebook. These levels of `Shot.detail` are tried until it fits.
-MAX_OPENING_BYTES = 35_000
+MAX_OPENING_BYTES = 40_000
 DETAIL_LEVELS = (80, 50, 30, 16, 8)
 
 

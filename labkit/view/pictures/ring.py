@@ -11,8 +11,9 @@ from labkit.engine.data.values import is_number
 from labkit.engine.trace.descriptions import count_of
 from labkit.view.director.colours import TINTS
 from labkit.view.layout import Place
+from labkit.view.layout.text import text_width
 from labkit.view.pictures import svg
-from labkit.view.pictures.floor_plan import Size
+from labkit.view.pictures.floor import Size
 from labkit.view.pictures.footage import Footage, Track, evenly
 from labkit.view.pictures.shot import Shot
 from labkit.view.pictures.svg import Box, Drawing
@@ -124,7 +125,7 @@ class Ring:
             return shapes
         taken: list[Box] = []
         for position, node in tokens:
-            width = svg.text_width(node, bold=True)
+            width = text_width(node, bold=True)
             places = []
             for shift in NAME_SHIFTS:
                 shifted = position + shift * self._size

@@ -14,12 +14,14 @@ from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 
 from labkit.view.director.pacing import MIN_FLIGHT_SECONDS
+from labkit.view.layout import Place
 from labkit.view.pictures.footage import Footage, Instant, Track, Value, evenly
 from labkit.view.pictures.svg import tag
 
 KEYFRAMES = (
     "@keyframes on{0%,to{opacity:1}}@keyframes off{0%,to{opacity:0}}"
     "@keyframes go{0%{transform:var(--from)}}"
+    "@keyframes via{0%{translate:var(--a)}33%{translate:var(--b)}67%{translate:var(--c)}}"
     "@media print,(prefers-reduced-motion){g{animation:none!important}}"
 )
 
@@ -151,6 +153,17 @@ def arriving(shapes: str, transform: str, since: float, until: float) -> str:
         return shapes
     style = f"--from:{transform};animation:go {_timing(since, until)} linear backwards"
     return tag("g", shapes, style=style)
+
+
+def travelling(shapes: str, stops: list[Place], since: float, until: float) -> str:
+    """Let shapes pass three places on the way to their own, between two real seconds."""
+    if until <= since:
+        return shapes
+    places = [
+        f"--{name}:{round(x)}px {round(y)}px" for name, (x, y) in zip("abc", stops, strict=True)
+    ]
+    animation = f"animation:via {_timing(since, until)} linear backwards"
+    return tag("g", shapes, style=";".join([*places, animation]))
 
 
 def _timing(since: float, until: float) -> str:

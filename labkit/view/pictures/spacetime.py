@@ -10,10 +10,11 @@ from itertools import accumulate, pairwise, product
 from labkit.view.director import short
 from labkit.view.director.drawing_rows import ElementData
 from labkit.view.layout import Place
+from labkit.view.layout.text import text_width
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Appearance, Beat, Footage, Instant, Journey, Track, Value
-from labkit.view.pictures.panels import Panel
-from labkit.view.pictures.shot import Scale, Shot, widen
+from labkit.view.pictures.panels import summary
+from labkit.view.pictures.shot import Scale, widen
 from labkit.view.pictures.svg import BADGE_SIZE, Box, Drawing
 
 TOP = 22  # above the first lane, for events of the whole network
@@ -54,8 +55,7 @@ class SpaceTime:
         self._beats = beats
         self._journeys = journeys
         self._taken: list[Box] = []  # by texts and signs
-        last_frame = Shot(footage.end, footage.end)
-        self._panels = {id: Panel(footage, id, last_frame) for id in lanes}
+        self._panels = {id: summary(footage, id) for id in lanes}
         self._states = {id: _lane_states(footage, id) for id in lanes}
         self._endings = {id: footage.appearances[id].at(footage.end) for id in lanes}
 
@@ -68,10 +68,10 @@ class SpaceTime:
         self._y = dict(zip(lanes, map(round, ys), strict=True))
         self._bottom = ys[-1] + max(heights[-1] / 2, BAND_HEIGHT + GAP)
 
-        self._left = GAP + max(svg.text_width(short(id), NAME_SIZE, bold=True) for id in lanes)
+        self._left = GAP + max(text_width(short(id), NAME_SIZE, bold=True) for id in lanes)
         # The run goes on after a bookmark.
         self._heading = f"at {footage.end.time:.3f} s" if footage.bookmark else "in the end"
-        ending_width = max(svg.text_width(self._heading), *map(self._ending_width, lanes))
+        ending_width = max(text_width(self._heading), *map(self._ending_width, lanes))
         self._right = width - GAP - ending_width
         self._x = self._time_scale()
         self._worded_arrows = [
@@ -150,7 +150,7 @@ class SpaceTime:
             if state.term == written_term:
                 ends.insert(0, min([right, *(x for x in badge_xs if x > left)]))
             for end, words in product(ends, filter(None, (_words(state), status))):
-                width = svg.text_width(words, LABEL_SIZE) + 6
+                width = text_width(words, LABEL_SIZE) + 6
                 xs = range(round(left + width / 2), round(end - width / 2), 3)
                 if left > last_x:
                     xs = xs[::-1]
@@ -268,7 +268,7 @@ class SpaceTime:
     def _label(
         self, words: str, colour: str | None, places: list[Place], *, has_outline: bool = True
     ) -> str:
-        width = svg.text_width(words, LABEL_SIZE) + 10
+        width = text_width(words, LABEL_SIZE) + 10
         places = sorted(places, key=lambda at: self._harm(words, Box.at(at, width, BAND_HEIGHT)))
         box = svg.claim(places, width, BAND_HEIGHT, self._taken)
         if box is None:
@@ -290,16 +290,16 @@ class SpaceTime:
         return head_count, arrow_count
 
     def _ending_width(self, id: str) -> float:
-        panel = self._panels[id]
-        return max(svg.chip_width(_words(self._endings[id])), panel.width if panel.height else 0)
+        _, panel_width = self._panels[id]
+        return max(svg.chip_width(_words(self._endings[id])), panel_width)
 
     def _ending(self, id: str) -> Drawing:
         """Draw the last state of a node, above its elements."""
         state = self._endings[id]
         box = Box(0, 0, svg.chip_width(_words(state)), svg.CHIP_HEIGHT)
         status = svg.chip(_words(state), box, state.colour, rx=9) if state.details else ""
-        panel = self._panels[id]
-        return svg.stack([Drawing(status, box.height), Drawing(panel.draw(), panel.height)], gap=2)
+        panel, _ = self._panels[id]
+        return svg.stack([Drawing(status, box.height), panel], gap=2)
 
     def _endings_column(self) -> str:
         left = self._right + GAP

@@ -1,58 +1,59 @@
-"""Draws the cluster as the player does: nodes, links, panels, partitions and messages."""
+"""Draws the cluster as the player does: cards, links, partitions and messages."""
 
 from __future__ import annotations
 
 import math
+from collections import defaultdict
+from collections.abc import Sequence
 from functools import partial
-from itertools import combinations
+from itertools import combinations, groupby
+from string import ascii_uppercase
 
-from labkit.view.director import short
-from labkit.view.layout import Place
+from labkit.view.layout import Place, Plan, pictograms
+from labkit.view.layout.plan import NAME_SIZE, SMALL_SIZE, STATUS_SIZE
+from labkit.view.layout.text import clipped, text_width
 from labkit.view.pictures import svg
-from labkit.view.pictures.floor_plan import FloorPlan, Planner, Size, unit_places, zoom_to_fit
-from labkit.view.pictures.footage import Appearance, Connectivity, Footage, Journey, evenly, family
+from labkit.view.pictures.floor import Floor, Route, Seat, Size
+from labkit.view.pictures.footage import Appearance, Connectivity, Footage, Journey, evenly
 from labkit.view.pictures.panels import Panel
-from labkit.view.pictures.partitions import partition_shapes
-from labkit.view.pictures.shot import Shot, arriving, visible
+from labkit.view.pictures.shot import Shot, travelling, visible
 from labkit.view.pictures.svg import Box, Drawing
 
 # Beyond these numbers the picture would be too crowded to read.
-MAX_DETAILED_NODES = 14  # with more, a node has only its name and its colour
-MAX_NAMED_NODES = 50  # with more, each node is a dot in a grid
-MAX_PANELS = 10
-MAX_LINKS = 66
+MAX_SILENT_NODES = 12  # among more, no links are drawn until somebody speaks
 MAX_TRAILS = 4
 MAX_PLAIN_LABELS = 24  # among more messages, only those with a tag have a text
 
-NODE_HEIGHT = 56
-SMALL_NODE_HEIGHT = 28
-NAME_SIZE = 15
-DETAIL_SIZE = 11
-LINE_HEIGHT = 13
-MAX_DETAIL_WIDTH = 84  # a longer status has several lines
-MESSAGE_HEIGHT = 20
+CARD_RADIUS = 13
+HEADING_HEIGHT = 20
+HULL_MARGIN = 4  # between a card and the outline of its side of a partition
+MIN_RADIUS_FOR_PICTOGRAM = 10
+PICTOGRAM_SHARE = 1.08  # of an emblem's radius, for the side of the pictogram's square
+MESSAGE_HEIGHT = 24
+MESSAGE_PADDING = 11
+MESSAGE_PICTOGRAM_WIDTH = 20
 DOT_RADIUS = 5
-MIN_ZOOM = 0.88  # the picture grows in height rather than make its text smaller than this
+TIP_LENGTH = 8  # of the triangle that shows the direction of a message at rest
 LOSS_SECONDS = 1.2  # for which a lost message stays
 # Where on its way a message rests if its place is taken.
-RESTING_SHARES = (0.5, 0.3, 0.7, 0.1, 0.9)
+RESTING_SHARES = (0.5, 0.3, 0.7, 0.15, 0.85)
 WAITING_SHARE = 0.6  # of its way, where a message that is held back waits
 RELEASE_SECONDS = 0.4  # for the rest of its way
-POINTER_LENGTH = 11  # of the arrow that shows the direction of a message at rest
-CROWN = "m-10 0l-2-9l7 4l5-7l5 7l7-4l-2 9z"
+MAX_END_SHARE = 0.4  # of a short link, by which a message stays clear of each end
 
 
 def links_of(footage: Footage) -> list[tuple[str, str]]:
-    """Return the links of the topology, and those that messages use."""
-    pairs = list(footage.contacts)
-    pairs += footage.data.get("edges") or []
-    # One silent node is a spare. Several only have not spoken yet, and must not seem cut off.
-    silent_nodes = set(footage.nodes).difference(*pairs)
-    has_structure = footage.data.get("edges") or footage.story.get("groups")
-    if len(silent_nodes) > 1 and not has_structure and len(footage.nodes) <= MAX_DETAILED_NODES:
-        pairs += combinations(footage.nodes, 2)
-    links = sorted({(min(pair), max(pair)) for pair in pairs if pair[0] != pair[1]})
-    return links if len(links) <= MAX_LINKS else []
+    """Return the links that the plan knows. Before anybody speaks, all nodes are linked."""
+    links = [(source, target) for source, target in footage.story["plan"]["links"]]
+    if not links and len(footage.nodes) <= MAX_SILENT_NODES:
+        return list(combinations(footage.nodes, 2))
+    return links
+
+
+def pictogram_of(plan: Plan, id: str, appearance: Appearance) -> str:
+    """Return the name of the pictogram that a node or client shows."""
+    of_look = pictograms.BY_LOOK.get(appearance.look, pictograms.SERVER)
+    return of_look if appearance.look in ("down", "paused") else plan["emblems"].get(id, of_look)
 
 
 class Stage:
@@ -61,115 +62,81 @@ class Stage:
     def __init__(self, footage: Footage, shot: Shot, room: Size):
         self._footage = footage
         self._shot = shot
-        self._room = room
-        self._ids = [*footage.nodes, *footage.clients]
-        self._links = links_of(footage)
-        panels = {id: Panel(footage, id, shot) for id in self._ids}
-        self._panels = {id: panel for id, panel in panels.items() if panel.height}
-        if len(self._panels) > MAX_PANELS:
-            self._panels = {}
-        self._plan = self._grid_plan() if len(self._ids) > MAX_NAMED_NODES else self._best_plan()
+        self._plan: Plan = footage.story["plan"]
+        self._floor = Floor(self._plan, room)
+        self._used_pictograms: set[str] = set()
 
     def draw(self) -> Drawing:
-        plan = self._plan
+        floor = self._floor
         shapes = self._shot.show(self._footage.network, self._network)
-        shapes += "".join(_frame(title, box) for title, box in plan.frames.items())
         messages, trails = self._messages()
         shapes += trails
-        shapes += "".join(self._panel(id) for id in plan.panels)
-        for id, box in plan.nodes.items():
-            node = self._shot.show(self._footage.appearances[id], partial(self._node, id))
-            place = f"translate({svg.point(box.centre)})"
-            shapes += svg.tag("g", node, data_node=id, transform=place)
+        for id, seat in floor.seats.items():
+            card = self._shot.show(self._footage.appearances[id], partial(self._card, id))
+            card += Panel(self._footage, id, self._shot, seat.shape["rooms"]).draw()
+            place = f"translate({svg.point(seat.centre)})"
+            shapes += svg.tag("g", card + _heading(seat), data_node=id, transform=place)
         shapes += messages
 
-        width, height = self._room
-        bounds = plan.bounds
-        height = max(height, bounds.height * min(MIN_ZOOM, width / bounds.width))
-        zoom = zoom_to_fit(bounds, (width, height))
-        x, y = bounds.centre
-        origin = svg.point((width / 2 - zoom * x, height / 2 - zoom * y))
-        transform = f"translate({origin})scale({zoom:.2f})"
-        return Drawing(svg.tag("g", shapes, transform=transform), height)
+        paths = {name: self._plan["pictograms"][name] for name in sorted(self._used_pictograms)}
+        scaled = svg.tag("g", shapes, transform=f"scale({floor.scale:.3f})")
+        return Drawing(svg.pictogram_definitions(paths) + scaled, floor.height)
 
-    def _grid_plan(self) -> FloorPlan:
-        width, height = self._room
-        columns = math.ceil(math.sqrt(len(self._ids) * width / height))
-        pitch = width // columns
-        diameter = pitch * 2 // 3
-        nodes = {}
-        for index, id in enumerate(self._ids):
-            row, column = divmod(index, columns)
-            nodes[id] = Box.at((column * pitch, row * pitch), diameter, diameter)
-        return FloorPlan(nodes, panels={}, frames={})
+    def _pictogram(self, name: str, centre: Place, side: float, colour: str) -> str:
+        self._used_pictograms.add(name)
+        return svg.pictogram(name, centre, side, colour)
 
-    def _best_plan(self) -> FloorPlan:
-        sizes: dict[str, Size] = {}  # nodes of one family look alike
-        for id in self._ids:
-            width, height = self._node_size(id)
-            widest, highest = sizes.get(family(id), (0, 0))
-            sizes[family(id)] = (max(width, widest), max(height, highest))
-        planner = Planner(
-            places=unit_places(self._footage),
-            node_sizes={id: sizes[family(id)] for id in self._ids},
-            panel_sizes={id: (panel.width, panel.height) for id, panel in self._panels.items()},
-            links=self._links,
-            groups=self._footage.story.get("groups", {}),
-            room=self._room,
-        )
-        return planner.best_plan()
-
-    def _node_size(self, id: str) -> Size:
-        if len(self._ids) > MAX_DETAILED_NODES:
-            return max(SMALL_NODE_HEIGHT, svg.chip_width(short(id))), SMALL_NODE_HEIGHT
-        versions = [_details(look) for look in self._shot.values(self._footage.appearances[id])]
-        widths = [svg.text_width(line, DETAIL_SIZE) for details in versions for line in details]
-        widths.append(svg.text_width(short(id), NAME_SIZE, bold=True))
-        line_count = 1 + max(map(len, versions))
-        padding = 10 + 4 * line_count  # outer lines reach further into the rounded corners
-        height = max(NODE_HEIGHT, line_count * LINE_HEIGHT + padding)
-        return max(height, max(widths) + padding), height
-
-    def _node(self, id: str, appearance: Appearance) -> list[str]:
+    def _card(self, id: str, appearance: Appearance) -> list[str]:
         if appearance.look == "absent":
             return []
-        size = self._plan.nodes[id]
-        box = Box.at((0, 0), size.width, size.height)
-        rounding = 10 if id in self._footage.clients else box.height / 2
-        shape = svg.rectangle(box, rx=rounding, **_node_style(appearance))
-        if appearance.look == "leader":
-            shape += svg.tag("path", d=f"M{svg.point((0, box.top - 1))}{CROWN}", fill="blue")
-        elif appearance.look == "down":
-            shape += svg.cross((box.right - 6, box.top + 6))
+        shape = self._floor.seats[id].shape
+        colour = appearance.colour if appearance.is_running else None
+        outline: dict[str, object] = {"stroke": colour or "edge", "stroke_width": 1.5}
+        sheet_fill = f"pale {colour}" if colour else "raised"
+        if not appearance.is_running:
+            is_paused = appearance.look == "paused"
+            outline = {"stroke": "muted", "stroke_dasharray": None if is_paused else "5 4"}
+            sheet_fill = "cell" if is_paused else "page"
 
-        if len(self._ids) <= MAX_DETAILED_NODES:
-            details = _details(appearance)
-            top = -len(details) * LINE_HEIGHT / 2
-            shape += svg.text(short(id), (0, top - 1), size=NAME_SIZE, bold=True)
-            for index, line in enumerate(details, start=1):
-                shape += svg.text(line, (0, top + index * LINE_HEIGHT + 1), size=DETAIL_SIZE)
-        elif len(self._ids) <= MAX_NAMED_NODES:
-            shape += svg.text(short(id), (0, 0))
-        return [shape]
+        shapes = ""
+        if shape["box"]:
+            shapes = svg.rectangle(Box.of(shape["box"]), rx=CARD_RADIUS, fill=sheet_fill, **outline)
+        ink = "red" if appearance.look == "down" else "muted"
+        plain_fill = "cell" if appearance.is_running else sheet_fill
+        disc_fill, on_disc = svg.solid(colour) if colour else (plain_fill, ink)
+        shapes += svg.tag("circle", r=shape["radius"], fill=disc_fill, **outline)
+        if shape["radius"] >= MIN_RADIUS_FOR_PICTOGRAM or appearance.look == "down":
+            name = pictogram_of(self._plan, id, appearance)
+            side = PICTOGRAM_SHARE * shape["radius"]
+            shapes += self._pictogram(name, (0, 0), side, on_disc)
 
-    def _panel(self, id: str) -> str:
-        box = self._plan.panels[id]
-        x, y = self._plan.nodes[id].centre
-        shapes = self._panels[id].draw(owner=(x - box.left, y - box.top))
-        return svg.moved(shapes, (box.left, box.top))
+        anchor = "start" if shape["box"] else None
+        if shape["name"]:
+            x, y, width = shape["name"]
+            if shape["box"] and shape["status"] and not appearance.details:
+                y = (y + shape["status"][1]) // 2  # it takes the middle of both lines
+            words = clipped(id, width, NAME_SIZE, bold=True)
+            shapes += svg.text(words, (x, y), size=NAME_SIZE, bold=True, anchor=anchor)
+        if shape["status"]:
+            x, y, width = shape["status"]
+            words = clipped(", ".join(appearance.details), width, STATUS_SIZE)
+            is_bold = bool(colour) and text_width(words, STATUS_SIZE, bold=True) <= width
+            shapes += svg.text(
+                words, (x, y), size=STATUS_SIZE, bold=is_bold, colour=colour or ink, anchor=anchor
+            )
+        return [shapes]
 
     def _network(self, network: Connectivity) -> list[str]:
         """Draw the partition and the links."""
-        nodes = self._plan.nodes
-        whole: list[tuple[Place, Place]] = []
-        severed: list[tuple[Place, Place]] = []
-        for source, target in self._links:
-            links = severed if network.blocks(source, target) else whole
-            links.append((nodes[source].centre, nodes[target].centre))
-        has_letters = len(nodes) <= MAX_DETAILED_NODES
-        shapes = partition_shapes(network.sides, nodes, has_letters=has_letters)
-        shapes += svg.lines(whole, stroke="edge", stroke_width=2.5)
-        return [shapes + svg.lines(severed, stroke="red", stroke_dasharray="2 6")]
+        paths: dict[bool, str] = defaultdict(str)
+        for source, target in links_of(self._footage):
+            paths[network.blocks(source, target)] += self._floor.route(source, target).path
+        shapes = _partition(network.sides, self._floor.seats)
+        if whole := paths[False]:
+            shapes += svg.tag("path", d=whole, fill="none", stroke="edge", stroke_width=1.8)
+        if severed := paths[True]:
+            shapes += svg.tag("path", d=severed, fill="none", stroke="red", stroke_dasharray="2 6")
+        return [shapes]
 
     def _messages(self) -> tuple[str, str]:
         """Draw the messages, and the trails that remain if none with a text is left."""
@@ -180,7 +147,7 @@ class Stage:
             if journey.start <= shot.end and journey.end > shot.start
             if journey.source != journey.target
         ]
-        taken = [*self._plan.nodes.values(), *self._plan.panels.values()]
+        taken = [seat.bounds for seat in self._floor.seats.values()]
         needs_tag = len(journeys) > MAX_PLAIN_LABELS or bool(self._footage.authors_tags)
         shapes = ""
         labelled = []
@@ -196,67 +163,49 @@ class Stage:
         return shapes, visible(self._trails(labelled, taken), shot.clock(shot.end.time))
 
     def _trails(self, journeys: list[Journey], taken: list[Box]) -> str:
-        """Draw the last messages as arrows, so that a run that has fallen silent shows them."""
+        """Draw the last messages on their links, so that a run that has fallen silent shows them."""
         latest = {(journey.source, journey.target): journey for journey in journeys}
-        arrows = labels = ""
+        lines = labels = ""
         for journey in sorted(latest.values(), key=lambda journey: journey.end)[-MAX_TRAILS:]:
             words, colour = self._footage.label(journey)
-            start, end = self._route(journey, _message_box("").grown(2))
-            end = self._uncovered_end(start, svg.between(start, end, journey.reach))
-            if self._passes_behind_a_node(journey, start, end):
+            route = self._floor.route(journey.source, journey.target)
+            box = self._message_box(journey, words)
+            share = _claim(route, RESTING_SHARES, box.grown(TIP_LENGTH / 2), taken)
+            if share is None:
                 continue
-            places = [svg.between(start, end, share) for share in RESTING_SHARES]
-            tip = Box.at(end, POINTER_LENGTH, POINTER_LENGTH)
-            box = svg.claim(places, _message_box(words).width, MESSAGE_HEIGHT, [*taken, tip])
-            if box is None:
-                continue
-            taken.append(box)
-            labels += svg.chip(words, box, colour, rx=10)
             if journey.is_lost:
-                arrows += svg.lines([(start, end)], stroke=colour or "muted") + svg.cross(end)
-            else:
-                arrows += svg.arrow(start, end, colour or "muted")
-        return arrows + labels
-
-    def _passes_behind_a_node(self, journey: Journey, start: Place, end: Place) -> bool:
-        """Return whether an arrow would seem to come from a node that has no part in it."""
-        ends = (journey.source, journey.target)
-        others = [box for id, box in self._plan.nodes.items() if id not in ends]
-        places = (svg.between(start, end, percent / 100) for percent in range(0, 100, 2))
-        return any(box.overlaps(Box.at(place, 0, 0)) for place in places for box in others)
-
-    def _uncovered_end(self, start: Place, end: Place) -> Place:
-        """Shorten an arrow until no panel hides its head."""
-        for percent in range(100, 0, -2):
-            place = svg.between(start, end, percent / 100)
-            head = Box.at(place, POINTER_LENGTH, POINTER_LENGTH)
-            if not any(map(head.overlaps, self._plan.panels.values())):
-                return place
-        return end
+                labels += svg.moved(_lost_message(words, box), route.at(share))
+                continue
+            label = _tip(route, share, box, colour) + self._label(journey, words, colour)
+            labels += svg.moved(label, route.at(share))
+            lines += svg.tag("path", d=route.path, stroke=colour or "muted")
+        return (svg.tag("g", lines, fill="none", stroke_width=2) if lines else "") + labels
 
     def _message(self, journey: Journey, words: str, colour: str | None, taken: list[Box]) -> str:
         """Draw a message on its way. One that is still there at the end is added to `taken`."""
         shot = self._shot
-        box = _message_box(words)
-        route = self._route(journey, box)
+        route = self._floor.route(journey.source, journey.target)
+        box = self._message_box(journey, words)
+        margin = min(MAX_END_SHARE, box.width / 2 / route.length)  # it stays clear of the emblems
         since, halt = map(shot.clock, journey.flight)
         arrival = shot.clock(journey.end.time)
-        first_place = svg.between(*route, _progress(journey, shot.start.time))
-        last_place = halting_place = svg.between(*route, _progress(journey, shot.end.time))
+        first_share, halting_share = (
+            margin + (1 - 2 * margin) * _progress(journey, instant.time)
+            for instant in (shot.start, shot.end)
+        )
+        last_share = halting_share
 
         dot = svg.tag("circle", r=DOT_RADIUS, fill=colour or "muted")
-        shape = svg.chip(words, box, colour, rx=10, stroke_width=1.5) if words else dot
+        shape = self._label(journey, words, colour) if words else dot
         until = arrival
         if journey.end > shot.end:
             until = math.inf
-            places = [last_place, *(svg.between(*route, share) for share in RESTING_SHARES)]
-            room = box.grown(POINTER_LENGTH / 2) if words else box
-            if free_box := svg.claim(places, room.width, room.height, taken):
-                last_place = halting_place = free_box.centre
-                pointer = _pointer(route, box, colour) if words else ""
-                shape = visible(pointer, halt) + shape
-            elif free_box := svg.claim(places, DOT_RADIUS, DOT_RADIUS, taken):
-                last_place = halting_place = free_box.centre
+            shares = [last_share, *RESTING_SHARES]
+            if (share := _claim(route, shares, box.grown(TIP_LENGTH / 2), taken)) is not None:
+                last_share = halting_share = share
+                shape = visible(_tip(route, share, box, colour) if words else "", halt) + shape
+            elif (share := _claim(route, shares, Box(0, 0, 1, 1), taken)) is not None:
+                last_share = halting_share = share
                 shape = visible(shape, 0, halt) + visible(dot, halt)
             else:
                 until = halt  # it would cover a text
@@ -264,53 +213,79 @@ class Stage:
             until += LOSS_SECONDS
             shape = visible(shape, 0, arrival) + visible(_lost_message(words, box), arrival)
         elif halt < arrival:
-            last_place = route[1]
+            last_share = 1 - margin
             release = max(halt, arrival - RELEASE_SECONDS)
-            shape = arriving(shape, _offset(halting_place, last_place), release, arrival)
+            shape = travelling(shape, _stops(route, halting_share, last_share), release, arrival)
 
-        shape = arriving(shape, _offset(first_place, halting_place), since, halt)
+        shape = travelling(shape, _stops(route, first_share, halting_share), since, halt)
         appearance = 0 if journey.start.time < shot.start.time else since
-        return visible(svg.moved(shape, last_place), appearance, until)
+        return visible(svg.moved(shape, route.at(last_share)), appearance, until)
 
-    def _route(self, journey: Journey, message: Box) -> tuple[Place, Place]:
-        """Return where a message begins and ends: beside the nodes, on the right of the link."""
-        source = self._plan.nodes[journey.source]
-        target = self._plan.nodes[journey.target]
-        length = math.dist(source.centre, target.centre) or 1
-        dx = (target.centre[0] - source.centre[0]) / length
-        dy = (target.centre[1] - source.centre[1]) / length
-        # Messages in opposite directions pass each other.
-        offset = (dx**2 * message.height + dy**2 * message.width) / 2
+    def _pictogram_on(self, journey: Journey) -> str | None:
+        return self._footage.tags.get(journey.send.id, {}).get("pictogram")
 
-        def beside(node: Box, direction: int) -> Place:
-            across = dx / (node.width + message.width)
-            down = dy / (node.height + message.height)
-            touching_distance = 0.5 / (math.hypot(across, down) or 1)
-            # A fifth of even the shortest link is left for the motion.
-            distance = direction * min(touching_distance, 0.4 * length)
-            x, y = node.centre
-            return x + dx * distance - dy * offset, y + dy * distance + dx * offset
+    def _message_box(self, journey: Journey, words: str) -> Box:
+        if not words:
+            return Box.at((0, 0), 2 * DOT_RADIUS, 2 * DOT_RADIUS)
+        width = text_width(words, SMALL_SIZE, bold=True) + 2 * MESSAGE_PADDING
+        if self._pictogram_on(journey):
+            width += MESSAGE_PICTOGRAM_WIDTH
+        return Box.at((0, 0), width, MESSAGE_HEIGHT)
 
-        return beside(source, 1), beside(target, -1)
-
-
-def _node_style(appearance: Appearance) -> dict[str, object]:
-    """Return the SVG attributes of a node's outline."""
-    if not appearance.is_running:
-        return {"fill": "edge", "stroke": "muted", "stroke_dasharray": "3 3"}
-    if appearance.colour is None:
-        return {"fill": "raised", "stroke": "muted", "stroke_width": 1.5}
-    return {
-        "fill": f"pale {appearance.colour}",
-        "stroke": appearance.colour,
-        "stroke_width": 2.5,
-        "stroke_dasharray": "6 3" if appearance.look == "candidate" else None,
-    }
+    def _label(self, journey: Journey, words: str, colour: str | None) -> str:
+        box = self._message_box(journey, words)
+        fill, ink = svg.solid(colour or "muted")
+        shapes = svg.rectangle(box, rx=MESSAGE_HEIGHT // 2, fill=fill)
+        x = 0
+        if name := self._pictogram_on(journey):
+            x = MESSAGE_PICTOGRAM_WIDTH // 2
+            shapes += self._pictogram(name, (box.left + MESSAGE_PADDING + 8, 0), 16, ink)
+        return shapes + svg.text(words, (x, 0), size=SMALL_SIZE, bold=True, colour=ink)
 
 
-def _details(appearance: Appearance) -> list[str]:
-    details = appearance.details
-    return [line for detail in details for line in svg.wrap(detail, MAX_DETAIL_WIDTH, DETAIL_SIZE)]
+def _heading(seat: Seat) -> str:
+    if not (seat.heading and seat.shape["name"] and seat.shape["box"]):
+        return ""
+    place = (seat.shape["name"][0], seat.shape["box"][1] - HEADING_HEIGHT / 2)
+    return svg.text(seat.heading, place, size=SMALL_SIZE, bold=True, colour="muted", anchor="start")
+
+
+def _partition(sides: list[list[str]], seats: dict[str, Seat]) -> str:
+    """Outline the cards outside the largest side. Neighbours in a column share one outline."""
+    largest_side = set(max(sides, key=len, default=[]))
+    ids = sorted(seats, key=lambda id: (seats[id].column, seats[id].centre[1]))
+    shapes = ""
+    for side in sides:
+        cut_off = set(side) - largest_side
+        # Discs and dots stand in no column.
+        keys = {id: (id in cut_off, seats[id].column if seats[id].facing else id) for id in ids}
+        for (is_cut_off, _), run in groupby(ids, key=keys.__getitem__):
+            if is_cut_off:
+                box = Box.around(seats[id].bounds for id in run).grown(HULL_MARGIN)
+                shapes += svg.rectangle(
+                    box, rx=17, fill="pale red", stroke="red", stroke_dasharray="7 5"
+                )
+    return shapes + _side_letters(sides, seats)
+
+
+def _side_letters(sides: list[list[str]], seats: dict[str, Seat]) -> str:
+    """Name each node's sides, if outlines alone would not tell who reaches whom."""
+    letters: dict[str, str] = defaultdict(str)
+    for side, letter in zip(sides, ascii_uppercase, strict=False):
+        for id in side:
+            letters[id] += letter
+    has_bridge = any(len(of_node) > 1 for of_node in letters.values())
+    if (len(sides) <= 2 and not has_bridge) or len(sides) > len(ascii_uppercase):
+        return ""
+
+    shapes = ""
+    for id, seat in seats.items():
+        x, y = seat.centre
+        radius = seat.shape["radius"]
+        place = (x + (seat.facing or 1) * (radius + 7), y + 6 - radius)
+        if seat.shape["name"]:
+            shapes += svg.text(letters[id], place, size=SMALL_SIZE, bold=True, colour="red")
+    return shapes
 
 
 def _progress(journey: Journey, time: float) -> float:
@@ -322,32 +297,36 @@ def _progress(journey: Journey, time: float) -> float:
     return reach if time >= halt else reach * (time - start) / (halt - start)
 
 
-def _offset(place: Place, origin: Place) -> str:
-    return f"translate({round(place[0] - origin[0])}px,{round(place[1] - origin[1])}px)"
+def _claim(route: Route, shares: Sequence[float], box: Box, taken: list[Box]) -> float | None:
+    """Return the first share of a route at which a box is free, and add it to those `taken`."""
+    for share in shares:
+        if svg.claim([route.at(share)], box.width, box.height, taken):
+            return share
+    return None
 
 
-def _pointer(route: tuple[Place, Place], message: Box, colour: str | None) -> str:
-    (x1, y1), (x2, y2) = route
-    across = (x2 - x1) / (message.right + POINTER_LENGTH)
-    down = (y2 - y1) / (message.bottom + POINTER_LENGTH)
-    scale = max(abs(across), abs(down)) or 1
-    return svg.arrow((0, 0), ((x2 - x1) / scale, (y2 - y1) / scale), colour or "muted")
+def _stops(route: Route, first_share: float, last_share: float) -> list[Place]:
+    """Return three evenly spaced places on the way to a share of a route, relative to its end."""
+    end_x, end_y = route.at(last_share)
+    places = (route.at(first_share + (last_share - first_share) * step / 3) for step in range(3))
+    return [(x - end_x, y - end_y) for x, y in places]
 
 
-def _message_box(words: str) -> Box:
-    return Box.at((0, 0), svg.chip_width(words) + 6, MESSAGE_HEIGHT)
+def _tip(route: Route, share: float, label: Box, colour: str | None) -> str:
+    """Draw a triangle that sticks out of a label where its message is heading."""
+    (x1, y1), (x2, y2) = route.at(max(0, share - 0.01)), route.at(share + 0.01)
+    angle = math.atan2(y2 - y1, x2 - x1)
+    radius = MESSAGE_HEIGHT // 2
+    x = min(max(3 * math.cos(angle), -1), 1) * (label.right - radius)
+    transform = f"translate({svg.point((x, 0))})rotate({round(math.degrees(angle))})"
+    path = f"M{radius - 3} 7L{radius + TIP_LENGTH} 0L{radius - 3}-7z"
+    fill, _ = svg.solid(colour or "muted")
+    return svg.tag("path", d=path, fill=fill, transform=transform)
 
 
 def _lost_message(words: str, box: Box) -> str:
     if not words:
         return svg.cross((0, 0))
-    label = svg.chip(words, box, "red", rx=10, stroke_dasharray="3 2")
-    return label + svg.cross((box.right, box.top))
-
-
-def _frame(title: str, box: Box) -> str:
-    width = svg.text_width(title, bold=True) + 10
-    label = Box.at((box.left + 12 + width / 2, box.top), width, 14)
-    shapes = svg.rectangle(box, rx=12, fill="none", stroke="line")
-    shapes += svg.rectangle(label, fill="page")
-    return shapes + svg.text(title, label.centre, bold=True, colour="muted")
+    pill = svg.rectangle(box, rx=12, fill="page", stroke="red", stroke_dasharray="4 3")
+    text = svg.text(words, (0, 0), size=SMALL_SIZE, bold=True, colour="red")
+    return pill + text + svg.cross((box.right - 4, box.top))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from labkit.engine.trace.descriptions import join_names
 from labkit.view.director import say, short
 from labkit.view.director.drawing_rows import describe_nodes
+from labkit.view.layout.text import text_width
 from labkit.view.pictures import svg
 from labkit.view.pictures.endings import ending
 from labkit.view.pictures.footage import Beat, Footage
@@ -77,7 +78,7 @@ def _diagram(footage: Footage, beats: list[Beat]) -> Drawing:
 def _legend(beats: list[Beat]) -> Drawing:
     """List the events with their numbers and times."""
     times = [f"{beat.instant.time:.3f} s" for beat in beats]
-    time_right = MARGIN + BADGE_SIZE + 4 + max(map(svg.text_width, times), default=0)
+    time_right = MARGIN + BADGE_SIZE + 4 + max(map(text_width, times), default=0)
     left = time_right + 10
     y = BADGE_SIZE / 2
     rows = []

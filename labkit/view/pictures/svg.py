@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -17,26 +17,13 @@ from markupsafe import escape
 from labkit.display import COLOURS
 from labkit.engine.trace.descriptions import brief
 from labkit.view.layout import Place
+from labkit.view.layout.text import FONTS, clipped, text_width
 from labkit.view.pictures.picture import Picture
 
-# Nothing can measure text here, so pictures use fonts whose widths are known, and are all the same.
-FONTS = "Helvetica,Arial,Liberation Sans,sans-serif"
 FONT_SIZE = 12
-_LETTERS_BY_WIDTH = {  # in hundredths of the font size
-    23: "ijl'’",
-    28: " !,./:;I[]ft|·",
-    34: '()-r{}"“”',
-    50: "cksvxyzJ",
-    56: "abdeghnopqu0123456789?_#$L–",
-    60: "+<=>FTZ×",
-    67: "ABEKPSVXY&",
-    73: "CDHNRUw",
-    83: "GOQMm",
-}
-_WIDTHS = {letter: width for width, letters in _LETTERS_BY_WIDTH.items() for letter in letters}
-BOLD_WIDTH_RATIO = 1.09
 BASELINE_RATIO = 0.35  # from the middle of a line down to its baseline, relative to the font size
 BADGE_SIZE = 18
+PICTOGRAM_SIDE = 24
 CHIP_HEIGHT = 18
 CHIP_PADDING = 5
 # A program's text can have any length. These numbers of characters are about 5 and 20 lines.
@@ -49,14 +36,23 @@ _INKS = {name: COLOURS[name][1:] for name in ("text", "muted", "line", "page", "
     "red": COLOURS["fault"][1:],
     "raised": ("#ffffff", "#262b31"),
     "edge": ("#d9dee4", "#3d444d"),
+    "cell": ("#e9edf3", "#39414c"),
+    "bright amber": ("#f4b63f", "#f4b63f"),
+    "on amber": ("#1d2126", "#1d2126"),
     "green": ("#007a58", "#2cc598"),
     "violet": ("#6a4fd0", "#a893ff"),
-    "tint1": ("#3f7f8c", "#86bfca"),
-    "tint2": ("#a8608a", "#dba3c3"),
-    "tint3": ("#86705a", "#c4ad94"),
-    "tint4": ("#737d35", "#b5bf78"),
+    "tint1": ("#0b7285", "#6cd0cf"),
+    "tint2": ("#a6501f", "#f0a577"),
+    "tint3": ("#a23f86", "#e3a0d0"),
+    "tint4": ("#66711f", "#b5bf78"),
 }
-PALE_SHARE = 0.24  # of a colour in its pale form, on which text must stay legible
+PALE_SHARE = 0.15  # of a colour in its pale form, on which text must stay legible
+
+
+def solid(colour: str) -> tuple[str, str]:
+    """Return the colours of a solid shape and of what is drawn on it."""
+    # An amber that is dark enough for white letters would be brown.
+    return ("bright amber", "on amber") if colour == "amber" else (colour, "page")
 
 
 def _diluted(colour: str, background: str) -> str:
@@ -88,6 +84,12 @@ class Box(NamedTuple):
         return cls(x - width / 2, y - height / 2, x + width / 2, y + height / 2)
 
     @classmethod
+    def of(cls, planned_box: Sequence[float]) -> Box:
+        """Convert a box of a plan: its left, top, width and height."""
+        left, top, width, height = planned_box
+        return cls(left, top, left + width, top + height)
+
+    @classmethod
     def around(cls, boxes: Iterable[Box]) -> Box:
         lefts, tops, rights, bottoms = zip(*boxes, strict=True)
         return cls(min(lefts), min(tops), max(rights), max(bottoms))
@@ -103,6 +105,10 @@ class Box(NamedTuple):
     @property
     def centre(self) -> Place:
         return (self.left + self.right) / 2, (self.top + self.bottom) / 2
+
+    def moved(self, offset: Place) -> Box:
+        x, y = offset
+        return Box(self.left + x, self.top + y, self.right + x, self.bottom + y)
 
     def grown(self, margin: float) -> Box:
         return Box(self.left - margin, self.top - margin, self.right + margin, self.bottom + margin)
@@ -210,6 +216,20 @@ def dots(centres: Iterable[Place], diameter: int, colour: str) -> str:
     return tag("path", d=path, stroke=colour, stroke_width=diameter, stroke_linecap="round")
 
 
+def pictogram_definitions(paths: Mapping[str, str]) -> str:
+    """Define the pictograms with these names and paths, so that `pictogram` can draw them."""
+    style = {"fill": "none", "stroke_width": 1.9, "stroke_linecap": "round"}
+    definitions = [tag("path", id=name, d=path, **style) for name, path in paths.items()]
+    return tag("defs", "".join(definitions)) if definitions else ""
+
+
+def pictogram(name: str, centre: Place, side: float, colour: str) -> str:
+    """Draw a pictogram in a square."""
+    corner = point((centre[0] - side / 2, centre[1] - side / 2))
+    transform = f"translate({corner})scale({side / PICTOGRAM_SIDE:.2f})"
+    return tag("use", href=f"#{name}", stroke=colour, transform=transform)
+
+
 def cross(centre: Place) -> str:
     """Draw the sign of a loss."""
     return tag("path", d=f"M{point(centre)}m-5-5l10 10m0-10l-10 10", stroke="red", stroke_width=2.5)
@@ -239,12 +259,6 @@ def text(
     )
 
 
-def text_width(words: str, size: int = FONT_SIZE, *, bold: bool = False) -> int:
-    """Estimate the width of a line. A letter that is not known counts as a square."""
-    width = sum(_WIDTHS.get(letter, 100) for letter in words) * size / 100
-    return round(width * BOLD_WIDTH_RATIO if bold else width)
-
-
 def wrap(words: str, width: float, size: int = FONT_SIZE, *, bold: bool = False) -> list[str]:
     """Break a text into lines."""
     rows: list[str] = []
@@ -256,18 +270,11 @@ def wrap(words: str, width: float, size: int = FONT_SIZE, *, bold: bool = False)
     return rows
 
 
-def _fitted(row: str, width: float, size: int, bold: bool) -> str:
-    """Shorten a line that has no space at which to break it."""
-    while len(row) > 1 and text_width(row, size, bold=bold) > width:
-        row = f"{row[:-2]}…"
-    return row
-
-
 def paragraph(words: str, left: float, width: float, size: int, *, bold: bool = False) -> Drawing:
     """Write a text in several lines, and shorten a very long one."""
     line_height = size + 5
     rows = wrap(brief(words, MAX_PARAGRAPH_LENGTH), width, size, bold=bold)
-    rows = [_fitted(row, width, size, bold) for row in rows]
+    rows = [clipped(row, width, size, bold=bold) for row in rows]
     shapes = [
         text(row, (left, (index + 0.5) * line_height), size=size, bold=bold, anchor="start")
         for index, row in enumerate(rows)

@@ -1,29 +1,27 @@
-"""A run in miniature: the shape of its cluster, its colours, and one of its messages."""
+"""A run in miniature: the emblems of its cluster, their colours, and one of its messages."""
 
 from __future__ import annotations
 
 import math
-from collections import defaultdict
 from itertools import combinations
 
-from labkit.view.layout import Place
+from labkit.view.layout import Place, Plan
 from labkit.view.pictures import svg
-from labkit.view.pictures.floor_plan import unit_places
 from labkit.view.pictures.footage import Footage
 from labkit.view.pictures.picture import Picture
 from labkit.view.pictures.ring import Ring
-from labkit.view.pictures.stage import links_of
+from labkit.view.pictures.stage import links_of, pictogram_of
 from labkit.view.pictures.svg import Box
 
 WIDTH = 120
 HEIGHT = 72
-MAX_BYTES = 1200  # the start page holds one for each unit
-NODE_AREA = Box(16, 8, 104, 39)  # of the nodes' centres; the message is below
+MAX_BYTES = 3000  # the start page holds one for each unit
+MESSAGE_HEIGHT = 16
+NODE_AREA = Box(18, 9, 102, 45)  # of the emblems' centres; the message is below
 MIN_DIAMETER = 4
-MAX_DIAMETER = 15
-MIN_DISTANCE_FOR_MARKS = 27  # between two nodes
-MAX_MARKS = 4  # for the records of one node
-MARK_PITCH = 6
+MAX_DIAMETER = 30
+MIN_DIAMETER_FOR_PICTOGRAMS = 14
+PICTOGRAM_SHARE = 0.64  # of the diameter
 
 
 def thumbnail(footage: Footage) -> Picture:
@@ -40,36 +38,44 @@ def thumbnail(footage: Footage) -> Picture:
         del layers[0]
 
 
+def _places(plan: Plan) -> dict[str, Place]:
+    """Squeeze the emblems of the widest floor into the thumbnail."""
+    cards = plan["floors"][0]["cards"]
+
+    def spread(values: list[int], start: float, length: float) -> list[float]:
+        lowest = min(values, default=0)
+        span = max(values, default=0) - lowest
+        return [start + length * ((value - lowest) / span if span else 0.5) for value in values]
+
+    xs = spread([card["x"] for card in cards.values()], NODE_AREA.left, NODE_AREA.width)
+    ys = spread([card["y"] for card in cards.values()], NODE_AREA.top, NODE_AREA.height)
+    return dict(zip(cards, zip(xs, ys, strict=True), strict=True))
+
+
 def _cluster_layers(footage: Footage) -> list[str]:
     """Return the layers from the bottom up, which is also from the least important."""
-    places = {
-        id: (NODE_AREA.left + x * NODE_AREA.width, NODE_AREA.top + y * NODE_AREA.height)
-        for id, (x, y) in unit_places(footage).items()
-    }
-    distance = min((math.dist(*pair) for pair in combinations(places.values(), 2)), default=WIDTH)
-    diameter = min(MAX_DIAMETER, max(MIN_DIAMETER, round(distance) - 2))
-    nodes: dict[str, list[Place]] = defaultdict(list)
-    marks: dict[str, list[Place]] = defaultdict(list)
-    crosses = ""
-    for id, (x, y) in places.items():
+    plan = footage.story["plan"]
+    places = _places(plan)
+    distances = [math.dist(*pair) - 1 for pair in combinations(places.values(), 2)]
+    edge_distances = [2 * y for _, y in places.values()]
+    diameter = max(MIN_DIAMETER, round(min([MAX_DIAMETER, *distances, *edge_distances])))
+
+    emblems = ""
+    paths = {}
+    for id, place in places.items():
         appearance = footage.appearances[id].at(footage.end)
-        nodes[appearance.colour or "line"].append((x, y))
-        if appearance.look == "down":
-            crosses += svg.cross((x, y))
-        if distance < MIN_DISTANCE_FOR_MARKS:
-            continue
-        elements = footage.elements[id].at(footage.end)
-        items = [item for element in elements for item in element.get("items", [])][-MAX_MARKS:]
-        for index, item in enumerate(items):
-            place = (x + (index - (len(items) - 1) / 2) * MARK_PITCH, y + diameter / 2 + 4)
-            marks[item.get("colour", "tint1")].append(place)
+        is_down = appearance.look == "down"
+        emblems += svg.dots([place], diameter, "red" if is_down else appearance.colour or "muted")
+        if diameter >= MIN_DIAMETER_FOR_PICTOGRAMS:
+            name = pictogram_of(plan, id, appearance)
+            paths[name] = plan["pictograms"][name]
+            emblems += svg.pictogram(name, place, PICTOGRAM_SHARE * diameter, "raised")
 
     links = [(places[source], places[target]) for source, target in links_of(footage)]
     return [
-        "".join(svg.dots(centres, 5, colour) for colour, centres in marks.items()),
         svg.lines(links, stroke="line"),
         _message(footage),
-        "".join(svg.dots(centres, diameter, colour) for colour, centres in nodes.items()) + crosses,
+        svg.pictogram_definitions(paths) + emblems,
     ]
 
 
@@ -81,5 +87,7 @@ def _message(footage: Footage) -> str:
         words, colour = footage.label(journey)
         width = svg.chip_width(words) + 4
         if words and width < WIDTH:
-            return svg.chip(words, Box.at((WIDTH / 2, HEIGHT - 9), width, 16), colour, rx=8)
+            return svg.chip(
+                words, Box.at((WIDTH / 2, HEIGHT - 9), width, MESSAGE_HEIGHT), colour, rx=8
+            )
     return ""

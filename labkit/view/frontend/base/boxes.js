@@ -17,7 +17,7 @@ export function boxAround({ x, y }, width, height) {
  * @param {Point} offset
  * @returns {Box}
  */
-export function moved({ left, right, top, bottom }, { x, y }) {
+function moved({ left, right, top, bottom }, { x, y }) {
   return { left: left + x, right: right + x, top: top + y, bottom: bottom + y };
 }
 
@@ -58,53 +58,10 @@ export function overlap(a, b, clearance = 0) {
 }
 
 /**
- * Return about how deeply the ellipses within two boxes overlap, or 0 if they do not.
- * @param {Box} a
- * @param {Box} b
- */
-export function ellipseOverlap(a, b) {
-  const widths = a.right - a.left + b.right - b.left;
-  const heights = a.bottom - a.top + b.bottom - b.top;
-  const dx = (a.left + a.right - b.left - b.right) / widths;
-  const dy = (a.top + a.bottom - b.top - b.bottom) / heights;
-  return (Math.max(0, 1 - Math.hypot(dx, dy)) * heights) / 2;
-}
-
-/**
- * Return by how much a box sticks out of another.
- * @param {Box} box
- * @param {Box} bounds
- */
-export function excess(box, bounds) {
-  const horizontal = Math.max(0, bounds.left - box.left, box.right - bounds.right);
-  return horizontal + Math.max(0, bounds.top - box.top, box.bottom - bounds.bottom);
-}
-
-/**
  * Return how far a point is from a box.
  * @param {Point} point
  * @param {Box} box
  */
 export function distanceToBox({ x, y }, { left, right, top, bottom }) {
   return Math.hypot(Math.max(0, left - x, x - right), Math.max(0, top - y, y - bottom));
-}
-
-/**
- * Return whether the line between two points passes through a box.
- * @param {Point} from
- * @param {Point} to
- * @param {Box} box
- */
-export function crosses(from, to, box) {
-  const isBesideBox = Math.max(from.x, to.x) < box.left || Math.min(from.x, to.x) > box.right ||
-    Math.max(from.y, to.y) < box.top || Math.min(from.y, to.y) > box.bottom;
-  if (isBesideBox) return false;
-
-  // Compare the line's distance from the box's centre with the box's extent in that direction.
-  const dx = to.x - from.x;
-  const dy = to.y - from.y;
-  const centreX = (box.left + box.right) / 2 - from.x;
-  const centreY = (box.top + box.bottom) / 2 - from.y;
-  const extent = Math.abs(dy) * (box.right - box.left) + Math.abs(dx) * (box.bottom - box.top);
-  return Math.abs(dx * centreY - dy * centreX) < extent / 2;
 }

@@ -1,14 +1,16 @@
-/* Measures texts in the reader's own font, without making the browser lay out the page. */
+/* Measures the texts of a picture, without making the browser lay out the page. */
 
-/** The font of `.labkit-view` in style.css. */
-const FONT_FAMILY = 'system-ui, -apple-system, "Segoe UI", Roboto, "Helvetica Neue", sans-serif';
+/** The font of `.lk-canvas` in picture.css. The kernel's plan is made for its widths. */
+const FONT_FAMILY = 'Helvetica, Arial, "Liberation Sans", sans-serif';
 /** Texts are measured at this size, and scaled. At a small one, hinting would round the widths. */
 const REFERENCE_SIZE = 100;
 /** Counters produce new texts without end, so the cache is emptied at this size. */
 const MAX_CACHED_WIDTHS = 2000;
+/** The plan's widths are estimates. Every text has at least this many pixels to spare. */
+const SLACK = 5;
 
-/** No text of a picture is smaller than this, in pixels. */
-export const MIN_FONT_SIZE = 11;
+/** The size of all texts but a card's name and status, in pixels. */
+export const SMALL_SIZE = 13;
 
 /** @type {Map<string, number>} */
 const widths = new Map();
@@ -19,15 +21,32 @@ let context;
  * Return the width of a text in pixels.
  * @param {string} text
  * @param {number} fontSize In pixels.
- * @param {number} [fontWeight]
+ * @param {boolean} [isBold]
  */
-export function measureText(text, fontSize, fontWeight = 400) {
-  const key = `${fontWeight} ${text}`;
+export function measureText(text, fontSize, isBold = false) {
+  const key = `${isBold} ${text}`;
   if (!widths.has(key)) {
     if (widths.size >= MAX_CACHED_WIDTHS) widths.clear();
     context ??= document.createElement("canvas").getContext("2d");
-    context.font = `${fontWeight} ${REFERENCE_SIZE}px ${FONT_FAMILY}`;
+    context.font = `${isBold ? 700 : 400} ${REFERENCE_SIZE}px ${FONT_FAMILY}`;
     widths.set(key, context.measureText(text).width);
   }
   return (widths.get(key) * fontSize) / REFERENCE_SIZE;
+}
+
+/**
+ * Shorten a text to the width that the plan has reserved for it.
+ * @param {string} text
+ * @param {number} width
+ * @param {number} fontSize
+ * @param {boolean} [isBold]
+ */
+export function clipToWidth(text, width, fontSize, isBold = false) {
+  if (measureText(text, fontSize, isBold) <= width + SLACK) return text;
+  // No letter is narrower than a pixel.
+  const letters = [...text].slice(0, width);
+  while (letters.length && measureText(`${letters.join("")}…`, fontSize, isBold) > width) {
+    letters.pop();
+  }
+  return `${letters.join("")}…`;
 }

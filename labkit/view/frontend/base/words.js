@@ -86,16 +86,6 @@ export function brief(value, maxLength = 22) {
 }
 
 /**
- * Estimate the width of a text, in Latin letters.
- * @param {string} text
- */
-export function textWidth(text) {
-  let width = 0;
-  for (const character of text) width += WIDE_CHARACTER.test(character) ? WIDE_CHARACTER_WIDTH : 1;
-  return width;
-}
-
-/**
  * Cut a text to a length, ending it with "…", but not inside a number: "50…" is no way to show 500.
  * A wide character counts as two.
  * @param {string} text

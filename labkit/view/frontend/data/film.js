@@ -8,7 +8,7 @@
 import { Drawings } from "./drawings.js";
 import { clamp, TIME_EPSILON, upperBound } from "../base/numbers.js";
 
-/** @import { Caption, Chapter, Story } from "../types.d.ts" */
+/** @import { Caption, Chapter, Plan, Story } from "../types.d.ts" */
 
 /** The speed, in virtual seconds per real second, while a live cluster does nothing new. */
 const IDLE_RATE = 0.25;
@@ -47,8 +47,8 @@ export class Film {
   drawings = new Drawings();
   /** @type {Story["watched"]} Undefined unless the animation has a `watch` function. */
   watched;
-  /** @type {Record<string, string[]>} The nodes in each frame. Replaced only if they change. */
-  groups = {};
+  /** @type {Plan | null} The layout of the picture. It is replaced only if it changes. */
+  plan = null;
   /** The number of events whose elements, tags and labels have arrived. */
   read = 0;
   /** @type {number[]} The position at which each caption begins. */
@@ -63,7 +63,7 @@ export class Film {
     this.carries = carries;
     this.problems = problems;
     this.outcome = outcome;
-    this._addRows(story, false);
+    this._addRows(story);
     this._reindexFrom(0);
   }
 
@@ -99,29 +99,24 @@ export class Film {
     this.carries = carries;
     this.problems = problems;
     this.outcome = outcome;
-    this._addRows(update, true);
+    this._addRows(update);
     this._reindexFrom(Math.max(0, start - 1));
   }
 
   /**
    * Add a story's elements, tags and labels. Two answers of the kernel may have some in common.
    * @param {Story} story
-   * @param {boolean} isLive
    */
-  _addRows({ drawings = [], authors_nodes = [], watched, groups = {}, read = 0 }, isLive) {
+  _addRows({ drawings = [], watched, plan, read = 0 }) {
     /** @param {[number, ...unknown[]]} row */
     const isNew = ([seq]) => seq >= this.read;
-    this.drawings.add(drawings.filter(isNew), isLive);
-    this.drawings.authorsNodes = authors_nodes;
+    this.drawings.add(drawings.filter(isNew));
     if (watched) this.watched ??= {};
     for (const [id, rows] of Object.entries(watched ?? {})) {
       this.watched[id] ??= [];
-      for (const row of rows.filter(isNew)) {
-        this.watched[id].push(row);
-        this.drawings.addLabel(id, row[1] ?? "");
-      }
+      for (const row of rows.filter(isNew)) this.watched[id].push(row);
     }
-    if (JSON.stringify(groups) !== JSON.stringify(this.groups)) this.groups = groups;
+    if (plan && JSON.stringify(plan) !== JSON.stringify(this.plan)) this.plan = plan;
     this.read = Math.max(this.read, read);
   }
 

@@ -16,6 +16,8 @@ import { blankNode } from "./world.js";
 const MAX_FLIGHTS = 300;
 /** The search for recently lost messages stops once there are this many candidates for drawing. */
 const MAX_FLIGHT_CANDIDATES = 4 * MAX_FLIGHTS;
+/** Of the lost messages that a caption is about, only the latest stay, or they would pile up. */
+const MAX_LINGERING_LOSSES = 2;
 /** The shortest flight time assumed for a message that has no planned arrival. */
 const MIN_ASSUMED_FLIGHT_TIME = 0.02;
 /** A recording rounds planned arrivals to the microsecond. */
@@ -147,7 +149,6 @@ function sceneNode(trace, record, { time, stepStart, recent, noted, groups }) {
     paused: up && record.paused,
     term,
     label: labelOf(state, drawn.label, term),
-    short: drawn.label in state ? brief(state[drawn.label], MAX_LABEL_LENGTH) : "",
     badge: drawn.badge in state ? brief(state[drawn.badge], MAX_BADGE_LENGTH) : "",
     attributes: state,
     timer: timerToDraw(record, time),
@@ -222,7 +223,9 @@ export function flightEnd(trace, seq) {
   if (lost && endedAt === sentAt && due > endedAt) {
     return { end: (endedAt + due) / 2, stop: 0.5, lost };
   }
-  return { end: endedAt, stop: 1, lost };
+  // One that a fault takes out of the network ends where it was at that moment.
+  const isIntercepted = lost && endedAt < due;
+  return { end: endedAt, stop: isIntercepted ? (endedAt - sentAt) / (due - sentAt) : 1, lost };
 }
 
 /**
@@ -264,7 +267,7 @@ function flightsAt(trace, world, { time, count, fadeSeconds, captionedLosses }) 
       to: trace.peer[seq],
       name: trace.name(seq),
       progress: flownFraction * stop,
-      lost: lost && (hasEnded || stop < 1),
+      lost: lost && (hasEnded || trace.time[trace.match[seq]] === sentAt),
       fading,
       duplicate: trace.kind[seq] === "duplicate",
     });
@@ -283,7 +286,8 @@ function lossesInCaption(trace, time, count) {
   if (trace.film.outcomeAt(time)) return new Set();
   const caption = trace.film.shownCaptionAt(time, count);
   if (caption?.kind !== "loss") return new Set();
-  return new Set(caption.messages?.map(([id]) => trace.sendOf.get(id)));
+  const sends = (caption.messages ?? []).map(([id]) => trace.sendOf.get(id));
+  return new Set(sends.filter((send) => send < count).slice(-MAX_LINGERING_LOSSES));
 }
 
 /**

@@ -93,8 +93,6 @@ export class Trace {
   waitingSince = new Map();
   /** @type {Map<number, number>} The arrival time that a fault gave a message, by its send. */
   retimed = new Map();
-  /** @type {Set<string>} "from>to" for each direction in which a message was sent. */
-  usedLinks = new Set();
   /** @type {Map<string, number>} The number of sends of each type, in order of first use. */
   types = new Map();
   /** @type {string[]} The clients, in order of appearance. */
@@ -103,11 +101,6 @@ export class Trace {
   attributes = [];
   /** The longest planned time between a send and its arrival. */
   longestFlight = 0;
-  /**
-   * Where the picture has put the nodes, by its size and their relative positions.
-   * @type {Map<string, import("../picture/arrangement.js").Placement>}
-   */
-  placements = new Map();
 
   /** @type {Map<number, number>} The sends that have not arrived yet, by the message's id. */
   _openSends = new Map();
@@ -121,13 +114,10 @@ export class Trace {
     this.seed = header.seed;
     this.nodes = [...(header.nodes ?? [])];
     this.edges = header.edges ?? null;
-    this.positions = header.positions ?? [];
     this.marks = [...(header.marks ?? [])].sort((a, b) => a.time - b.time);
     this.drawn = header.drawn ?? {};
     this.verdict = header.verdict ?? null;
     this.debugger = header.debugger ?? null;
-    /** Whether this is a failing run, in a replay's debugger or in a live session. */
-    this.isOfFailure = Boolean(this.debugger || header.is_of_failure);
     this.leftOut = header.left_out ?? null;
     this.now = header.now ?? 0;
     this.film = new Film(header.story);
@@ -137,10 +127,6 @@ export class Trace {
     for (const id of this.nodes) this.roleSpans.set(id, []);
     /** The nodes and clients seen so far. */
     this._knownIds = new Set(this.nodes);
-    for (const rehearsal of header.rehearsals ?? []) {
-      this._addClients(rehearsal.clients);
-      this.film.drawings.reserveRoomFor(rehearsal);
-    }
 
     /** The world after all events. */
     this._latestWorld = new World(this.nodes, header.joined ?? []);
@@ -309,7 +295,6 @@ export class Trace {
     this._openSends.set(this.id[seq], seq);
     this.sends.push(seq);
     if (this.kind[seq] === "send") this.sendOf.set(this.id[seq], seq);
-    this.usedLinks.add(`${this.node[seq]}>${this.peer[seq]}`);
 
     const type = this.name(seq);
     this.types.set(type, (this.types.get(type) ?? 0) + 1);

@@ -301,8 +301,6 @@ export class ChallengeSession extends Session {
   _reportedStop = "";
   /** @type {Request[]} The first is with the kernel, and the others wait for its new run. */
   _requests = [];
-  /** @type {Trace["placements"]} A goal's runs share them, so that the nodes stay in place. */
-  _placements = new Map();
 
   /**
    * @param {LiveModel} model
@@ -435,7 +433,6 @@ export class ChallengeSession extends Session {
     } else if (message.type === "offer") {
       this.offer = message.offer;
       this.attempt = undefined;
-      this._placements = new Map();
     } else if (message.type === "notes") {
       this.panel.setNotes(message.notes);
       this.player.refresh();
@@ -453,15 +450,6 @@ export class ChallengeSession extends Session {
   _prepareRun(message) {
     this._readings = [];
     super._prepareRun(message);
-    this._next.trace.placements = this._placements;
-  }
-
-  /**
-   * @param {TraceHeader} header
-   * @override
-   */
-  _createTrace(header) {
-    return super._createTrace({ ...header, rehearsals: this.offer?.rehearsals });
   }
 
   /** @override */

@@ -210,7 +210,7 @@ export class KernelPort {
    */
   _storeMetadata(message) {
     const { trace } = this.player;
-    const { positions, marks, story } = message;
+    const { marks, story } = message;
     this.faultsAsPython = message.faults ?? this.faultsAsPython;
     this.faultCount = message.fault_count ?? this.faultCount;
     this._kernelLength = Math.max(this._kernelLength, message.length);
@@ -218,8 +218,6 @@ export class KernelPort {
       this._opening = { time: message.open_at, stay: message.stay ?? false };
     }
 
-    // The picture is laid out again whenever this array is replaced, so an equal one is ignored.
-    if (positions && String(positions) !== String(trace.positions)) trace.positions = positions;
     if (marks) trace.marks = marks;
     if (story) trace.film.update(story);
   }

@@ -125,7 +125,6 @@ export class Session {
     const { run, header, shared } = message;
     const previous = this._latest;
     const trace = this._createTrace(header);
-    trace.placements = previous.trace.placements; // The nodes stay where they are.
     // A page that has been reloaded or disconnected may have missed a run.
     if (run === previous.run + 1) trace.append(previous.trace.columns(shared));
     this._next = { run, trace, message };
@@ -145,7 +144,6 @@ export class Session {
     const alignment = alignBatch(trace, message);
     if (!alignment) return;
 
-    if (message.positions) trace.positions = message.positions;
     if (message.story) trace.film.update(message.story);
     trace.append(message.columns, alignment.now, alignment.skip);
     if (trace.length < message.length) this._pull();

@@ -1,37 +1,30 @@
 /*
- * Draws one element: records, a queue, a tally, a gauge, a chart or a countdown. Its origin is its
- * top left corner. labkit/view/director/elements.py says what they mean.
+ * Draws one element in the room that the plan has given it: records, a queue, a tally, a gauge, a
+ * chart or a countdown. labkit/view/director/elements.py says what they mean.
  */
 import { classes, svg } from "../base/dom.js";
-import { gaugeText, itemsOf, recordText } from "../data/drawings.js";
-import {
-  BAR_HEIGHT,
-  BLOCK_GAP,
-  BLOCK_HEIGHT,
-  blockWidth,
-  CARD_PADDING,
-  FONT_SIZE,
-  HEADING_HEIGHT,
-  KEY_HEIGHT,
-  NO_RECORDS,
-  OMISSION_WIDTH,
-  queueNote,
-  QUORUM_GAP,
-  SQUARE_PITCH,
-  SQUARE_SIZE,
-} from "./element_sizes.js";
 import { formatPoint } from "../base/geometry.js";
-import { measureText } from "../base/measure.js";
+import { clipToWidth, measureText, SMALL_SIZE } from "../base/measure.js";
 import { clamp } from "../base/numbers.js";
+import { gaugeText, itemsOf, recordText } from "../data/drawings.js";
 
-/** @import { DrawnElement, DrawnItem, ElementSize, SceneNode } from "../types.d.ts" */
+/** @import { DrawnElement, DrawnItem, Room, SceneNode } from "../types.d.ts" */
+
+// Sizes in pixels. labkit/view/layout/plan.py has the first four too.
+const CELL_HEIGHT = 22;
+const CELL_GAP = 4;
+const QUORUM_GAP = 8;
+const KEY_HEIGHT = 20;
+const CELL_RADIUS = 6;
+/** A narrower cell has no text. */
+const MIN_WIDTH_FOR_TEXT = 20;
+const KEY_MARK_RADIUS = 5;
+const KEY_GAP = 12;
 
 /** A countdown is drawn again each time this fraction of it has passed. */
 const COUNTDOWN_RESOLUTION = 1 / 150;
 /** The radius of a queue's mark, relative to the distance between two. */
-const MARK_RADIUS = 0.36;
-const KEY_MARK_RADIUS = 5;
-const KEY_GAP = 12;
+const MARK_RADIUS = 0.34;
 /** A chart's bar takes this share of its period. */
 const BAR_SHARE = 0.8;
 
@@ -41,55 +34,35 @@ const BAR_SHARE = 0.8;
  * @property {number} time
  * @property {SceneNode} [node] Absent for a client.
  * @property {DrawnElement} [previous] The element as it was before, if this step changed it.
- * @property {number} anchor Where content narrower than its room goes: 0 is left, and 1 is right.
  */
 
-/**
- * @typedef {object} Body
- * @property {SVGElement[]} shapes
- * @property {string} [note] It goes at the right of the title.
- * @property {number} [height] How much of its room it takes, if that can be less than all.
- */
+/** @typedef {Room & {width: number, height: number}} Size */
+/** @typedef {{shapes: SVGElement[], note?: string}} Body Its origin is the corner of its box. */
 
 /**
  * @param {DrawnElement} element
- * @param {ElementSize} size
+ * @param {Room} room
  * @param {Moment} moment
- * @returns {{shape: SVGElement, height: number}} `height` is how much of its room it takes.
  */
-export function drawElement(element, size, moment) {
-  const { width, height } = size;
-  const group = svg("g", { class: `lk-element lk-${element.kind}` });
-  if (size.isSquares) {
-    group.append(...drawSquares(element, size, moment));
-    return { shape: group, height };
-  }
-  if (size.titleWidth) {
-    group.append(...drawFlatRecords(element, size, moment));
-    return { shape: group, height };
-  }
-  const drawBody = BODIES[element.kind];
-  if (!size.isCard) {
-    const body = drawBody(element, size, moment);
-    group.append(...body.shapes);
-    return { shape: group, height: body.height ?? height };
-  }
-
-  const bodySize = {
-    ...size,
-    width: width - 2 * CARD_PADDING,
-    height: height - 2 * CARD_PADDING - HEADING_HEIGHT,
-  };
-  const { shapes, note = "" } = drawBody(element, bodySize, { ...moment, anchor: 0 });
-  const baseline = CARD_PADDING + FONT_SIZE - 1;
-  const bodyOrigin = formatPoint(CARD_PADDING, CARD_PADDING + HEADING_HEIGHT);
-  group.append(
-    svg("rect", { class: "lk-card", width, height, rx: 7 }),
-    svg("text", { class: "lk-card-title", x: CARD_PADDING, y: baseline }, element.title),
-    svg("text", { class: "lk-card-note", x: width - CARD_PADDING, y: baseline }, note),
-    svg("g", { transform: `translate(${bodyOrigin})` }, shapes),
+export function drawElement(element, room, moment) {
+  const [x, y, width, height] = room.box;
+  const { shapes, note } = BODIES[element.kind](element, { ...room, width, height }, moment);
+  return svg(
+    "g",
+    { class: `lk-element lk-${element.kind}` },
+    element.title ? drawText(element.title, "lk-element-title", room.title) : null,
+    note ? drawText(note, "lk-element-note", room.note) : null,
+    svg("g", { transform: `translate(${x} ${y})` }, shapes),
   );
-  return { shape: group, height };
+}
+
+/**
+ * @param {string} text
+ * @param {string} className
+ * @param {number[]} place
+ */
+function drawText(text, className, [x, y]) {
+  return svg("text", { class: className, x, y, dy: "0.35em" }, text);
 }
 
 /**
@@ -124,7 +97,7 @@ const DESCRIPTIONS = {
     const texts = itemsOf(records).map((item) =>
       item.tentative ? `${recordText(item)} (tentative)` : recordText(item)
     );
-    return texts.join(", ") || NO_RECORDS;
+    return texts.join(", ") || "none";
   },
   queue(queue, moment) {
     const key = queueKey(queue, moment).map(({ text }) => text);
@@ -136,7 +109,7 @@ const DESCRIPTIONS = {
   countdown: (countdown, moment) => countdownAt(countdown, moment).text,
 };
 
-/** @type {Record<string, (element: DrawnElement, size: ElementSize, moment: Moment) => Body>} */
+/** @type {Record<string, (element: DrawnElement, size: Size, moment: Moment) => Body>} */
 const BODIES = {
   records: drawRecords,
   queue: drawQueue,
@@ -149,117 +122,44 @@ const BODIES = {
 /* --- Records --- */
 
 /**
+ * Fill the cells with the latest records. The others are counted.
  * @param {DrawnElement} records
- * @param {ElementSize} size
+ * @param {Size} size
  * @param {Moment} moment
- * @returns {Body & {width: number}} `width` is how much of their room the records take.
+ * @returns {Body}
  */
-function drawRecords(records, size, { previous, anchor }) {
-  const items = itemsOf(records);
-  if (!items.length) {
-    const position = { y: BLOCK_HEIGHT / 2, dy: "0.35em" };
-    const remark = svg("text", { class: "lk-remark", ...position }, NO_RECORDS);
-    return { shapes: [remark], width: measureText(NO_RECORDS, FONT_SIZE), height: BLOCK_HEIGHT };
-  }
-
-  /** @param {DrawnItem} item */
-  const widthOf = (item) => (records.stacked ? size.width : blockWidth(recordText(item)));
-  let rows = latestRows(items, widthOf, size.width, size.rows);
-  const needsRoomForCount = !size.isCard && rows.flat().length < records.count;
-  const indent = needsRoomForCount ? OMISSION_WIDTH : 0;
-  if (needsRoomForCount) rows = latestRows(items, widthOf, size.width - indent, size.rows);
-  const omittedCount = records.count - rows.flat().length;
-  const omission = omittedCount ? `+${omittedCount}` : "";
-
-  const rowWidths = rows.map((row) =>
-    row.reduce((sum, item) => sum + widthOf(item) + BLOCK_GAP, 0)
-  );
-  const usedWidth = Math.min(size.width, indent + Math.max(...rowWidths) - BLOCK_GAP);
-  const left = anchor * (size.width - usedWidth);
+function drawRecords(records, { width, columns, rows }, { previous }) {
+  const items = itemsOf(records).slice(-columns * rows);
   const oldTexts = previous && new Set(itemsOf(previous).map(({ text }) => text));
-
-  /** @type {SVGElement[]} */
-  const shapes = [];
-  if (needsRoomForCount) {
-    const position = { x: left, y: BLOCK_HEIGHT / 2, dy: "0.35em" };
-    shapes.push(svg("text", { class: "lk-remark", ...position }, omission));
-  }
-  for (const [rowIndex, row] of rows.entries()) {
-    let x = left + indent;
-    for (const item of row) {
-      const place = { x, y: rowIndex * (BLOCK_HEIGHT + BLOCK_GAP) };
-      const isNew = oldTexts?.has(item.text) === false;
-      const width = Math.min(widthOf(item), size.width - indent);
-      shapes.push(drawBlock(item, { ...place, width, height: BLOCK_HEIGHT }, isNew));
-      x += width + BLOCK_GAP;
-    }
-  }
-  const usedHeight = rows.length * (BLOCK_HEIGHT + BLOCK_GAP) - BLOCK_GAP;
-  return { shapes, note: omission, width: usedWidth, height: usedHeight };
+  const pitch = (width + CELL_GAP) / columns;
+  const shapes = Array.from({ length: columns * rows }, (_, index) => {
+    const x = (index % columns) * pitch;
+    const y = Math.floor(index / columns) * (CELL_HEIGHT + CELL_GAP);
+    const isNew = oldTexts?.has(items[index]?.text) === false;
+    return drawCell(items[index], { x, y, width: pitch - CELL_GAP }, isNew);
+  });
+  const omittedCount = records.count - items.length;
+  return { shapes, note: omittedCount ? `+${omittedCount}` : "" };
 }
 
 /**
- * Draw records in one line with their title. No card ties the line to its node, so a short one
- * stays near the node instead of beginning at the far end of its room.
- * @param {DrawnElement} records
- * @param {ElementSize} size
- * @param {Moment} moment
- */
-function drawFlatRecords(records, size, moment) {
-  const { titleWidth } = size;
-  const rowSize = { ...size, width: size.width - titleWidth };
-  const row = drawRecords(records, rowSize, { ...moment, anchor: 0 });
-  const width = titleWidth + row.width;
-  const x = moment.anchor * (size.width - width);
-  return [
-    svg("rect", { class: "lk-plate", x, width, height: BLOCK_HEIGHT, rx: 4 }),
-    svg("text", { class: "lk-card-title", x, y: BLOCK_HEIGHT / 2, dy: "0.35em" }, records.title),
-    svg("g", { transform: `translate(${formatPoint(x + titleWidth, 0)})` }, row.shapes),
-  ];
-}
-
-/**
- * Break as many of the latest items as possible into rows.
- * @param {DrawnItem[]} items
- * @param {(item: DrawnItem) => number} widthOf
- * @param {number} width
- * @param {number} maxRows
- */
-function latestRows(items, widthOf, width, maxRows) {
-  for (let first = 0;; first += 1) {
-    /** @type {DrawnItem[][]} */
-    const rows = [];
-    let x = Infinity;
-    for (const item of items.slice(first)) {
-      // Half a pixel makes up for rounding errors.
-      if (x + widthOf(item) > width + 0.5) {
-        rows.push([]);
-        x = 0;
-      }
-      rows.at(-1).push(item);
-      x += widthOf(item) + BLOCK_GAP;
-    }
-    if (rows.length <= maxRows) return rows;
-  }
-}
-
-/**
- * @param {DrawnItem} item
- * @param {{x: number, y: number, width: number, height: number}} place
+ * @param {DrawnItem | undefined} item Absent if the cell is vacant.
+ * @param {{x: number, y: number, width: number}} place
  * @param {boolean} [isNew]
  */
-function drawBlock(item, { x, y, width, height }, isNew = false) {
-  const text = recordText(item);
-  const outline = item.tentative ? "lk-block-open" : "lk-block-sure";
+function drawCell(item, { x, y, width }, isNew = false) {
+  const box = { x, y, width, height: CELL_HEIGHT, rx: Math.min(CELL_RADIUS, width / 3) };
+  if (!item) return svg("rect", { class: "lk-vacancy", ...box });
+  const hasText = Boolean(recordText(item)) && width >= MIN_WIDTH_FOR_TEXT;
+  const centre = { x: x + width / 2, y: y + CELL_HEIGHT / 2, dy: "0.35em" };
   return svg(
     "g",
     {
-      class: classes("lk-block", outline, isNew && "lk-block-new"),
+      class: classes("lk-block", item.tentative && "lk-block-open", isNew && "lk-block-new"),
       "data-colour": item.colour,
-      transform: `translate(${formatPoint(x, y)})`,
     },
-    svg("rect", { width: width.toFixed(1), height, rx: Math.min(4, height / 5) }),
-    text ? svg("text", { x: (width / 2).toFixed(1), y: height / 2, dy: "0.35em" }, text) : null,
+    svg("rect", box),
+    hasText && svg("text", centre, clipToWidth(recordText(item), width - 8, SMALL_SIZE, true)),
   );
 }
 
@@ -278,12 +178,12 @@ function isStale({ since }, { patience }, { time }) {
  * Draw a mark for each item, row by row from the front of the queue. Marks that look alike are one
  * path, so that a long queue is as quick to draw as a short one.
  * @param {DrawnElement} queue
- * @param {ElementSize} size
+ * @param {Size} size
  * @param {Moment} moment
  * @returns {Body}
  */
-function drawQueue(queue, { width, height, rows, pitch, showsKey }, moment) {
-  const columns = Math.floor((width + 0.5) / pitch);
+function drawQueue(queue, { width, height, columns, rows, has_key }, moment) {
+  const pitch = width / columns;
   /** @type {Map<string, {look: MarkLook, path: string}>} */
   const marksByLook = new Map();
   for (const [index, item] of itemsOf(queue).slice(0, rows * columns).entries()) {
@@ -297,11 +197,13 @@ function drawQueue(queue, { width, height, rows, pitch, showsKey }, moment) {
 
   /** @type {SVGElement[]} */
   const shapes = [
-    svg("rect", { class: "lk-trough", width, height: rows * pitch, rx: 4 }),
+    svg("rect", { class: "lk-trough", width, height, rx: CELL_RADIUS }),
     ...[...marksByLook.values()].map(({ look, path }) => drawMarks(look, path)),
   ];
-  if (showsKey) shapes.push(...drawKey(queueKey(queue, moment), height - KEY_HEIGHT / 2 + 2));
-  return { shapes, note: queueNote(queue.title, String(queue.count)) };
+  if (has_key) shapes.push(...drawKey(queueKey(queue, moment), height));
+  // An author's own title says what is counted.
+  const isPlain = (queue.title ?? "queue") === "queue";
+  return { shapes, note: isPlain ? `${queue.count} waiting` : String(queue.count) };
 }
 
 /** @typedef {{retry?: boolean, stale?: boolean, colour?: string}} MarkLook */
@@ -363,16 +265,17 @@ function queueKey(queue, moment) {
 
 /**
  * @param {{look: MarkLook, text: string}[]} entries
- * @param {number} y
+ * @param {number} top
  */
-function drawKey(entries, y) {
+function drawKey(entries, top) {
+  const y = top + KEY_HEIGHT / 2 + 2;
   const shapes = [];
   let x = 1;
   for (const { look, text } of entries) {
     shapes.push(drawMarks(look, markPath(look, x + KEY_MARK_RADIUS, y, KEY_MARK_RADIUS)));
     x += 3 * KEY_MARK_RADIUS;
-    shapes.push(svg("text", { class: "lk-remark", x, y, dy: "0.35em" }, text));
-    x += measureText(text, FONT_SIZE) + KEY_GAP;
+    shapes.push(drawText(text, "lk-remark", [x, y]));
+    x += measureText(text, SMALL_SIZE) + KEY_GAP;
   }
   return shapes;
 }
@@ -380,35 +283,21 @@ function drawKey(entries, y) {
 /* --- A tally --- */
 
 /**
- * Return a tally's slots as items: green once there is a quorum, and amber until then.
+ * Draw the votes: green once there is a quorum, and amber until then.
  * @param {DrawnElement} tally
- * @returns {DrawnItem[]}
- */
-function slotsOf({ voters, needed, slots }) {
-  const colour = voters.length >= needed ? "green" : "amber";
-  return Array.from(
-    { length: slots },
-    (_, index) => (index < voters.length ? { text: voters[index], colour } : { tentative: true }),
-  );
-}
-
-/**
- * @param {DrawnElement} tally
- * @param {ElementSize} size
+ * @param {Size} size
  * @returns {Body}
  */
-function drawTally(tally, { width, height, showsNames }) {
-  const { voters, needed, slots } = tally;
-  const pitch = (width - QUORUM_GAP) / slots;
-  /** @type {SVGElement[]} */
-  const shapes = slotsOf(tally).map((slot, index) => {
-    const x = index * pitch + (index < needed ? 0 : QUORUM_GAP + BLOCK_GAP);
-    const place = { x, y: 0, width: pitch - BLOCK_GAP, height };
-    return drawBlock(showsNames ? slot : { ...slot, text: "" }, place);
+function drawTally({ voters, needed, slots }, { width, height, columns }) {
+  const colour = voters.length >= needed ? "green" : "amber";
+  const pitch = (width - QUORUM_GAP + CELL_GAP) / columns;
+  const shapes = Array.from({ length: slots }, (_, index) => {
+    const x = index * pitch + (index < needed ? 0 : QUORUM_GAP);
+    const vote = index < voters.length ? { text: voters[index], colour } : undefined;
+    return drawCell(vote, { x, y: 0, width: pitch - CELL_GAP });
   });
-  shapes.push(drawThreshold(needed * pitch + (QUORUM_GAP - BLOCK_GAP) / 2 + 1, height));
-  const count = voters.length;
-  return { shapes, note: count >= needed ? `${count} of ${slots} ✓` : `${count}, needs ${needed}` };
+  const threshold = drawThreshold(needed * pitch + (QUORUM_GAP - CELL_GAP) / 2, height);
+  return { shapes: [...shapes, threshold], note: `needs ${needed}` };
 }
 
 /**
@@ -423,13 +312,13 @@ function drawThreshold(x, height) {
 
 /**
  * @param {DrawnElement} chart
- * @param {ElementSize} size
+ * @param {Size} size
  * @returns {Body}
  */
-function drawChart(chart, { width, height }) {
+function drawChart(chart, { width, height, has_key }) {
   const entries = chart.series.map(({ text, colour }) => ({ look: { colour }, text }));
-  const key = drawKey(entries, height - KEY_HEIGHT / 2 + 2);
-  return { shapes: [...drawPlot(chart, width, height - KEY_HEIGHT), ...key] };
+  const key = has_key ? drawKey(entries, height) : [];
+  return { shapes: [...drawPlot(chart, width, height), ...key] };
 }
 
 /**
@@ -443,7 +332,7 @@ function drawPlot({ series, maximum, slots, threshold }, width, height) {
   const yOf = (value) => (height * (1 - clamp(value / maximum, 0, 1))).toFixed(1);
 
   /** @type {SVGElement[]} */
-  const shapes = [svg("rect", { class: "lk-trough", width, height, rx: 4 })];
+  const shapes = [svg("rect", { class: "lk-trough", y: height, width, height: 1.5 })];
   const barWidth = BAR_SHARE * pitch;
   for (const { values, colour } of series) {
     const bars = values.map((value, period) => {
@@ -462,13 +351,13 @@ function drawPlot({ series, maximum, slots, threshold }, width, height) {
 
 /**
  * @param {number} fraction
- * @param {number} width
+ * @param {Size} size
  * @param {string | undefined} colour
  * @returns {SVGElement[]}
  */
-function drawBar(fraction, width, colour) {
+function drawBar(fraction, { width, height }, colour) {
   const filledWidth = (clamp(fraction, 0, 1) * width).toFixed(1);
-  const bar = { height: BAR_HEIGHT, rx: 3 };
+  const bar = { height, rx: height / 2 };
   return [
     svg("rect", { class: "lk-trough", width, ...bar }),
     svg("rect", { class: "lk-level", "data-colour": colour, width: filledWidth, ...bar }),
@@ -477,27 +366,27 @@ function drawBar(fraction, width, colour) {
 
 /**
  * @param {DrawnElement} gauge
- * @param {ElementSize} size
+ * @param {Size} size
  * @returns {Body}
  */
-function drawGauge(gauge, { width }) {
+function drawGauge(gauge, size) {
   const { value, maximum, threshold, colour } = gauge;
-  const shapes = drawBar(value / maximum, width, colour);
+  const shapes = drawBar(value / maximum, size, colour);
   if (threshold !== undefined) {
-    shapes.push(drawThreshold(clamp(threshold / maximum, 0, 1) * width, BAR_HEIGHT));
+    shapes.push(drawThreshold(clamp(threshold / maximum, 0, 1) * size.width, size.height));
   }
   return { shapes, note: gaugeText(gauge) };
 }
 
 /**
  * @param {DrawnElement} countdown
- * @param {ElementSize} size
+ * @param {Size} size
  * @param {Moment} moment
  * @returns {Body}
  */
-function drawCountdown(countdown, { width }, moment) {
+function drawCountdown(countdown, size, moment) {
   const { fraction, text } = countdownAt(countdown, moment);
-  return { shapes: drawBar(fraction, width, "amber"), note: text };
+  return { shapes: drawBar(fraction, size, "amber"), note: text };
 }
 
 /**
@@ -537,37 +426,4 @@ function countdownAt(countdown, { time, node }) {
   if (secondsLeft <= 0) return { fraction: 0, text: "over" };
   const digits = secondsLeft < 10 ? 2 : 0;
   return { fraction: secondsLeft / (end - start), text: `${secondsLeft.toFixed(digits)} s` };
-}
-
-/* --- Any element, in a crowded picture --- */
-
-/**
- * Draw a bar, or else squares for the last items that fit and their total if some do not.
- * @param {DrawnElement} element
- * @param {ElementSize} size
- * @param {Moment} moment
- */
-function drawSquares(element, size, moment) {
-  const { kind } = element;
-  if (kind === "chart") return drawPlot(element, size.width, size.height);
-  if (kind === "gauge" || kind === "countdown") return BODIES[kind](element, size, moment).shapes;
-
-  const items = kind === "tally" ? slotsOf(element).slice(0, element.needed) : itemsOf(element);
-  const total = element.count ?? items.length;
-  const countWidth = total * SQUARE_PITCH > size.width || total > items.length ? OMISSION_WIDTH : 0;
-  const squareCount = Math.max(1, Math.floor((size.width - countWidth) / SQUARE_PITCH));
-  const shownItems = items.slice(-squareCount);
-  const squaresWidth = shownItems.length * SQUARE_PITCH;
-  const left = moment.anchor * (size.width - squaresWidth - countWidth);
-
-  /** @type {SVGElement[]} */
-  const shapes = shownItems.map(({ colour, tentative }, index) => {
-    const place = { x: left + index * SQUARE_PITCH, y: 1, width: SQUARE_SIZE, height: SQUARE_SIZE };
-    return drawBlock({ colour, tentative }, place);
-  });
-  if (countWidth) {
-    const position = { x: left + squaresWidth + 1, y: size.height / 2, dy: "0.35em" };
-    shapes.push(svg("text", { class: "lk-remark", ...position }, element.voters?.length ?? total));
-  }
-  return shapes;
 }

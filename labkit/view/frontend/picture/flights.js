@@ -5,25 +5,27 @@
 import { html } from "../base/dom.js";
 import { outline } from "../base/glyphs.js";
 import { labelColour } from "./labels.js";
-import { lane } from "../base/geometry.js";
 import { canvasScale } from "../base/page.js";
 
 /** @import { Label } from "./labels.js" */
-/** @import { Geometry } from "../base/geometry.js" */
+/** @import { Floor } from "./floor.js" */
 /** @import { Emphasis, Flight, Glyph, Palette, Point } from "../types.d.ts" */
 
 /** With more messages than this, only those that a caption mentions have trails. */
 const MAX_TRAILS = 100;
 
 // Sizes in pixels.
-const TRAIL_LENGTH = 26;
+const TRAIL_LENGTH = 22;
+const SYMBOL_RADIUS = 6.5;
+/** Among dots, a message is this much smaller. */
+const DOTS_SCALE = 0.5;
 /** A click selects a message that is closer than this. */
 const CLICK_DISTANCE = 18;
 
 /** The size and opacity of a message that no caption mentions, relative to a mentioned one. */
-const BACKGROUND_SCALE = 0.55;
-const BACKGROUND_OPACITY = 0.55;
-const TRAIL_OPACITY = 0.4;
+const BACKGROUND_SCALE = 0.6;
+const BACKGROUND_OPACITY = 0.7;
+const TRAIL_OPACITY = 0.55;
 /** The opacity of a lost message's symbol, below its cross. */
 const LOST_OPACITY = 0.45;
 
@@ -31,7 +33,7 @@ const CROSS_PATH = "M-6 -6L6 6M6 -6L-6 6";
 const RING_PATH = "M11 0A11 11 0 1 1 -11 0A11 11 0 1 1 11 0Z";
 
 export class Flights {
-  /** @type {({seq: number} & Point)[]} Where each message was drawn last. */
+  /** @type {({seq: number} & Point)[]} Where each message was drawn last, in CSS pixels. */
   spots = [];
   /** @type {Map<string, Path2D>} Parsed paths, which are reused from frame to frame. */
   _paths = new Map();
@@ -46,30 +48,27 @@ export class Flights {
     Object.assign(this.canvas, { spots: this.spots });
   }
 
-  /**
-   * @param {number} width
-   * @param {number} height
-   */
-  resize(width, height) {
-    this._scale = canvasScale(this.canvas);
-    this.canvas.width = Math.round(width * this._scale);
-    this.canvas.height = Math.round(height * this._scale);
+  /** @param {Floor} floor */
+  resize({ size, scale }) {
+    this._scale = scale * canvasScale(this.canvas);
+    this.canvas.width = Math.round(size.width * this._scale);
+    this.canvas.height = Math.round(size.height * this._scale);
   }
 
   /**
    * Draw the messages. Those that a caption mentions are large, and the others small and pale.
    * @param {Flight[]} flights
-   * @param {Geometry} geometry
+   * @param {Floor} floor
    * @param {Emphasis} emphasis
    * @param {object} sends
    * @param {Map<number, Label>} sends.inStory The sends that have a tag, or that a caption mentions.
    * @param {Set<number>} sends.labelled The sends that have a label instead of a symbol.
    */
-  draw(flights, { centres, radius }, emphasis, { inStory, labelled }) {
+  draw(flights, floor, emphasis, { inStory, labelled }) {
     const { glyphs, reducedMotion, marked, selected, areMessagesTargets } = emphasis;
     const { context, _scale: scale } = this;
     const palette = this.palette();
-    const fullSize = symbolSize(radius);
+    const fullSize = SYMBOL_RADIUS * (floor.plan.shapes[0]?.name ? 1 : DOTS_SCALE);
     const selectedSeq = selected?.type === "message" ? selected.id : null;
 
     context.resetTransform();
@@ -80,39 +79,32 @@ export class Flights {
 
     for (const flight of flights) {
       const { seq } = flight;
-      const from = centres.get(flight.from);
-      const to = centres.get(flight.to);
-      if (!from || !to) continue;
-
-      const { x1, y1, x2, y2, ux, uy } = lane(from, to, radius);
-      const progress = reducedMotion ? restingProgress(flight) : flight.progress;
-      const x = x1 + (x2 - x1) * progress;
-      const y = y1 + (y2 - y1) * progress;
-      this.spots.push({ seq, x, y });
+      const route = floor.route(flight.from, flight.to);
+      if (!route) continue;
+      const { x, y } = route.at(flight.progress);
+      this.spots.push({ seq, x: x * floor.scale, y: y * floor.scale });
 
       const glyph = taggedGlyph(glyphs.get(flight.name), inStory.get(seq));
       const isInStory = inStory.has(seq);
       const isMarked = marked.flights.has(seq);
       const isLarge = isInStory || areMessagesTargets;
       const isProminent = isLarge || isMarked || seq === selectedSeq;
-      const isCrossedOut = flight.lost &&
-        (flight.fading > 0 || flight.progress >= 1 || reducedMotion);
+      const isCrossedOut = flight.lost && (flight.fading > 0 || reducedMotion);
       const opacity = (1 - flight.fading) * (isProminent ? 1 : BACKGROUND_OPACITY);
-
-      // From here on, the message is at the origin.
-      context.setTransform(scale, 0, 0, scale, x * scale, y * scale);
       context.strokeStyle = palette[glyph.color];
       context.fillStyle = palette[glyph.color];
 
       if (isInStory || flights.length <= MAX_TRAILS) {
-        // With reduced motion the trail reaches back to the sender, to show the direction.
-        const distanceFlown = Math.hypot(x - x1, y - y1);
-        const maxLength = isInStory ? TRAIL_LENGTH : TRAIL_LENGTH / 2;
-        const length = reducedMotion ? distanceFlown : Math.min(maxLength, distanceFlown);
+        // The trail shows the direction. It reaches back to the sender if the message matters.
+        const reachesSender = reducedMotion || labelled.has(seq);
+        const start = reachesSender ? 0 : flight.progress - TRAIL_LENGTH / route.length;
+        context.setTransform(scale, 0, 0, scale, 0, 0);
         context.globalAlpha = TRAIL_OPACITY * opacity;
-        this._strokeTrail(-ux * length, -uy * length, isInStory ? 4 : 1.5);
+        this._strokeTrail(route.part(start, flight.progress), isLarge ? 3 : 1.6);
       }
-      if (labelled.has(seq) && !isCrossedOut) continue;
+      // From here on, the message is at the origin.
+      context.setTransform(scale, 0, 0, scale, x * scale, y * scale);
+      if (labelled.has(seq)) continue;
 
       context.globalAlpha = (isCrossedOut ? LOST_OPACITY : 1) * opacity;
       this._drawSymbol(flight, glyph, isLarge ? fullSize : fullSize * BACKGROUND_SCALE);
@@ -127,7 +119,7 @@ export class Flights {
 
   /**
    * Return the send of the message nearest to a point, or null if none is within CLICK_DISTANCE.
-   * @param {Point} point
+   * @param {Point} point In CSS pixels.
    */
   nearestTo({ x, y }) {
     let nearestSeq = null;
@@ -143,17 +135,14 @@ export class Flights {
   }
 
   /**
-   * Draw a line from the origin to (x, y).
-   * @param {number} x
-   * @param {number} y
+   * @param {Point[]} points
    * @param {number} lineWidth
    */
-  _strokeTrail(x, y, lineWidth) {
+  _strokeTrail(points, lineWidth) {
     const { context } = this;
     context.lineWidth = lineWidth;
     context.beginPath();
-    context.moveTo(0, 0);
-    context.lineTo(x, y);
+    for (const { x, y } of points) context.lineTo(x, y);
     context.stroke();
   }
 
@@ -214,22 +203,4 @@ function taggedGlyph(glyph, label) {
   const colour = labelColour(label) ?? "ink";
   const color = colour === "red" ? "fault" : colour;
   return { shape: label.retry ? "diamond" : "circle", color, hollow: false };
-}
-
-/**
- * Return the radius of a message's symbol, which is smaller among small nodes.
- * @param {number} nodeRadius
- */
-function symbolSize(nodeRadius) {
-  if (nodeRadius > 20) return 7;
-  if (nodeRadius > 13) return 5.5;
-  return 4.5;
-}
-
-/**
- * Return the fixed fraction of its way at which a message is drawn when motion is reduced.
- * @param {Flight} flight
- */
-function restingProgress(flight) {
-  return flight.lost ? 0.5 : 0.55;
 }

@@ -1,15 +1,11 @@
 /* The view of the cluster: nodes, links and messages in flight, which the reader can act on. */
 import { Picture } from "../picture/cluster.js";
-import { Crowd } from "../picture/crowd.js";
 import { html } from "../base/dom.js";
 import { scene as sceneAt } from "../data/scene.js";
 import { plural } from "../base/words.js";
 
 /** @import { Trace } from "../data/trace.js" */
 /** @import { Handlers, Panel, Scene, View } from "../types.d.ts" */
-
-/** A larger cluster is drawn as a crowd of dots. */
-const MAX_DETAILED_NODES = 120;
 
 /** @type {View} */
 export const clusterView = {
@@ -19,10 +15,7 @@ export const clusterView = {
   bare: true,
   everyFrame: true,
   whyEmpty: () => null,
-  create(trace, handlers) {
-    if (trace.nodes.length > MAX_DETAILED_NODES) return crowdPanel(trace, handlers);
-    return detailedPanel(trace, handlers);
-  },
+  create: createPanel,
 };
 
 /**
@@ -30,7 +23,7 @@ export const clusterView = {
  * @param {Handlers} handlers
  * @returns {Panel}
  */
-function detailedPanel(trace, { clickNode, select, fault, whyNoFaults, offers, palette }) {
+function createPanel(trace, { clickNode, select, fault, whyNoFaults, offers, palette }) {
   const picture = new Picture(trace, {
     onnode: clickNode,
     onmessage: (seq) => select({ type: "message", id: seq }),
@@ -40,42 +33,16 @@ function detailedPanel(trace, { clickNode, select, fault, whyNoFaults, offers, p
     maySplit: () => !whyNoFaults() && offers("partition"),
     palette,
   });
-  const holder = html("div", { class: "lk-canvas" }, picture.parts);
   return {
-    element: html("div", { class: "lk-stage" }, holder),
-    resize: () => picture.resize(holder.clientWidth, holder.clientHeight),
+    element: html("div", { class: "lk-stage" }, picture.element),
+    resize: () => picture.resize(),
     draw: (scene, emphasis) =>
       picture.draw(emphasis.isAtStep ? scene : afterBoot(trace, scene), emphasis),
     text: describeScene,
     focus(id) {
-      const shape = picture.shapes.get(id);
-      shape?.body.focus({ preventScroll: true });
-      return Boolean(shape);
-    },
-  };
-}
-
-/**
- * @param {Trace} trace
- * @param {Handlers} handlers
- * @returns {Panel}
- */
-function crowdPanel(trace, { clickNode, select, palette, refresh }) {
-  const crowd = new Crowd(trace, {
-    onnode: clickNode,
-    onclear: () => select(null),
-    palette,
-    refresh,
-  });
-  const holder = html("div", { class: "lk-canvas" }, crowd.element);
-  return {
-    element: html("div", { class: "lk-stage" }, holder),
-    resize: () => crowd.resize(holder.clientWidth, holder.clientHeight),
-    draw: (scene, emphasis) => crowd.draw(scene, emphasis),
-    text: describeScene,
-    focus() {
-      crowd.finder.focus({ preventScroll: true });
-      return true;
+      const card = picture.cards.get(id);
+      card?.body.focus({ preventScroll: true });
+      return Boolean(card);
     },
   };
 }

@@ -1,0 +1,348 @@
+/* The card of a node or a client: its emblem, its name and status, and the elements that it holds. */
+import { boxAround } from "../base/boxes.js";
+import { classes, setAttribute, setText, svg } from "../base/dom.js";
+import { formatPoint } from "../base/geometry.js";
+import { clipToWidth, measureText, SMALL_SIZE } from "../base/measure.js";
+import { brief, formatSeconds } from "../base/words.js";
+import { isFilled } from "../data/colours.js";
+import { isBlank } from "../data/drawings.js";
+import { clockReading, describeElement, drawElement, isIdle } from "./elements.js";
+
+/** @import { Appearance } from "../data/colours.js" */
+/** @import { Drawings } from "../data/drawings.js" */
+/** @import { Seat } from "./floor.js" */
+/** @import { Box, Carry, DrawnElement, Plan, Scene, SceneNode } from "../types.d.ts" */
+
+// Sizes in pixels. labkit/view/layout/plan.py has the same sizes of text.
+const NAME_SIZE = 16;
+const STATUS_SIZE = 14;
+const CORNER_RADIUS = 13;
+const TIMER_DISTANCE = 3.5;
+/** A smaller emblem shows no timer, and a dot no pictogram. */
+const MIN_RADIUS_FOR_TIMER = 14;
+const MIN_RADIUS_FOR_PICTOGRAM = 10;
+const BUBBLE_HEIGHT = 22;
+const MAX_BUBBLE_TEXT_WIDTH = 230;
+
+/** The pictogram's square of 24 pixels is this many radii wide. */
+const PICTOGRAM_SHARE = 1.08;
+const COLOUR_BY_LOOK = { leader: "blue", candidate: "amber" };
+
+/**
+ * What the picture knows about a node or client besides its state.
+ * @typedef {object} CardContext
+ * @property {Scene} scene
+ * @property {Drawings} drawings
+ * @property {Appearance} appearance
+ * @property {Carry | undefined} carry
+ * @property {string | undefined} badgeName The attribute that its class wants to be shown.
+ * @property {boolean} isSelected
+ * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
+ * @property {boolean} isMarked Whether the violation is about it.
+ * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
+ * @property {string | undefined} pendingText Such as "crashing…".
+ * @property {string} sideLetters Its sides of the partition, if they need names.
+ */
+
+export class Card {
+  /** @type {Box | null} Where its speech bubble is, if that is visible. */
+  bubbleBox = null;
+  /** @type {Map<string, {element: DrawnElement, key: string, shape: SVGElement, text: string}>} */
+  _drawnBySlot = new Map();
+  /** Identifies what the texts were last fitted for. */
+  _textKey = "";
+
+  /**
+   * @param {string} id
+   * @param {((id: string) => void) | null} onactivate For a click or Enter. A client has none.
+   */
+  constructor(id, onactivate) {
+    this.id = id;
+    this.kind = onactivate ? "lk-node" : "lk-client";
+    this.tooltip = svg("title");
+    this.sheet = svg("rect", { class: "lk-sheet" });
+    this.disc = svg("circle", { class: "lk-disc" });
+    this.timer = svg("circle", { class: "lk-timer", pathLength: 100, transform: "rotate(-90)" });
+    this.pictogram = svg("path", { class: "lk-pictogram" });
+    this.name = svg("text", { class: "lk-name", dy: "0.35em" });
+    this.status = svg("text", { class: "lk-status", dy: "0.35em" });
+    this.contents = svg("g", { class: "lk-contents" });
+    this.letters = svg("text", { class: "lk-side", dy: "0.35em" });
+    this.bubble = svg("g", { class: "lk-bubble" }, svg("rect"), svg("text", { dy: "0.35em" }));
+
+    const role = onactivate
+      ? { role: "button", tabindex: 0, "data-node": id }
+      : { role: "img", "data-client": id };
+    this.body = svg(
+      "g",
+      { class: `lk-card ${this.kind}`, ...role },
+      [this.tooltip, this.sheet, this.disc, this.timer, this.pictogram],
+      [this.name, this.status, this.contents, this.letters],
+    );
+    if (!onactivate) return;
+    this.body.addEventListener("click", (event) => {
+      event.stopPropagation();
+      onactivate(id);
+    });
+    this.body.addEventListener("keydown", (event) => {
+      if (event.key !== "Enter") return;
+      event.preventDefault();
+      onactivate(id);
+    });
+  }
+
+  /**
+   * @param {Seat} seat
+   * @param {Plan} plan
+   */
+  place(seat, plan) {
+    const { radius, box, name, status } = seat.shape;
+    this.seat = seat;
+    this.plan = plan;
+    setAttribute(this.body, "transform", `translate(${formatPoint(seat.x, seat.y)})`);
+    setAttribute(this.body, "text-anchor", box ? "start" : "middle");
+
+    const [x, y, width, height] = box ?? [0, 0, 0, 0];
+    setAttributes(this.sheet, { x, y, width, height, rx: CORNER_RADIUS });
+    setAttribute(this.disc, "r", radius);
+    setAttribute(this.timer, "r", radius + TIMER_DISTANCE);
+    const scale = (PICTOGRAM_SHARE * radius / 24).toFixed(2);
+    setAttribute(this.pictogram, "transform", `scale(${scale}) translate(-12 -12)`);
+    setAttributes(this.letters, { x: (seat.facing || 1) * (radius + 7), y: 6 - radius });
+
+    setText(this.name, name ? clipToWidth(this.id, name[2], NAME_SIZE, true) : "");
+    if (status) setAttributes(this.status, { x: status[0], y: status[1] });
+    this.contents.replaceChildren();
+    this._drawnBySlot.clear();
+    this._textKey = "";
+  }
+
+  /**
+   * @param {SceneNode | undefined} node Absent for a client.
+   * @param {CardContext} context
+   */
+  draw(node, context) {
+    const isAbsent = node?.record.member === false;
+    this.body.style.display = isAbsent ? "none" : "";
+    setAttribute(this.body, "class", classes("lk-card", this.kind, stateClasses(node, context)));
+    setAttribute(this.body, "data-colour", colourOf(node, context) ?? "");
+    setAttribute(this.pictogram, "d", this._pictogramPath(node));
+    setText(this.letters, this.seat.shape.name ? context.sideLetters : "");
+
+    const details = detailsOf(node, context, this.seat.shape.rooms.length > 0);
+    this._drawStatus(details);
+    this._drawElements(node, context);
+    this._drawTimer(node);
+    this._drawBubble(isAbsent ? null : node?.note);
+    this._describe(node, details);
+  }
+
+  /** Return the boxes that a message's label must not cover. */
+  obstacles() {
+    const { x, y, bounds, shape: { box, name, status, radius } } = this.seat;
+    const reach = 2 * (radius + TIMER_DISTANCE);
+    const boxes = [bounds, boxAround({ x, y }, reach, reach)];
+    // The texts of a disc stand outside it.
+    for (const text of box ? [] : [name, status].filter(Boolean)) {
+      boxes.push(boxAround({ x: x + text[0], y: y + text[1] }, text[2], NAME_SIZE));
+    }
+    return this.bubbleBox ? [...boxes, this.bubbleBox] : boxes;
+  }
+
+  /** @param {SceneNode | undefined} node */
+  _pictogramPath(node) {
+    const { emblems, pictograms } = this.plan;
+    if (node?.look === "down") return pictograms.zap;
+    if (this.seat.shape.radius < MIN_RADIUS_FOR_PICTOGRAM) return "";
+    if (node?.paused) return pictograms.pause;
+    return pictograms[emblems[this.id] ?? (node?.look === "leader" ? "crown" : "server")];
+  }
+
+  /**
+   * Write as many details as fit.
+   * @param {string[]} details The most important one first.
+   */
+  _drawStatus(details) {
+    const key = `${details.length} ${details.join()}`;
+    if (key === this._textKey) return;
+    this._textKey = key;
+
+    const { name, status, box } = this.seat.shape;
+    if (!name) return;
+    // A name without a status below it takes the middle of both lines.
+    const y = box && !details.length ? (name[1] + status[1]) / 2 : name[1];
+    setAttributes(this.name, { x: name[0], y });
+
+    const width = status?.[2] ?? 0;
+    const shown = [...details];
+    while (shown.length > 1 && measureText(shown.join(", "), STATUS_SIZE, true) > width) {
+      shown.pop();
+    }
+    setText(this.status, width ? clipToWidth(shown.join(", "), width, STATUS_SIZE, true) : "");
+  }
+
+  /**
+   * Draw each element again if its look has changed.
+   * @param {SceneNode | undefined} node
+   * @param {CardContext} context
+   */
+  _drawElements(node, { drawings, scene }) {
+    const { current, previous } = drawings.at(this.id, scene.count);
+    const elements = (current?.elements ?? []).filter((element) =>
+      !isBlank(element) && !isIdle(element, node)
+    );
+    for (const [slot, { shape }] of this._drawnBySlot) {
+      if (elements.some((element) => element.slot === slot)) continue;
+      shape?.remove();
+      this._drawnBySlot.delete(slot);
+    }
+
+    const isChangedNow = current?.seq >= scene.step[0];
+    for (const element of elements) {
+      const { slot } = element;
+      const before = isChangedNow ? previous?.elements.find((old) => old.slot === slot) : undefined;
+      const moment = { time: scene.time, node, previous: before };
+      const key = `${Boolean(before) && before !== element} ${clockReading(element, moment)}`;
+      const drawn = this._drawnBySlot.get(slot);
+      if (drawn?.element === element && drawn.key === key) continue;
+
+      // An element without a room is still described.
+      const room = this.seat.shape.rooms.find((room) => room.slot === slot);
+      const shape = room && drawElement(element, room, moment);
+      drawn?.shape?.remove();
+      if (shape) this.contents.append(shape);
+      this._drawnBySlot.set(slot, { element, key, shape, text: describeElement(element, moment) });
+    }
+  }
+
+  /**
+   * Draw what remains of the node's timer as a ring, unless a countdown stands in for it.
+   * @param {SceneNode | undefined} node
+   */
+  _drawTimer(node) {
+    const { radius, rooms } = this.seat.shape;
+    const hasCountdown = rooms.some(({ slot }) => slot.startsWith("countdown"));
+    const isShown = Boolean(node?.timer) && radius >= MIN_RADIUS_FOR_TIMER && !hasCountdown;
+    this.timer.toggleAttribute("hidden", !isShown);
+    if (!isShown) return;
+    setAttribute(this.timer, "stroke-dasharray", `${(100 * node.timer.fraction).toFixed(1)} 100`);
+  }
+
+  /**
+   * Show a note on the side of the emblem where the links are.
+   * @param {string | null | undefined} note
+   */
+  _drawBubble(note) {
+    this.bubble.toggleAttribute("hidden", !note);
+    this.bubbleBox = null;
+    if (!note) return;
+    const { x, y, facing, drift, shape } = this.seat;
+    const text = clipToWidth(note, MAX_BUBBLE_TEXT_WIDTH, SMALL_SIZE);
+    const width = measureText(text, SMALL_SIZE) + 16;
+    const side = facing || (drift > 0.5 ? -1 : 1);
+    const centre = { x: x + side * (shape.radius + 10 + width / 2), y };
+    this.bubbleBox = boxAround(centre, width, BUBBLE_HEIGHT);
+
+    const [plate, words] = this.bubble.children;
+    const { left, top } = this.bubbleBox;
+    setAttributes(plate, { x: left, y: top, width, height: BUBBLE_HEIGHT, rx: 6 });
+    setAttributes(words, centre);
+    setText(words, text);
+  }
+
+  /**
+   * Set the tooltip and the text for screen readers.
+   * @param {SceneNode | undefined} node
+   * @param {string[]} details
+   */
+  _describe(node, details) {
+    const parts = [this.id, node?.role, ...details];
+    if (node?.error) parts.push(`crashed with an error: ${node.error.error}`);
+    if (node?.note) parts.push(`notes: ${node.note}`);
+    const description = [...new Set(parts.filter(Boolean))].join(", ");
+    const contents = [...this._drawnBySlot.values()].map(({ text }) => text).join("; ");
+    setAttribute(this.body, "aria-label", contents ? `${description}, ${contents}` : description);
+
+    const timerLine = node?.timer
+      ? `\n${node.timer.name} in ${formatSeconds(node.timer.left)}`
+      : "";
+    setText(this.tooltip, description + timerLine);
+  }
+}
+
+/**
+ * @param {Element} element
+ * @param {Record<string, number>} values
+ */
+function setAttributes(element, values) {
+  for (const [name, value] of Object.entries(values)) setAttribute(element, name, value);
+}
+
+/**
+ * @param {SceneNode | undefined} node
+ * @param {CardContext} context
+ */
+function stateClasses(node, context) {
+  return classes(
+    node && `lk-${node.look}`,
+    node?.paused && "lk-paused",
+    node?.error && "lk-failed",
+    context.isSelected && "lk-selected",
+    context.isMarked && "lk-marked",
+    context.isCause && "lk-lit",
+    context.isPicked && "lk-ticked",
+    context.pendingText && "lk-pending",
+  );
+}
+
+/**
+ * Return the colour of the whole card. A node that does not run has none.
+ * @param {SceneNode | undefined} node
+ * @param {CardContext} context
+ */
+function colourOf(node, { appearance, carry }) {
+  if (!node) return appearance.colour;
+  if (!node.up || node.paused) return null;
+  const isHolding = carry?.kind === "fill" && isFilled(node.attributes, carry);
+  const lookColour = COLOUR_BY_LOOK[/** @type {"leader"} */ (node.look)];
+  return appearance.colour ?? lookColour ?? (isHolding ? "green" : null);
+}
+
+/**
+ * Say in a few words what a node or client is doing, the most important thing first.
+ * @param {SceneNode | undefined} node
+ * @param {CardContext} context
+ * @param {boolean} hasElements They say what a badge would, such as the length of a queue.
+ * @returns {string[]}
+ */
+function detailsOf(node, { pendingText, carry, appearance, badgeName }, hasElements) {
+  if (pendingText) return [pendingText];
+  if (node?.look === "down") return [node.error ? "error" : "crashed"];
+  if (node?.look === "new") return ["not started"];
+
+  const details = [node?.paused && "paused"];
+  if (!node || appearance.text !== undefined) {
+    // The text from `watch` replaces the node's own label, but not its term.
+    details.push(appearance.text, node?.label.startsWith("term") && node.label);
+  } else {
+    const badge = node.badge && !hasElements && `${badgeName.replaceAll("_", " ")} ${node.badge}`;
+    details.push(carriedText(node, carry) ?? node.role, node.label, badge);
+  }
+  return [...new Set(details.filter(Boolean))];
+}
+
+/**
+ * Return the attribute that a node shows as text, such as "round 3", or null if it has none. The
+ * term does not count, because the node's label shows it.
+ * @param {SceneNode} node
+ * @param {Carry | undefined} carry
+ */
+function carriedText(node, carry) {
+  if (carry?.kind !== "text" || carry.of === "term") return null;
+  const value = node.attributes[carry.of];
+  if (value == null || value === "") return null;
+
+  const name = carry.of.replaceAll("_", " ");
+  if (typeof value === "boolean") return `${name}: ${value ? "yes" : "no"}`;
+  return `${name} ${brief(value, 10)}`;
+}

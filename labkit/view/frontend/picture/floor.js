@@ -1,0 +1,258 @@
+/*
+ * Fits the kernel's plan (labkit/view/layout) into the picture, and routes the links between its
+ * cards. labkit/view/pictures/floor.py routes them in the same way for the stills.
+ */
+import { boxAround } from "../base/boxes.js";
+import { direction, formatPoint } from "../base/geometry.js";
+import { clamp } from "../base/numbers.js";
+
+/** @import { Box, FloorPlan, PlannedCard, Point, Shape } from "../types.d.ts" */
+
+/** At this scale the smallest text has 12 pixels. */
+const MIN_SCALE = 12 / 13;
+const MAX_SCALE = 1.3;
+
+/** The space between an emblem and the end of a link, where the ring of a timer runs. */
+const LINK_CLEARANCE = 7;
+/** A link within a column bows out by this many pixels, and further if its ends are far apart. */
+const MIN_BOW = 46;
+const BOW_PER_PIXEL = 0.85;
+/** A curve is this many straight pieces. */
+const CURVE_PIECES = 20;
+
+/**
+ * A card at its place in the picture.
+ * @typedef {Omit<PlannedCard, "shape"> & {id: string, shape: Shape, bounds: Box}} Seat
+ */
+
+export class Floor {
+  /** @type {Map<string, Route>} By "from>to". */
+  _routes = new Map();
+
+  /**
+   * @param {FloorPlan[]} plans The widest first.
+   * @param {{width: number, height: number}} room In CSS pixels. The floor may need more height.
+   */
+  constructor(plans, room) {
+    const plan = plans.find(({ width }) => width * MIN_SCALE <= room.width) ?? plans.at(-1);
+    this.plan = plan;
+    /** The height in CSS pixels that the picture needs. */
+    this.minHeight = Math.ceil(plan.height * Math.min(MIN_SCALE, room.width / plan.width));
+    const height = Math.max(room.height, this.minHeight);
+    // A floor is enlarged only once its corridors have half of their stretch.
+    const scaleForWidth = Math.max(
+      Math.min(1, room.width / plan.width),
+      room.width / (plan.width + plan.stretch / 2),
+    );
+    /** CSS pixels for each of the floor's own, in which all other lengths are given. */
+    this.scale = Math.min(MAX_SCALE, scaleForWidth, height / plan.height);
+    this.size = { width: room.width / this.scale, height: height / this.scale };
+
+    const stretch = clamp(this.size.width - plan.width, 0, plan.stretch);
+    this._left = (this.size.width - plan.width - stretch) / 2;
+    this._top = (this.size.height - plan.height) / 2;
+    /** @type {Map<string, Seat>} */
+    this.seats = new Map();
+    for (const [id, card] of Object.entries(plan.cards)) {
+      const centre = { x: this._left + card.x + card.drift * stretch, y: this._top + card.y };
+      const shape = plan.shapes[card.shape];
+      this.seats.set(id, { ...card, ...centre, id, shape, bounds: boundsOf(centre, shape) });
+    }
+  }
+
+  /**
+   * Return the way of a message, or null if one of its ends is not in the picture.
+   * @param {string} from
+   * @param {string} to
+   */
+  route(from, to) {
+    if (!this.seats.has(from) || !this.seats.has(to)) return null;
+    const key = `${from}>${to}`;
+    if (!this._routes.has(key)) {
+      this._routes.set(key, new Route(this._points(this.seats.get(from), this.seats.get(to))));
+    }
+    return this._routes.get(key);
+  }
+
+  /**
+   * @param {Seat} from
+   * @param {Seat} to
+   * @returns {Point[]}
+   */
+  _points(from, to) {
+    if (from === to) return loop(from);
+    if (this.plan.bend === 0) return [rim(from, to), rim(to, from)];
+    if (this.plan.bend) return this._chord(from, to);
+    if (from.column === to.column) return this._bow(from, to);
+    if (from.column > to.column) return this._points(to, from).reverse();
+
+    // A card in the middle has its emblem on the left, so its links to the right leave its edge.
+    const start = from.facing > 0 ? port(from) : { x: from.bounds.right, y: from.y };
+    if (to.column === from.column + 1) return wave(start, port(to));
+    const { left, right } = this._firstSeatOf(1).bounds;
+    const y = this._top + this.plan.lane;
+    return [...wave(start, { x: left - LINK_CLEARANCE, y }), ...wave({ x: right, y }, port(to))];
+  }
+
+  /**
+   * @param {Seat} from
+   * @param {Seat} to
+   */
+  _chord(from, to) {
+    const seats = [...this.seats.values()];
+    const centreX = seats.reduce((sum, { x }) => sum + x, 0) / seats.length;
+    const centre = { x: centreX, y: this.size.height / 2 };
+    const control = between(between(from, to, 0.5), centre, this.plan.bend);
+    const start = rim(from, control);
+    const end = rim(to, control);
+    return curve(start, between(start, control, 2 / 3), between(end, control, 2 / 3), end);
+  }
+
+  /**
+   * @param {Seat} from
+   * @param {Seat} to
+   */
+  _bow(from, to) {
+    const start = port(from);
+    const end = port(to);
+    const opposite = this._firstSeatOf(from.column + from.facing)?.bounds;
+    const wall = (from.facing > 0 ? opposite?.left : opposite?.right) ?? this._left;
+    // The curve reaches three quarters of this depth.
+    const depth = Math.min(
+      MIN_BOW + BOW_PER_PIXEL * Math.abs(to.y - from.y),
+      Math.abs(wall - start.x),
+    );
+    const x = start.x + from.facing * depth;
+    return curve(start, { x, y: start.y }, { x, y: end.y }, end);
+  }
+
+  /** @param {number} column */
+  _firstSeatOf(column) {
+    return [...this.seats.values()].find((seat) => seat.column === column);
+  }
+}
+
+/** A line through some points, along which messages move at a steady speed. */
+export class Route {
+  /** @param {Point[]} points */
+  constructor(points) {
+    this.points = points;
+    /** How far along the route each point is. */
+    this._distances = [0];
+    for (let i = 1; i < points.length; i += 1) {
+      this._distances.push(this._distances[i - 1] + direction(points[i - 1], points[i]).length);
+    }
+    this.length = this._distances.at(-1);
+  }
+
+  /**
+   * Return the point at a fraction of the way, and the unit vector (ux, uy) in which it leads on.
+   * @param {number} fraction
+   */
+  at(fraction) {
+    const distance = clamp(fraction, 0, 1) * this.length;
+    const end = Math.max(1, this._distances.findIndex((reach) => reach >= distance));
+    const { length, ux, uy } = direction(this.points[end - 1], this.points[end]);
+    const share = (distance - this._distances[end - 1]) / length;
+    return { ...between(this.points[end - 1], this.points[end], share), ux, uy };
+  }
+
+  /**
+   * Return the points of the part between two fractions of the way.
+   * @param {number} from
+   * @param {number} to
+   */
+  part(from, to) {
+    const inner = this.points.filter((_, i) =>
+      this._distances[i] > from * this.length && this._distances[i] < to * this.length
+    );
+    return [this.at(from), ...inner, this.at(to)];
+  }
+
+  /** Its SVG path. */
+  get path() {
+    return `M${this.points.map(({ x, y }) => formatPoint(x, y)).join("L")}`;
+  }
+}
+
+/**
+ * Return the box around a card and its emblem.
+ * @param {Point} centre
+ * @param {Shape} shape
+ * @returns {Box}
+ */
+function boundsOf(centre, { radius, box }) {
+  const emblem = boxAround(centre, 2 * radius, 2 * radius);
+  if (!box) return emblem;
+  const [left, top, width, height] = box;
+  return {
+    left: Math.min(emblem.left, centre.x + left),
+    right: Math.max(emblem.right, centre.x + left + width),
+    top: centre.y + top,
+    bottom: centre.y + top + height,
+  };
+}
+
+/**
+ * Return where the links of a card in a column end.
+ * @param {Seat} seat
+ */
+function port({ x, y, facing, shape }) {
+  return { x: x + facing * (shape.radius + LINK_CLEARANCE), y };
+}
+
+/**
+ * Return where a link leaves an emblem for a point.
+ * @param {Seat} seat
+ * @param {Point} target
+ */
+function rim(seat, target) {
+  const { ux, uy } = direction(seat, target);
+  const distance = seat.shape.radius + (seat.shape.name ? LINK_CLEARANCE : 0);
+  return { x: seat.x + ux * distance, y: seat.y + uy * distance };
+}
+
+/**
+ * Return the way of a message that a node sends to itself.
+ * @param {Seat} seat
+ */
+function loop(seat) {
+  const facing = seat.facing || 1;
+  const start = port({ ...seat, facing });
+  const x = start.x + facing * MIN_BOW;
+  return curve(start, { x, y: start.y - MIN_BOW / 2 }, { x, y: start.y + MIN_BOW / 2 }, start);
+}
+
+/**
+ * Return a curve that is level at both ends.
+ * @param {Point} start
+ * @param {Point} end
+ */
+function wave(start, end) {
+  const x = (start.x + end.x) / 2;
+  return curve(start, { x, y: start.y }, { x, y: end.y }, end);
+}
+
+/**
+ * Return points along a cubic Bézier curve, by de Casteljau's construction.
+ * @param {Point[]} controls Its four control points.
+ */
+function curve(...controls) {
+  return Array.from({ length: CURVE_PIECES + 1 }, (_, piece) => {
+    let points = controls;
+    while (points.length > 1) {
+      const previous = points;
+      points = previous.slice(1).map((next, i) => between(previous[i], next, piece / CURVE_PIECES));
+    }
+    return points[0];
+  });
+}
+
+/**
+ * @param {Point} start
+ * @param {Point} end
+ * @param {number} share
+ */
+function between(start, end, share) {
+  return { x: start.x + (end.x - start.x) * share, y: start.y + (end.y - start.y) * share };
+}

@@ -1,0 +1,201 @@
+/* The links between the cards, the sides of a partition, and the arrows of causes. */
+import { union } from "../base/boxes.js";
+import { classes, setAttribute, svg } from "../base/dom.js";
+import { formatPoint } from "../base/geometry.js";
+import { areSeparated, largestSide } from "../data/partition.js";
+import { linkSettings } from "../data/world.js";
+
+/** @import { Floor, Route, Seat } from "./floor.js" */
+/** @import { Trace } from "../data/trace.js" */
+/** @import { Cause, Scene, Values } from "../types.d.ts" */
+
+/** Of a mesh with more links than this, only those in the plan are drawn. */
+const MAX_LINKS = 130;
+/** A link with one of these settings is drawn as faulty. */
+const LINK_FAULTS = ["loss", "duplicate", "reorder", "corrupt", "clog"];
+/** These are faults only if the network has one speed, and a link differs from it. */
+const LINK_SPEEDS = ["latency", "bandwidth"];
+/** The pixels between a card and the outline of its side of a partition. */
+const HULL_MARGIN = 4;
+const SIDE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
+export class Links {
+  /** @type {SVGElement[]} The lines, which lie below the messages. */
+  lines = [];
+  /** @type {SVGElement[]} Wide, invisible lines that make the links between nodes easy to click. */
+  hitAreas = [];
+  /** @type {{a: string, b: string, isUsed: boolean, line: SVGElement, hitArea: SVGElement}[]} */
+  _links = [];
+  /** @type {unknown[]} What the classes of the lines were last computed from. */
+  _inputs = [];
+
+  /**
+   * @param {Trace} trace
+   * @param {Floor} floor
+   * @param {(event: Event, link: string) => void} onclick
+   */
+  constructor(trace, floor, onclick) {
+    const plannedLinks = trace.film.plan.links;
+    const usedKeys = new Set(plannedLinks.map((link) => link.join()));
+    const pairs = new Map(plannedLinks.map((link) => [link.join(), link]));
+    for (const pair of unplannedPairs(trace)) pairs.set([...pair].sort().join(), pair);
+    // Until anybody has spoken, the nodes must not seem cut off from each other.
+    const isQuiet = !plannedLinks.length && !trace.sends.length;
+
+    for (const [key, [a, b]] of pairs) {
+      const d = floor.route(a, b)?.path;
+      if (!d) continue;
+      const line = svg("path", { class: "lk-link", d });
+      const hitArea = svg("path", { class: "lk-link-hit", d }, svg("title", {}, `${a} – ${b}`));
+      hitArea.addEventListener("click", (event) => onclick(event, `${a}>${b}`));
+      this._links.push({ a, b, isUsed: isQuiet || usedKeys.has(key), line, hitArea });
+      this.lines.push(line);
+      if (trace.nodes.includes(a) && trace.nodes.includes(b)) this.hitAreas.push(hitArea);
+    }
+  }
+
+  /**
+   * @param {Scene} scene
+   * @param {string | null} selectedLink
+   */
+  draw(scene, selectedLink) {
+    if (scene.count === this._inputs[0] && selectedLink === this._inputs[1]) return;
+    this._inputs = [scene.count, selectedLink];
+
+    const nodes = new Map(scene.nodes.map((node) => [node.id, node]));
+    const usedLinks = this._links.filter(({ a, b, isUsed }) =>
+      isUsed && nodes.has(a) && nodes.has(b)
+    );
+    const hasOneSpeed = !hasRegionalLatencies(scene.links, usedLinks);
+    for (const { a, b, isUsed, line, hitArea } of this._links) {
+      const ends = [nodes.get(a), nodes.get(b)];
+      const directions = [linkSettings(scene.links, a, b), linkSettings(scene.links, b, a)];
+      const isFaulty = directions.some((settings) =>
+        LINK_FAULTS.some((name) => settings[name]) ||
+        (hasOneSpeed && hasOwnSpeed(settings, scene.links.get("*>*")))
+      );
+      const isCut = directions.some(({ cut }) => cut);
+      const isSevered = isCut || areSeparated(scene.groups ?? [], a, b);
+      const isSelected = [`${a}>${b}`, `${b}>${a}`, "*>*"].includes(selectedLink);
+      const lineClasses = classes(
+        "lk-link",
+        !isUsed && !isCut && !isSelected && "lk-silent",
+        isFaulty && "lk-troubled",
+        isSelected && "lk-chosen",
+        isSevered && "lk-severed",
+        !isSevered && ends.some((node) => node?.look === "down") && "lk-idle",
+      );
+      setAttribute(line, "class", lineClasses);
+      const hasAbsentEnd = ends.some((node) => node?.record.member === false);
+      line.toggleAttribute("hidden", hasAbsentEnd);
+      hitArea.toggleAttribute("hidden", hasAbsentEnd);
+    }
+  }
+}
+
+/**
+ * Return the links of a small full mesh, which a reader can select although they carry nothing.
+ * @param {Trace} trace
+ */
+function unplannedPairs({ edges, nodes }) {
+  if (edges || nodes.length * (nodes.length - 1) / 2 > MAX_LINKS) return [];
+  return nodes.flatMap((a, i) => nodes.slice(i + 1).map((b) => [a, b]));
+}
+
+/**
+ * @param {Values} settings Those of one direction of a link.
+ * @param {Values} [common] Those of all links.
+ */
+function hasOwnSpeed(settings, common = {}) {
+  return LINK_SPEEDS.some((name) =>
+    settings[name] && String(settings[name]) !== String(common[name])
+  );
+}
+
+/**
+ * Return whether every link has been given a latency, and not all the same one. The latencies then
+ * describe distances, and none of them is a fault.
+ * @param {Scene["links"]} links
+ * @param {{a: string, b: string}[]} pairs The ends of the links that are in use.
+ */
+export function hasRegionalLatencies(links, pairs) {
+  const latencies = new Set();
+  for (const { a, b } of pairs) {
+    const settings = linkSettings(links, a, b);
+    if (!hasOwnSpeed(settings, links.get("*>*"))) return false;
+    latencies.add(String(settings.latency));
+  }
+  return latencies.size > 1;
+}
+
+/**
+ * Outline the cards that a partition cuts off from its largest side. Neighbours in a column share
+ * one outline.
+ * @param {string[][]} sides
+ * @param {Floor} floor
+ */
+export function drawHulls(sides, floor) {
+  const largest = new Set(largestSide(sides));
+  const seats = [...floor.seats.values()].sort((a, b) => a.column - b.column || a.y - b.y);
+  /** @type {Seat[][]} */
+  const runs = [];
+  for (const side of sides) {
+    /** @param {Seat | undefined} seat */
+    const isCutOff = (seat) => side.includes(seat?.id) && !largest.has(seat.id);
+    for (const [i, seat] of seats.entries()) {
+      if (!isCutOff(seat)) continue;
+      const above = seats[i - 1];
+      const continuesRun = isCutOff(above) && above.column === seat.column && seat.shape.box;
+      if (continuesRun) runs.at(-1).push(seat);
+      else runs.push([seat]);
+    }
+  }
+  return runs.map((run) => {
+    const { left, top, right, bottom } = union(run.map(({ bounds }) => bounds));
+    return svg("rect", {
+      class: "lk-hull",
+      x: left - HULL_MARGIN,
+      y: top - HULL_MARGIN,
+      width: right - left + 2 * HULL_MARGIN,
+      height: bottom - top + 2 * HULL_MARGIN,
+      rx: run[0].shape.box ? 17 : run[0].shape.radius + HULL_MARGIN,
+    });
+  });
+}
+
+/**
+ * Return the letters of each node's sides, if outlines alone would not tell who reaches whom.
+ * @param {string[][]} sides A node that bridges sides is in several.
+ */
+export function sideLetters(sides) {
+  /** @type {Map<string, string>} */
+  const letters = new Map();
+  const hasBridge = new Set(sides.flat()).size < sides.flat().length;
+  if ((sides.length <= 2 && !hasBridge) || sides.length > SIDE_LETTERS.length) return letters;
+  for (const [index, side] of sides.entries()) {
+    for (const id of side) letters.set(id, (letters.get(id) ?? "") + SIDE_LETTERS[index]);
+  }
+  return letters;
+}
+
+/**
+ * Draw a message that led to a step as an arrow along its link.
+ * @param {Route} route
+ * @param {Cause["label"]} label
+ */
+export function drawCause(route, label) {
+  const { x, y, ux, uy } = route.at(1);
+  /** @param {number} side */
+  const barb = (side) => formatPoint(x - 11 * ux - side * uy, y - 11 * uy + side * ux);
+  const head = `M${barb(6)}L${formatPoint(x, y)}L${barb(-6)}`;
+  const arrow = svg("path", { class: "lk-cause", d: route.path + head });
+  if (!label) return [arrow];
+  const place = route.at(0.36);
+  const number = svg(
+    "g",
+    { class: "lk-cause-number", transform: `translate(${formatPoint(place.x, place.y)})` },
+    svg("circle", { r: Math.max(11, 4.5 * label.length) }),
+    svg("text", { dy: "0.35em" }, label),
+  );
+  return [arrow, number];
+}

@@ -1,0 +1,12 @@
+"""Lays out the picture of a cluster, once for the player and for the stills.
+
+A `Cast` learns from a run who takes part and how much each has to show. `make_plan` turns that into
+a `Plan`: `seating` decides who stands in which column, `cards` how large each card is, and `floors`
+where it goes. The renderers only stretch and scale the result.
+"""
+
+from labkit.view.layout.cast import Cast
+from labkit.view.layout.floors import make_plan
+from labkit.view.layout.plan import Place, Plan
+
+__all__ = ["Cast", "Place", "Plan", "make_plan"]

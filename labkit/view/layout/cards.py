@@ -1,0 +1,374 @@
+"""How large a card is, and where its name, its status and its elements go."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Literal, NamedTuple
+
+from labkit.view.layout.cast import Demand
+from labkit.view.layout.plan import CELL_GAP, CELL_HEIGHT, KEY_HEIGHT, QUORUM_GAP, Room, Shape
+
+PADDING = 14  # at the card's outer edge
+EMBLEM_CLEARANCE = 14  # leaves room for the ring of the timer
+TEXT_GAP = 9
+LINE_HEIGHT = 19  # of the name, of the status and of a title that stands above its element
+ELEMENT_GAP = 6
+MIN_CARD_WIDTH = 150
+
+CELL_PADDING = 14
+MIN_CELL_WIDTH = 26
+MAX_CELL_WIDTH = 300
+MAX_TEXT_WIDTH = 240  # of a name or a status
+NAMELESS_SLOT_WIDTH = 10  # in a tally that has no room for its voters' names
+OVERFLOW_WIDTH = 30  # of a note such as "+12"
+MAX_INLINE_TITLE_WIDTH = 96  # a longer title stands above its element, if the form allows that
+BAR_WIDTHS = (56, 140)  # the least and the most
+BAR_HEIGHT = 10
+CHART_WIDTH = 400
+MAX_CHART_HEIGHT = 170
+QUEUE_WIDTHS = (80, 260)
+QUEUE_PITCHES = (22, 18, 14, 11, 8, 6)  # the distances between its marks, the preferred one first
+MIN_WIDTH_FOR_KEY = 230
+MIN_ROWS_FOR_KEY = 3
+
+
+class Form(NamedTuple):
+    """One way to arrange a card.
+
+    Attributes:
+        elements: Whether they are stacked "below" the name or "beside" it, stand "in line" with
+            it, or are left out ("none").
+        max_rows: Of each element.
+        radius: That of the emblem.
+    """
+
+    elements: Literal["below", "beside", "in line", "none"]
+    max_rows: int
+    radius: int
+
+    @property
+    def is_slim(self) -> bool:
+        """Whether it is too low for a name with the status below it."""
+        return self.radius < 20
+
+
+# From the most generous to the most compact.
+FORMS = (
+    *(Form("below", max_rows, radius=24) for max_rows in (10, 7, 5, 4, 3, 2, 1)),
+    *(Form("beside", max_rows, radius=21) for max_rows in (5, 3, 2, 1)),
+    Form("in line", 1, radius=20),
+    Form("in line", 1, radius=14),
+    Form("none", 0, radius=20),
+    Form("none", 0, radius=14),
+)
+
+
+@dataclass(frozen=True)
+class Contents:
+    """What a card has to hold. Its elements' demands are by slot."""
+
+    name_width: int
+    status_width: int
+    demands: Mapping[str, Demand]
+
+
+class Body(NamedTuple):
+    """The size of an element without its texts, and the share of its items that do not fit."""
+
+    width: int
+    height: int
+    columns: int = 1
+    rows: int = 1
+    has_key: bool = False
+    hidden_share: float = 0.0
+
+
+@dataclass
+class Interior:
+    """The contents of a card, relative to the corner at which they begin.
+
+    Attributes:
+        loss: How many elements' worth of items it leaves out.
+    """
+
+    width: int
+    height: int
+    name: list[int]
+    status: list[int]
+    rooms: list[Room]
+    loss: float
+
+
+def card_width(interior: Interior, form: Form) -> int:
+    """Return the width of a card, up to the centre of its emblem."""
+    return max(MIN_CARD_WIDTH, interior.width + PADDING + form.radius + EMBLEM_CLEARANCE)
+
+
+def card_height(interior: Interior, form: Form) -> int:
+    """Return the height of a card, which is at least that of its emblem."""
+    margin = 12 if form.elements == "below" else 3
+    return max(interior.height + 2 * margin, 2 * form.radius + (0 if form.is_slim else 6))
+
+
+def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
+    """Arrange a card. It becomes wider than allowed only if its texts need that."""
+    max_width = max_card_width - PADDING - form.radius - EMBLEM_CLEARANCE
+    name_width = min(contents.name_width, MAX_TEXT_WIDTH)
+    status_width = min(contents.status_width, MAX_TEXT_WIDTH, max_width)
+    line_width = name_width + TEXT_GAP + status_width
+    demands = {} if form.elements == "none" else contents.demands
+    is_below = form.elements == "below" and bool(demands)
+
+    is_one_line = form.is_slim or (is_below and line_width <= max_width)
+    header_width = line_width if is_one_line else max(name_width, status_width)
+    header_height = LINE_HEIGHT if is_one_line else 2 * LINE_HEIGHT
+    if is_below:
+        left = 0
+        top = header_height + ELEMENT_GAP
+        stack = stack_elements(demands, max_width, form.max_rows, has_headings=True)
+        width = max(header_width, stack.width)
+        height = top + stack.height
+        header_top = 0
+    else:
+        left = header_width + 2 * TEXT_GAP if demands else header_width
+        if form.elements == "in line":
+            stack = _line_of_elements(demands, max_width - left)
+        else:
+            stack = stack_elements(demands, max_width - left, form.max_rows, has_headings=False)
+        width = left + stack.width
+        height = max(header_height, stack.height)
+        top = (height - stack.height) // 2
+        header_top = (height - header_height) // 2
+
+    name_y = header_top + LINE_HEIGHT // 2
+    status = [0, name_y + LINE_HEIGHT, header_width]
+    if is_one_line:
+        status = [name_width + TEXT_GAP, name_y, status_width]
+    return Interior(
+        width=width,
+        height=height,
+        name=[0, name_y, name_width],
+        status=status,
+        rooms=[_moved(room, left, top) for room in stack.rooms],
+        loss=stack.loss + len(contents.demands) - len(demands),
+    )
+
+
+def shape_of(interior: Interior, form: Form, width: int, facing: int) -> Shape:
+    """Put a card's contents into a box of some width, with the emblem on the side that it faces."""
+    height = card_height(interior, form)
+    box_left = -width if facing > 0 else 0
+    left = box_left + (PADDING if facing > 0 else form.radius + EMBLEM_CLEARANCE)
+    top = -interior.height // 2
+    name_x, name_y, name_width = interior.name
+    status_x, status_y, status_width = interior.status
+    inner_width = width - PADDING - form.radius - EMBLEM_CLEARANCE
+    if form.elements == "below" or not interior.rooms:
+        status_width = inner_width - status_x
+    return Shape(
+        radius=form.radius,
+        box=[box_left, -height // 2, width, height],
+        name=[left + name_x, top + name_y, name_width],
+        status=[left + status_x, top + status_y, status_width],
+        rooms=[_moved(room, left, top) for room in interior.rooms],
+    )
+
+
+@dataclass
+class Stack:
+    """The rooms of several elements, from the origin on. `loss` is as for `Interior`."""
+
+    rooms: list[Room]
+    width: int = 0
+    height: int = 0
+    loss: float = 0.0
+
+
+def stack_elements(
+    demands: Mapping[str, Demand], max_width: int, max_rows: int, *, has_headings: bool
+) -> Stack:
+    """Put elements below each other. With `has_headings`, a title may have a line of its own."""
+    headed_slots = {
+        slot
+        for slot, demand in demands.items()
+        if has_headings and _needs_heading(slot, demand, max_width, max_rows)
+    }
+    inline_titles = [demands[slot].title_width for slot in demands.keys() - headed_slots]
+    title_width = max(inline_titles, default=0)  # the elements begin below each other
+
+    stack = Stack([])
+    gap = ELEMENT_GAP if has_headings else CELL_GAP
+    for slot, demand in demands.items():
+        if slot in headed_slots:
+            part = _element_below_title(slot, demand, max_width, max_rows)
+        else:
+            part = _element_beside_title(slot, demand, max_width, max_rows, title_width)
+        top = stack.height + gap if stack.rooms else 0
+        stack.rooms += [_moved(room, 0, top) for room in part.rooms]
+        stack.width = max(stack.width, part.width)
+        stack.height = top + part.height
+        stack.loss += part.loss
+    return stack
+
+
+def _line_of_elements(demands: Mapping[str, Demand], max_width: int) -> Stack:
+    """Put elements side by side. Each may take what the later ones do not need at least."""
+    line = Stack([], height=CELL_HEIGHT)
+    gap = 2 * TEXT_GAP
+    min_widths = [
+        _element_beside_title(slot, demand, 0, 1, demand.title_width).width + gap
+        for slot, demand in demands.items()
+    ]
+    for index, (slot, demand) in enumerate(demands.items()):
+        left = line.width + gap if line.rooms else 0
+        width = max_width - left - sum(min_widths[index + 1 :])
+        part = _element_beside_title(slot, demand, width, 1, demand.title_width)
+        line.rooms += [_moved(room, left, 0) for room in part.rooms]
+        line.width = left + part.width
+        line.loss += part.loss
+    return line
+
+
+def _needs_heading(slot: str, demand: Demand, max_width: int, max_rows: int) -> bool:
+    if not demand.title_width:
+        return False
+    inline = _element_beside_title(slot, demand, max_width, max_rows, demand.title_width)
+    wants_more_room = max_rows > 1 and inline.loss > 0
+    is_cramped = inline.width > max_width or inline.height > CELL_HEIGHT or wants_more_room
+    return is_cramped or demand.title_width > MAX_INLINE_TITLE_WIDTH
+
+
+def _element_below_title(slot: str, demand: Demand, max_width: int, max_rows: int) -> Stack:
+    body = _body(slot, demand, max_width, max_rows)
+    note_width = OVERFLOW_WIDTH if _overflows(slot, demand, body) else demand.note_width
+    width = max(body.width, demand.title_width + TEXT_GAP + note_width)
+    if demand.is_stacked:
+        body = body._replace(width=width)
+    text_y = LINE_HEIGHT // 2 - 1
+    room = _room(slot, body, (0, LINE_HEIGHT), title=[0, text_y], note=[width, text_y])
+    return Stack([room], width, LINE_HEIGHT + _height_with_key(body), body.hidden_share)
+
+
+def _element_beside_title(
+    slot: str, demand: Demand, max_width: int, max_rows: int, title_width: int
+) -> Stack:
+    left = title_width + TEXT_GAP if title_width else 0
+    note_width = demand.note_width + TEXT_GAP if demand.note_width else 0
+    body = _body(slot, demand, max_width - left - note_width, max_rows)
+    note_end = left + body.width + note_width
+    if _overflows(slot, demand, body):  # the count of earlier records stands before the others
+        left += OVERFLOW_WIDTH + CELL_GAP
+        body = _body(slot, demand, max_width - left, max_rows)
+        note_end = left - CELL_GAP
+
+    text_y = CELL_HEIGHT // 2
+    top = max(0, (CELL_HEIGHT - body.height) // 2)
+    room = _room(slot, body, (left, top), title=[0, text_y], note=[note_end, text_y])
+    height = max(CELL_HEIGHT, _height_with_key(body))
+    return Stack([room], left + body.width + note_width, height, body.hidden_share)
+
+
+def _overflows(slot: str, demand: Demand, body: Body) -> bool:
+    return slot.startswith("records") and (demand.may_overflow or body.hidden_share > 0)
+
+
+def _height_with_key(body: Body) -> int:
+    return body.height + (KEY_HEIGHT if body.has_key else 0)
+
+
+def _room(
+    slot: str, body: Body, corner: tuple[int, int], *, title: list[int], note: list[int]
+) -> Room:
+    return Room(
+        slot=slot,
+        box=[*corner, body.width, body.height],
+        columns=body.columns,
+        rows=body.rows,
+        title=title,
+        note=note,
+        has_key=body.has_key,
+    )
+
+
+def _moved(room: Room, right: int, down: int) -> Room:
+    def moved(values: list[int]) -> list[int]:
+        return [values[0] + right, values[1] + down, *values[2:]]
+
+    moved_room = room.copy()
+    moved_room["box"] = moved(room["box"])
+    moved_room["title"] = moved(room["title"])
+    moved_room["note"] = moved(room["note"])
+    return moved_room
+
+
+def _body(slot: str, demand: Demand, max_width: int, max_rows: int) -> Body:
+    kind, _ = slot.split()
+    match kind:
+        case "records":
+            return _records(demand, max_width, max_rows)
+        case "queue":
+            return _queue(demand, max_width, max_rows)
+        case "tally":
+            return _tally(demand, max_width)
+        case "chart":
+            return _chart(demand, max_width, max_rows)
+    return Body(_within(max_width, BAR_WIDTHS), BAR_HEIGHT)
+
+
+def _within(width: int, limits: tuple[int, int]) -> int:
+    return min(max(width, limits[0]), limits[1])
+
+
+def _cell_pitch(demand: Demand) -> int:
+    return _within(demand.item_width + CELL_PADDING, (MIN_CELL_WIDTH, MAX_CELL_WIDTH)) + CELL_GAP
+
+
+def _rows_height(rows: int) -> int:
+    return rows * (CELL_HEIGHT + CELL_GAP) - CELL_GAP
+
+
+def _records(demand: Demand, max_width: int, max_rows: int) -> Body:
+    count = max(1, demand.count)
+    pitch = _cell_pitch(demand)
+    columns = _within((max_width + CELL_GAP) // pitch, (1, count))
+    if demand.is_stacked and max_rows > 1:
+        columns = 1
+    rows = min(max_rows, math.ceil(count / columns))
+    columns = min(columns, math.ceil(count / rows))  # the rows are about equally full
+    hidden_share = max(0.0, 1 - rows * columns / count)
+    width = columns * pitch - CELL_GAP
+    return Body(width, _rows_height(rows), columns, rows, hidden_share=hidden_share)
+
+
+def _queue(demand: Demand, max_width: int, max_rows: int) -> Body:
+    count = max(1, demand.count)
+    width = _within(max_width, QUEUE_WIDTHS)
+    has_key = demand.has_key and width >= MIN_WIDTH_FOR_KEY and max_rows >= MIN_ROWS_FOR_KEY
+    max_height = _rows_height(max_rows)
+    for pitch in QUEUE_PITCHES:
+        columns = width // pitch if has_key else min(count, width // pitch)
+        rows = min(math.ceil(count / columns), max_height // pitch)
+        if rows * columns >= count:
+            break
+    # Smaller marks are harder to tell apart, which counts like leaving some out.
+    hidden_share = QUEUE_PITCHES.index(pitch) / (2 * len(QUEUE_PITCHES))
+    return Body(columns * pitch, rows * pitch, columns, rows, has_key, hidden_share)
+
+
+def _tally(demand: Demand, max_width: int) -> Body:
+    count = max(1, demand.count)
+    width_with_names = count * _cell_pitch(demand) - CELL_GAP + QUORUM_GAP
+    if width_with_names <= max_width:
+        return Body(width_with_names, CELL_HEIGHT, count)
+    width = count * (NAMELESS_SLOT_WIDTH + CELL_GAP) - CELL_GAP + QUORUM_GAP
+    return Body(width, CELL_HEIGHT, count, hidden_share=0.5)
+
+
+def _chart(demand: Demand, max_width: int, max_rows: int) -> Body:
+    has_key = max_rows >= MIN_ROWS_FOR_KEY
+    min_width = demand.item_width if has_key else BAR_WIDTHS[1]
+    width = max(min_width, min(max_width, CHART_WIDTH))
+    height = min(MAX_CHART_HEIGHT, _rows_height(max_rows))
+    return Body(width, height, has_key=has_key, hidden_share=1 - height / MAX_CHART_HEIGHT)

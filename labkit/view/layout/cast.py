@@ -1,0 +1,197 @@
+"""Who takes part in a run, and the most that each of them has to show."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, fields
+from typing import Any
+
+from labkit.engine.data.kinds import EventKind
+from labkit.engine.trace.trace import Trace
+from labkit.view.layout.plan import SMALL_SIZE, STATUS_SIZE
+from labkit.view.layout.text import text_width
+
+Element = Mapping[str, Any]  # in the format of `director.drawing_rows`
+
+# More nodes than this are dots, so nothing needs to be known about them.
+MAX_NAMED_NODES = 40
+# The extent of a live run is not known yet. Its elements get room for at least this many items,
+# and then for twice as many each time, so that the cards rarely have to move.
+MIN_LIVE_COUNTS = {"records": 4, "queue": 8}
+MIN_LIVE_TEXT = "x=00"
+
+
+@dataclass(frozen=True)
+class Demand:
+    """The most that the elements in one slot have to show.
+
+    Attributes:
+        count: The number of items, or of a tally's slots.
+        title_width: With the next two, the width in pixels of its longest text of each sort.
+        may_overflow: Whether there can be more items than `count`.
+        has_key: Whether its marks need a key.
+    """
+
+    count: int = 0
+    title_width: int = 0
+    item_width: int = 0
+    note_width: int = 0
+    is_stacked: bool = False
+    may_overflow: bool = False
+    has_key: bool = False
+
+    def __or__(self, other: Demand) -> Demand:
+        names = [field.name for field in fields(self)]
+        return Demand(**{name: max(getattr(self, name), getattr(other, name)) for name in names})
+
+
+class Cast:
+    """Collects what the plan of a picture depends on. It only grows, so several runs can share it.
+
+    Args:
+        is_live: Whether the run may go on, so that its elements need room to spare.
+
+    Attributes:
+        version: Increases whenever the plan may have changed.
+        contacts: The pairs between which a message was sent, each in alphabetical order.
+        programs: The names of each node's first attributes, which tell its kind.
+        demands: For each node or client, by slot.
+        pictograms: The names of those that the messages show.
+    """
+
+    def __init__(self, *, is_live: bool = False):
+        self._is_live = is_live
+        self.version = 0
+        self.nodes: list[str] = []
+        self.clients: list[str] = []
+        self.edges: list[list[str]] | None = None
+        self.contacts: set[tuple[str, str]] = set()
+        self.programs: dict[str, tuple[str, ...]] = {}
+        self.status_widths: dict[str, int] = defaultdict(int)
+        self.demands: dict[str, dict[str, Demand]] = defaultdict(dict)
+        self.pictograms: set[str] = set()
+
+    @property
+    def ids(self) -> list[str]:
+        return [*self.clients, *self.nodes]
+
+    def read(self, trace: Trace, start: int) -> None:
+        """Learn the nodes of a trace, and who sends to whom from the event `start` on."""
+        size_before = len(self.nodes) + len(self.contacts) + len(self.programs)
+        self.nodes = list(dict.fromkeys([*self.nodes, *trace.nodes]))
+        self.edges = trace.edges
+        events = trace.columns(start, len(trace))
+        rows = zip(events["kind"], events["node"], events["peer"], events["data"], strict=True)
+        pairs: dict[tuple[str, str], None] = {}
+        kind: EventKind
+        for kind, node, peer, data in rows:
+            if kind == "send":
+                pairs[node, peer] = None
+            elif kind == "state" and node not in self.programs:
+                self.programs[node] = tuple(sorted(data))
+
+        self._add_clients(id for pair in pairs for id in pair)
+        if len(self.nodes) <= MAX_NAMED_NODES:
+            self.contacts |= {(min(pair), max(pair)) for pair in pairs if pair[0] != pair[1]}
+        if len(self.nodes) + len(self.contacts) + len(self.programs) > size_before:
+            self.version += 1
+
+    def _add_clients(self, ids: Iterable[str]) -> None:
+        known_ids = set(self.ids)
+        if newcomers := [id for id in dict.fromkeys(ids) if id not in known_ids]:
+            self.clients += newcomers
+            self.version += 1
+
+    def reserve_status(self, id: str, status: str) -> None:
+        """Make room for a text beside a name."""
+        width = text_width(status, STATUS_SIZE, bold=True)
+        if width > self.status_widths[id]:
+            self.status_widths[id] = width
+            self.version += 1
+
+    def reserve_elements(self, id: str, elements: Iterable[Element]) -> None:
+        """Make room for the elements that a node or client shows at one moment."""
+        demands = self.demands[id]
+        for slot, element in by_slot(elements):
+            if is_blank(element) and not self._is_live:
+                continue
+            demand = demand_of(element, is_live=self._is_live) | demands.get(slot, Demand())
+            if demand != demands.get(slot):
+                demands[slot] = demand
+                self.version += 1
+
+    def reserve_pictogram(self, name: str) -> None:
+        """Include a message's pictogram in the plan."""
+        if name not in self.pictograms:
+            self.pictograms.add(name)
+            self.version += 1
+
+
+def by_slot(elements: Iterable[Element]) -> Iterator[tuple[str, Element]]:
+    """Yield each element with its slot, such as "records 2" for a node's second records."""
+    counts: Counter[str] = Counter()
+    for element in elements:
+        counts[element["kind"]] += 1
+        yield f"{element['kind']} {counts[element['kind']]}", element
+
+
+def is_blank(element: Element) -> bool:
+    """Return whether an element has neither a title nor content, so that it is not drawn."""
+    has_content = any(element.get(field) for field in ("title", "items", "voters"))
+    return element["kind"] in ("records", "tally") and not has_content
+
+
+def demand_of(element: Element, *, is_live: bool = False) -> Demand:
+    """Return the room that an element needs."""
+    kind = element["kind"]
+    items = element.get("items", [])
+    count = int(max(element.get("slots", 0), len(items)))
+    texts = element.get("voters", [])
+    if kind == "records":
+        texts = [item_text(item) for item in items]
+    elif kind == "chart":
+        texts = ["     ".join(f"00{series['text']}" for series in element["series"])]
+
+    may_grow = is_live and kind in MIN_LIVE_COUNTS and "slots" not in element
+    if may_grow:
+        count = max(MIN_LIVE_COUNTS[kind], 2 ** math.ceil(math.log2(max(1, count))))
+        texts = [*texts, MIN_LIVE_TEXT]
+    # All digits are equally wide, so a number that changes needs new room only when it gets longer.
+    note = "00.00 s" if kind == "countdown" else note_of(element)
+    return Demand(
+        count=count,
+        title_width=text_width(element.get("title", ""), SMALL_SIZE),
+        item_width=max((text_width(text, SMALL_SIZE, bold=True) for text in texts), default=0),
+        note_width=text_width(note, SMALL_SIZE, bold=True),
+        is_stacked="stacked" in element,
+        may_overflow=element.get("count", 0) > len(items),
+        has_key="patience" in element or any("retry" in item for item in items[-1:]),
+    )
+
+
+def item_text(item: Element) -> str:
+    """Return what is written on a record."""
+    text: str = item.get("text", "")
+    return f"↻ {text}" if "retry" in item else text
+
+
+def note_of(element: Element) -> str:
+    """Return the amount that stands beside a queue, a tally or a gauge."""
+    match element["kind"]:
+        case "queue" if element.get("title", "queue") == "queue":
+            return f"{element['count']} waiting"
+        case "queue":
+            return str(element["count"])
+        case "tally":
+            return f"needs {element['needed']}"
+        case "gauge":
+            unit = element.get("unit", f"of {number(element['maximum'])}")
+            return f"{number(element['value'])} {unit}"
+    return ""
+
+
+def number(value: float) -> str:
+    """Format a number with about three digits, but keep all digits before the point."""
+    return f"{value:.0f}" if abs(value) >= 100 else f"{value:.3g}"

@@ -1,0 +1,369 @@
+"""Where the cards stand: in columns, on a ring, or, if there are too many, as discs or dots."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from labkit.view.layout import cards, graphs, pictograms, seating
+from labkit.view.layout.cards import FORMS, Contents, Form, Interior
+from labkit.view.layout.cast import MAX_NAMED_NODES, Cast, Demand
+from labkit.view.layout.plan import NAME_SIZE, SMALL_SIZE, Card, Floor, Place, Plan, Shape
+from labkit.view.layout.seating import Groups, Party
+from labkit.view.layout.text import text_width
+
+
+class Space(NamedTuple):
+    """The room for a floor, and the least width of the corridor that its links cross."""
+
+    width: int
+    height: int
+    corridor: int
+
+
+# A cell of a notebook; the debugger or a page of the book; a phone.
+WIDE = Space(width=1100, height=330, corridor=230)
+MEDIUM = Space(width=720, height=330, corridor=130)
+NARROW = Space(width=340, height=620, corridor=64)
+
+MARGIN = 8  # around the floor, for the outlines of partitions
+MIN_CARD_GAP = 5
+MAX_CARD_GAP = 30
+HEADING_HEIGHT = 20  # of a group's title
+MAX_STRETCH = 190  # of one corridor; on a longer link, the cards would seem unrelated
+# Every card has room for a status like this, which any node can get.
+COMMON_STATUS_WIDTH = 74
+# The highest and lowest cards of a ring stand further in, by this share of the corridor.
+RING_INSET = 0.3
+# The links of a ring bend inwards, or they would graze the emblems between their ends.
+MAX_STRAIGHT_RING_SIZE = 5
+BEND_PER_NODE = 0.1
+MAX_BEND = 0.5
+
+DISC_RADII = (22, 17, 13)
+MAX_LARGE_DISCS = 12  # these have a status below their names
+MAX_MEDIUM_DISCS = 30
+MAX_DISC_TEXT_WIDTH = 130
+MAX_DOT_RADIUS = 9
+DOT_SHARE = 0.36  # a dot's radius, relative to the distance between two
+MAX_LINKS = 70  # of a denser mesh, only the busy links are drawn
+
+
+def make_plan(
+    cast: Cast,
+    *,
+    groups: Groups,
+    columns: Sequence[str] = (),
+    is_ring: bool = False,
+    emblems: Mapping[str, str] | None = None,
+) -> Plan:
+    """Lay out a picture. The options are those of `Focus`, whose `pictograms` are the `emblems`."""
+    floors: list[Floor] = []
+    for space in (WIDE, MEDIUM, NARROW):
+        floor = _floor(cast, groups, space, columns=columns, is_ring=is_ring)
+        if floor not in floors:
+            floors.append(floor)
+
+    emblem_by_id = dict.fromkeys(cast.clients, pictograms.CLIENT)
+    for patterns, name in (emblems or {}).items():
+        emblem_by_id |= dict.fromkeys(seating.matching(patterns, cast.ids), name)
+    names = {pictograms.SERVER, *pictograms.BY_LOOK.values(), *emblem_by_id.values()}
+    links = cast.contacts | {(min(edge), max(edge)) for edge in cast.edges or []}
+    is_dense = len(links) > MAX_LINKS + (len(cast.edges) if cast.edges else 0)
+    return Plan(
+        floors=floors,
+        links=[] if is_dense else [list(link) for link in sorted(links)],
+        clients=list(cast.clients),
+        emblems=emblem_by_id,
+        pictograms={
+            name: pictograms.pictogram_path(name) for name in sorted(names | cast.pictograms)
+        },
+    )
+
+
+def _floor(
+    cast: Cast, groups: Groups, space: Space, *, columns: Sequence[str], is_ring: bool
+) -> Floor:
+    """Return the most detailed floor for which there is room."""
+    ring_order = graphs.ring_order(cast.nodes, cast.edges)
+    has_topology = ring_order is None and not graphs.is_complete(cast.nodes, cast.edges)
+    holds_something = any(cast.demands[id] for id in cast.ids)
+    if has_topology and not (columns or is_ring or holds_something):
+        if places := graphs.places(cast.ids, [*(cast.edges or []), *sorted(cast.contacts)]):
+            return _discs(cast, places, space, is_ring=False)
+    if not cast.ids or len(cast.nodes) > MAX_NAMED_NODES:
+        return _dots(cast.ids, space)
+
+    circle = [*cast.clients, *(ring_order or cast.nodes)]
+    parties = None
+    if columns:
+        parties = seating.authors_columns(cast, columns)
+    elif not (is_ring or ring_order):
+        parties = seating.default_columns(cast, groups)
+
+    if space is NARROW:
+        single_column = [id for party in parties or [circle] for id in party]
+        floor = _columns(cast, [single_column], groups, space)
+    else:
+        floor = _columns(cast, parties, groups, space) if parties else None
+        floor = floor or _ring(cast, circle, space)
+    if floor:
+        return floor
+    if len(circle) > MAX_NAMED_NODES:
+        return _dots(cast.ids, space)
+    places = graphs.on_ellipse(len(circle), space.width / space.height)
+    return _discs(cast, dict(zip(circle, places, strict=True)), space, is_ring=True)
+
+
+@dataclass
+class _Column:
+    """Cards of one form and one width, below each other. Their headings are by id."""
+
+    form: Form
+    interiors: dict[str, Interior]
+    headings: dict[str, str]
+
+    @property
+    def width(self) -> int:
+        widths = [cards.card_width(interior, self.form) for interior in self.interiors.values()]
+        heading_widths = [
+            text_width(heading, SMALL_SIZE, bold=True) + cards.PADDING + self.form.radius
+            for heading in self.headings.values()
+        ]
+        return max(widths + heading_widths)
+
+    def height(self, gap: int = MIN_CARD_GAP) -> int:
+        heights = [cards.card_height(interior, self.form) for interior in self.interiors.values()]
+        return sum(heights) + gap * (len(heights) - 1) + HEADING_HEIGHT * len(self.headings)
+
+    def gap(self, height: int, max_gap: int) -> int:
+        """Return the gap at which the cards fill a height, as far as `max_gap` allows."""
+        return min(max_gap, (height - self.height(gap=0)) // max(1, len(self.interiors) - 1))
+
+    def centres(self, top: int, gap: int) -> dict[str, int]:
+        """Return the y of each emblem."""
+        centres = {}
+        for id, interior in self.interiors.items():
+            top += HEADING_HEIGHT if id in self.headings else 0
+            height = cards.card_height(interior, self.form)
+            centres[id] = top + (height + 1) // 2
+            top += height + gap
+        return centres
+
+
+def _contents(cast: Cast, id: str, column: Party) -> Contents:
+    """Return what a card holds. It has the same room as its peers, so that their slots line up."""
+    own_slots = cast.demands[id].keys()
+    kin = [other for other in cast.nodes if seating.family(other) == seating.family(id)]
+    neighbours = [other for other in column if cast.demands[other].keys() == own_slots]
+    demands: dict[str, Demand] = {}
+    for peer in [*kin, *neighbours]:
+        for slot, demand in cast.demands[peer].items():
+            demands[slot] = demand | demands.get(slot, Demand())
+    peers = [id, *kin, *neighbours]
+    return Contents(
+        name_width=max(text_width(peer, NAME_SIZE, bold=True) for peer in peers) + 2,
+        status_width=max(COMMON_STATUS_WIDTH, *(cast.status_widths[peer] for peer in peers)),
+        # Votes come and go, so they are last.
+        demands=dict(sorted(demands.items(), key=lambda item: item[0].startswith("tally"))),
+    )
+
+
+def _fit_column(
+    cast: Cast, ids: Party, groups: Groups, max_width: int, max_height: int
+) -> _Column | None:
+    """Return the column in the form that leaves out least, or None if even the lowest is too high."""
+    titles = {id: title for title, members in groups.items() for id in members}
+    headings = {
+        id: titles[id]
+        for previous, id in zip(["", *ids], ids, strict=False)
+        if id in titles and titles[id] != titles.get(previous)
+    }
+    contents = {id: _contents(cast, id, ids) for id in ids}
+    columns = [
+        _Column(form, {id: cards.arrange(contents[id], form, max_width) for id in ids}, headings)
+        for form in FORMS
+    ]
+
+    def shortcomings(column: _Column) -> tuple[int, float]:
+        loss = sum(interior.loss for interior in column.interiors.values())
+        return max(0, column.width - max_width), round(loss, 2)
+
+    fitting = [column for column in columns if column.height() <= max_height]
+    return min(fitting, key=shortcomings, default=None)
+
+
+def _fit_columns(
+    cast: Cast, parties: list[Party], groups: Groups, width: int, height: int
+) -> list[_Column] | None:
+    """Share a width among columns. The modest ones come first, and leave the rest to the others."""
+    natural_widths = {}
+    for index, party in enumerate(parties):
+        column = _fit_column(cast, party, groups, width, height)
+        if column is None:
+            return None
+        natural_widths[index] = column.width
+
+    columns: dict[int, _Column] = {}
+    for index in sorted(natural_widths, key=natural_widths.__getitem__):
+        share = width // (len(parties) - len(columns))
+        column = _fit_column(cast, parties[index], groups, share, height)
+        if column is None:
+            return None
+        columns[index] = column
+        width -= column.width
+    return [columns[index] for index in range(len(parties))]
+
+
+def _columns(cast: Cast, parties: list[Party], groups: Groups, space: Space) -> Floor | None:
+    corridor_count = max(1, len(parties) - 1)
+    # Two corridors are each a little narrower than a single one.
+    corridor = space.corridor if corridor_count == 1 else space.corridor * 2 // 3
+    cards_width = space.width - 2 * MARGIN - corridor_count * corridor
+    max_height = space.height - 2 * MARGIN
+    columns = _fit_columns(cast, parties, groups, cards_width, max_height)
+    if columns is None:
+        return None
+
+    gaps = [column.gap(max_height, MAX_CARD_GAP) for column in columns]
+    heights = [column.height(gap) for column, gap in zip(columns, gaps, strict=True)]
+    floor = _empty_floor(bend=None, height=max(heights) + 2 * MARGIN)
+    floor["stretch"] = 0 if space is NARROW else MAX_STRETCH * corridor_count
+    left = MARGIN if len(columns) > 1 else MARGIN + corridor
+    for index, (column, gap, height) in enumerate(zip(columns, gaps, heights, strict=True)):
+        facing = 1 if index == 0 and len(columns) > 1 else -1
+        x = left + column.width if facing > 0 else left
+        drift = index / corridor_count if len(columns) > 1 else 1.0
+        centres = column.centres((floor["height"] - height) // 2, gap)
+        for id, y in centres.items():
+            shape = cards.shape_of(column.interiors[id], column.form, column.width, facing)
+            card = _card(floor, shape, (x, y), drift)
+            card |= {"column": index, "facing": facing, "heading": column.headings.get(id, "")}
+            floor["cards"][id] = card
+        if index == 1:
+            floor["lane"] = _lane(column, centres, gap)
+        left += column.width + corridor
+    floor["width"] = left - corridor + MARGIN
+    return floor
+
+
+def _lane(column: _Column, centres: Mapping[str, int], gap: int) -> int:
+    """Return a y at which links can pass a column: in the gap above its middle card."""
+    id = list(centres)[len(centres) // 2]
+    top = centres[id] - cards.card_height(column.interiors[id], column.form) // 2
+    clearance = gap // 2 if len(centres) > 1 else MARGIN - 2
+    return top - clearance - (HEADING_HEIGHT if id in column.headings else 0)
+
+
+def _ring(cast: Cast, ids: Party, space: Space) -> Floor | None:
+    """Put emblems on a ring, clockwise from the upper left, with their cards pointing outwards."""
+    if len(ids) == 1:
+        return _columns(cast, [ids], {}, space._replace(corridor=2 * MARGIN + FORMS[0].radius))
+    right_count = math.ceil(len(ids) / 2)
+    sides = [[ids[0], *reversed(ids[1 + right_count :])], ids[1 : 1 + right_count]]
+    if len(ids) == 2:
+        return _columns(cast, sides, {}, space)
+
+    corridor = space.corridor * 7 // 4
+    max_height = space.height - 2 * MARGIN
+    columns = _fit_columns(cast, sides, {}, space.width - 2 * MARGIN - corridor, max_height)
+    if columns is None:
+        return None
+    floor = _empty_floor(bend=_ring_bend(len(ids)), height=space.height)
+    floor["width"] = sum(column.width for column in columns) + corridor + 2 * MARGIN
+    floor["stretch"] = MAX_STRETCH
+    for index, column in enumerate(columns):
+        facing = -1 if index else 1
+        # The shorter side of an odd ring stands opposite the gaps of the longer one.
+        height = max_height if len(sides[index]) == right_count else max_height * 4 // 5
+        gap = column.gap(max(height, column.height()), space.height)
+        outer_x = MARGIN + column.width if facing > 0 else floor["width"] - MARGIN - column.width
+        for id, y in column.centres((space.height - column.height(gap)) // 2, gap).items():
+            inset = RING_INSET * (2 * y / space.height - 1) ** 2
+            shape = cards.shape_of(column.interiors[id], column.form, column.width, facing)
+            drift = inset if facing > 0 else 1 - inset
+            card = _card(floor, shape, (outer_x + facing * inset * corridor, y), drift)
+            floor["cards"][id] = card | {"column": index, "facing": facing}
+    return floor
+
+
+def _ring_bend(size: int) -> float:
+    return round(min(MAX_BEND, BEND_PER_NODE * max(0, size - MAX_STRAIGHT_RING_SIZE)), 2)
+
+
+def _discs(cast: Cast, places: Mapping[str, Place], space: Space, *, is_ring: bool) -> Floor:
+    """Put emblems at places from 0 to 1, each with its name on the side away from the middle."""
+    has_status = len(places) <= MAX_LARGE_DISCS
+    radius = DISC_RADII[(not has_status) + (len(places) > MAX_MEDIUM_DISCS)]
+    text_widths = [text_width(id, NAME_SIZE, bold=True) + 2 for id in places]
+    if has_status:
+        text_widths += [COMMON_STATUS_WIDTH, *(cast.status_widths[id] for id in places)]
+    width = min(MAX_DISC_TEXT_WIDTH, max(text_widths))
+    text_height = cards.LINE_HEIGHT * (2 if has_status else 1)
+    distance = radius + MARGIN
+
+    floor = _empty_floor(bend=_ring_bend(len(places)) if is_ring else 0, height=space.height)
+    floor["width"] = space.width * 3 // 4 if space is WIDE else space.width
+    floor["stretch"] = MAX_STRETCH
+    side_margin = distance + (width + MARGIN if is_ring else width // 4)
+    top_margin = distance + text_height
+    for id, (x, y) in places.items():
+        name_x = 0
+        name_y = (distance if y >= 0.5 else -top_margin) + cards.LINE_HEIGHT // 2
+        if is_ring and abs(y - 0.5) < abs(x - 0.5) * 0.9:
+            name_x = round(math.copysign(distance + width / 2, x - 0.5))
+            name_y = 0
+        shape = Shape(
+            radius=radius,
+            box=None,
+            name=[name_x, name_y, width],
+            status=[name_x, name_y + cards.LINE_HEIGHT, width] if has_status else None,
+            rooms=[],
+        )
+        centre = (
+            side_margin + x * (floor["width"] - 2 * side_margin),
+            top_margin + y * (space.height - 2 * top_margin),
+        )
+        floor["cards"][id] = _card(floor, shape, centre, drift=x)
+    return floor
+
+
+def _dots(ids: Party, space: Space) -> Floor:
+    """Put the nodes into a grid of about the shape of the space."""
+    width = space.width - 2 * MARGIN
+    height = space.height - 2 * MARGIN
+    column_count = max(1, math.ceil(math.sqrt(len(ids) * width / height)))
+    row_count = max(1, math.ceil(len(ids) / column_count))
+    pitch = min(width / column_count, height / row_count)
+    radius = max(1, min(MAX_DOT_RADIUS, round(DOT_SHARE * pitch)))
+    shape = Shape(radius=radius, box=None, name=None, status=None, rooms=[])
+
+    floor = _empty_floor(bend=0, height=round(row_count * pitch) + 2 * MARGIN)
+    floor["width"] = round(column_count * pitch) + 2 * MARGIN
+    for index, id in enumerate(ids):
+        row, column = divmod(index, column_count)
+        centre = (MARGIN + (column + 0.5) * pitch, MARGIN + (row + 0.5) * pitch)
+        floor["cards"][id] = _card(floor, shape, centre, drift=0)
+    return floor
+
+
+def _empty_floor(*, bend: float | None, height: int) -> Floor:
+    return Floor(bend=bend, width=0, height=height, stretch=0, lane=0, shapes=[], cards={})
+
+
+def _card(floor: Floor, shape: Shape, centre: Place, drift: float) -> Card:
+    """Return a card for a floor, and add its shape unless the floor has an equal one."""
+    if shape not in floor["shapes"]:
+        floor["shapes"].append(shape)
+    x, y = centre
+    return Card(
+        x=round(x),
+        y=round(y),
+        drift=round(drift, 2),
+        column=0,
+        facing=0,
+        shape=floor["shapes"].index(shape),
+        heading="",
+    )

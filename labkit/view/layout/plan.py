@@ -1,0 +1,120 @@
+"""The plan of a picture, as JSON data. All lengths are in pixels, before the picture is scaled.
+
+The frontend's types.d.ts has the same types.
+"""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+Place = tuple[float, float]
+
+# Pictures use only these font sizes. A renderer shrinks a floor until the smallest is 12 pixels.
+NAME_SIZE = 16
+STATUS_SIZE = 14
+SMALL_SIZE = 13
+MIN_SCALE = 12 / SMALL_SIZE
+MAX_SCALE = 1.3  # beyond this, the names would outweigh the title
+
+CELL_HEIGHT = 22
+CELL_GAP = 4
+QUORUM_GAP = 8  # in a tally, at the quorum
+KEY_HEIGHT = 20  # of the line below a chart or a queue that explains its marks
+
+
+class Room(TypedDict):
+    """The part of a card that is reserved for one element.
+
+    Attributes:
+        slot: The element's kind, and its number among the node's elements of that kind.
+        box: The left, top, width and height of its cells, its marks, its bar or its plot.
+        columns: How many cells or marks stand side by side.
+        rows: How many stand below each other.
+        title: Where its title begins.
+        note: Where its amount ends, such as "3 waiting" or "+12".
+        has_key: Whether there is a line for a key below the box.
+    """
+
+    slot: str
+    box: list[int]
+    columns: int
+    rows: int
+    title: list[int]
+    note: list[int]
+    has_key: bool
+
+
+class Shape(TypedDict):
+    """The parts of a card, relative to the centre of its emblem. Similar nodes share one.
+
+    Attributes:
+        radius: That of the emblem.
+        box: The card's left, top, width and height. A disc or a dot has none.
+        name: The x and y of the name, and the width that it may take. On a card the name begins
+            there, and at a disc it is centred. A dot has none.
+        status: The same for the status.
+    """
+
+    radius: int
+    box: list[int] | None
+    name: list[int] | None
+    status: list[int] | None
+    rooms: list[Room]
+
+
+class Card(TypedDict):
+    """Where a node or a client stands.
+
+    Attributes:
+        x: With `y`, the centre of its emblem on a floor that is not stretched.
+        drift: The share of the floor's stretch by which it moves to the right.
+        column: The number of its column, from the left.
+        facing: 1 if its links leave to the right, and -1 if they leave to the left.
+        shape: An index of the floor's shapes.
+        heading: The title of its group, if that stands above it.
+    """
+
+    x: int
+    y: int
+    drift: float
+    column: int
+    facing: int
+    shape: int
+    heading: str
+
+
+class Floor(TypedDict):
+    """One arrangement of all cards.
+
+    Attributes:
+        bend: The share of the way to the centre by which links are drawn towards it. None if the
+            cards stand in columns, whose corridors the links cross.
+        stretch: By how much the floor may be widened.
+        lane: The y at which links between the outer columns pass a middle one.
+    """
+
+    bend: float | None
+    width: int
+    height: int
+    stretch: int
+    lane: int
+    shapes: list[Shape]
+    cards: dict[str, Card]
+
+
+class Plan(TypedDict):
+    """Everything that a renderer needs to know before it draws a run.
+
+    Attributes:
+        floors: The widest first. A renderer takes the first that fits, or else the last.
+        links: The pairs that are known to exchange messages, or to be linked by the topology.
+        clients: The ids that are not those of nodes.
+        emblems: The name of the pictogram of each node or client that is not a plain server.
+        pictograms: The SVG path of each pictogram that the run uses, in a square of 24 pixels.
+    """
+
+    floors: list[Floor]
+    links: list[list[str]]
+    clients: list[str]
+    emblems: dict[str, str]
+    pictograms: dict[str, str]

@@ -1,0 +1,113 @@
+"""Who stands in which column: as the author says, or by groups, by kind and by who talks to whom."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Hashable, Mapping, Sequence
+from fnmatch import fnmatchcase
+from itertools import permutations
+
+from labkit.view.layout.cast import Cast
+
+Party = list[str]  # nodes that stand together, such as the replicas of one service
+Groups = Mapping[str, Sequence[str]]
+
+MIN_GROUP_SIZE = 3  # fewer nodes with the same letter get no heading
+# A middle column must leave room for the links on both its sides, and for those that pass it.
+MAX_MIDDLE_CARDS = 3
+
+
+def family(id: str) -> str:
+    """Return what names such as n1, n2 and n2' have in common."""
+    return id.rstrip("0123456789'")
+
+
+def matching(patterns: str, ids: Sequence[str]) -> list[str]:
+    """Return the ids that match patterns such as "ann n*", in the order of the patterns.
+
+    Example:
+        >>> matching("bob n*", ["n1", "n2", "ann", "bob"])
+        ['bob', 'n1', 'n2']
+    """
+    matches = (id for pattern in patterns.split() for id in ids if fnmatchcase(id, pattern))
+    return list(dict.fromkeys(matches))
+
+
+def groups_by_name(nodes: Sequence[str]) -> dict[str, list[str]]:
+    """Return the groups that names such as a1, a2, a3, b1, b2, b3 show, by their titles.
+
+    There are none unless several are named by a letter. A word, as in phone1, and the usual n only
+    say what kind of node it is.
+    """
+    families = _split(nodes, {node: family(node) for node in nodes})
+    groups = {
+        f"group {family(members[0])}": members
+        for members in families
+        if len(members) >= MIN_GROUP_SIZE and len(family(members[0])) == 1
+    }
+    groups.pop("group n", None)
+    return groups if len(groups) > 1 else {}
+
+
+def authors_columns(cast: Cast, patterns: Sequence[str]) -> list[Party]:
+    """Fill the columns of a focus. Other clients join the first one, and other nodes the last."""
+    unseated = cast.ids
+    columns = []
+    for column_patterns in patterns:
+        columns.append(matching(column_patterns, unseated))
+        unseated = [id for id in unseated if id not in columns[-1]]
+    columns[0] += [id for id in unseated if id in cast.clients]
+    columns[-1] += [id for id in unseated if id in cast.nodes]
+    return [column for column in columns if column]
+
+
+def default_columns(cast: Cast, groups: Groups) -> list[Party] | None:
+    """Return the columns for a cluster that nobody has composed, or None if a ring suits it."""
+    parties = _parties(cast, groups)
+    if len(parties) == 1:
+        [party] = parties
+        holds_something = any(cast.demands[id] for id in party)
+        return [party] if holds_something and len(party) > 2 else None
+    return _chain(parties, cast) or _two_sides(parties)
+
+
+def _parties(cast: Cast, groups: Groups) -> list[Party]:
+    """Split the cast into the groups, the clients, and the nodes of each kind."""
+    titles = {id: title for title, members in groups.items() for id in members}
+    kinds: dict[str, Hashable] = dict.fromkeys(cast.clients, "client")
+    for node in cast.nodes:
+        is_numbered = family(node) != node
+        kinds[node] = family(node) if is_numbered else cast.programs.get(node, node)
+    return _split(cast.ids, kinds | {id: ("group", title) for id, title in titles.items()})
+
+
+def _split(ids: Sequence[str], kinds: Mapping[str, Hashable]) -> list[Party]:
+    parties = defaultdict(list)
+    for id in ids:
+        parties[kinds[id]].append(id)
+    return list(parties.values())
+
+
+def _chain(parties: list[Party], cast: Cast) -> list[Party] | None:
+    """Order three parties such as customers, balancer and servers, if only neighbours talk."""
+    if len(parties) != 3:
+        return None
+
+    def talk(first: Party, second: Party) -> bool:
+        return any((min(a, b), max(a, b)) in cast.contacts for a in first for b in second)
+
+    for left, middle, right in permutations(parties):
+        is_chain = talk(left, middle) and talk(middle, right) and not talk(left, right)
+        if is_chain and len(middle) <= MAX_MIDDLE_CARDS:
+            return [left, middle, right]
+    return None
+
+
+def _two_sides(parties: list[Party]) -> list[Party]:
+    """Deal the parties to two columns of similar length. The first party stands on the left."""
+    sides: tuple[Party, Party] = ([], [])
+    for party in sorted(parties, key=len, reverse=True):
+        min(sides, key=len).extend(party)
+    order = [id for party in parties for id in party]
+    columns = [sorted(side, key=order.index) for side in sides]
+    return sorted(columns, key=lambda column: order.index(column[0]))

@@ -1,0 +1,172 @@
+"""Fits a floor of the plan into a picture, and routes its links, as the frontend's floor.js does."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from itertools import pairwise
+
+from labkit.view.layout import Place, Plan
+from labkit.view.layout.plan import MAX_SCALE, MIN_SCALE, Shape
+from labkit.view.pictures.svg import Box, between, point
+
+Size = tuple[float, float]
+
+LINK_CLEARANCE = 7  # between an emblem and the end of a link
+# A link within a column bows out by this much, and further if its ends are far apart.
+MIN_BOW = 46
+BOW_PER_PIXEL = 0.85
+CURVE_PIECES = 20
+
+
+@dataclass(frozen=True)
+class Seat:
+    """A card at its place in the picture. The fields are those of `layout.plan.Card`."""
+
+    centre: Place
+    shape: Shape
+    column: int
+    facing: int
+    heading: str
+
+    @property
+    def bounds(self) -> Box:
+        """The box around the card and its emblem."""
+        diameter = 2 * self.shape["radius"]
+        emblem = Box.at(self.centre, diameter, diameter)
+        if self.shape["box"] is None:
+            return emblem
+        return Box.around([emblem, Box.of(self.shape["box"]).moved(self.centre)])
+
+    @property
+    def port(self) -> Place:
+        """Where its links end, if it stands in a column."""
+        x, y = self.centre
+        return x + self.facing * (self.shape["radius"] + LINK_CLEARANCE), y
+
+    def rim(self, target: Place) -> Place:
+        """Return where a link leaves the emblem for a place."""
+        distance = self.shape["radius"] + (LINK_CLEARANCE if self.shape["name"] else 0)
+        return between(self.centre, target, distance / (math.dist(self.centre, target) or 1))
+
+
+Curve = tuple[Place, Place, Place, Place]  # the control points of a cubic Bézier curve
+
+
+class Route:
+    """The way of a message: curves, joined by straight lines."""
+
+    def __init__(self, *curves: Curve):
+        self.curves = curves
+        shares = [piece / CURVE_PIECES for piece in range(CURVE_PIECES + 1)]
+        self.points = [_on_curve(curve, share) for curve in curves for share in shares]
+        self._lengths = [math.dist(*pair) for pair in pairwise(self.points)]
+        self.length = math.fsum(self._lengths)
+
+    def reversed(self) -> Route:
+        return Route(*((d, c, b, a) for a, b, c, d in reversed(self.curves)))
+
+    def at(self, share: float) -> Place:
+        """Return the place at a share of the way."""
+        distance = share * self.length
+        for (start, end), length in zip(pairwise(self.points), self._lengths, strict=True):
+            if distance <= length:
+                return between(start, end, distance / (length or 1))
+            distance -= length
+        return self.points[-1]
+
+    @property
+    def path(self) -> str:
+        pieces = [f"{point(a)}C{point(b)} {point(c)} {point(d)}" for a, b, c, d in self.curves]
+        return f"M{'L'.join(pieces)}"
+
+
+class Floor:
+    """The floor of a plan that suits a room, whose height it may exceed.
+
+    Attributes:
+        scale: The picture's pixels for each of the floor's own, in which all else is given.
+    """
+
+    def __init__(self, plan: Plan, room: Size):
+        width, height = room
+        fitting = (floor for floor in plan["floors"] if floor["width"] * MIN_SCALE <= width)
+        floor = self._plan = next(fitting, plan["floors"][-1])
+        self.height = max(height, floor["height"] * min(MIN_SCALE, width / floor["width"]))
+        # A floor is enlarged only once its corridors have half of their stretch.
+        scale_for_width = max(
+            min(1, width / floor["width"]), width / (floor["width"] + floor["stretch"] / 2)
+        )
+        self.scale = min(MAX_SCALE, scale_for_width, self.height / floor["height"])
+
+        spare_width = width / self.scale - floor["width"]
+        stretch = min(max(spare_width, 0), floor["stretch"])
+        self._left = (spare_width - stretch) / 2
+        self._top = (self.height / self.scale - floor["height"]) / 2
+        self.seats = {
+            id: Seat(
+                centre=(self._left + card["x"] + card["drift"] * stretch, self._top + card["y"]),
+                shape=floor["shapes"][card["shape"]],
+                column=card["column"],
+                facing=card["facing"],
+                heading=card["heading"],
+            )
+            for id, card in floor["cards"].items()
+        }
+
+    def route(self, source: str, target: str) -> Route:
+        """Return the way between two different nodes or clients."""
+        start = self.seats[source]
+        end = self.seats[target]
+        if (bend := self._plan["bend"]) is not None:
+            centre_x = math.fsum(seat.centre[0] for seat in self.seats.values()) / len(self.seats)
+            centre = (centre_x, self.height / self.scale / 2)
+            middle = between(start.centre, end.centre, 0.5)
+            return _chord(start, end, between(middle, centre, bend))
+        if start.column == end.column:
+            return self._bow(start, end)
+        if start.column > end.column:
+            return self.route(target, source).reversed()
+
+        # A card in the middle has its emblem on the left, so its links to the right leave its edge.
+        origin = start.port if start.facing > 0 else (start.bounds.right, start.centre[1])
+        if end.column == start.column + 1:
+            return Route(_wave(origin, end.port))
+        middle_column = self._bounds_in(1)
+        assert middle_column is not None
+        y = self._top + self._plan["lane"]
+        entry = (middle_column.left - LINK_CLEARANCE, y)
+        return Route(_wave(origin, entry), _wave((middle_column.right, y), end.port))
+
+    def _bow(self, start: Seat, end: Seat) -> Route:
+        x, start_y = start.port
+        _, end_y = end.port
+        wall = self._left
+        if opposite := self._bounds_in(start.column + start.facing):
+            wall = opposite.left if start.facing > 0 else opposite.right
+        depth = min(MIN_BOW + BOW_PER_PIXEL * abs(end_y - start_y), abs(wall - x))
+        outer_x = x + start.facing * depth
+        return Route((start.port, (outer_x, start_y), (outer_x, end_y), end.port))
+
+    def _bounds_in(self, column: int) -> Box | None:
+        return next((seat.bounds for seat in self.seats.values() if seat.column == column), None)
+
+
+def _chord(start: Seat, end: Seat, control: Place) -> Route:
+    first = start.rim(control)
+    last = end.rim(control)
+    return Route((first, between(first, control, 2 / 3), between(last, control, 2 / 3), last))
+
+
+def _wave(start: Place, end: Place) -> Curve:
+    """Return a curve that is level at both ends."""
+    x = (start[0] + end[0]) / 2
+    return start, (x, start[1]), (x, end[1]), end
+
+
+def _on_curve(curve: Curve, share: float) -> Place:
+    """Return a point of a curve, by de Casteljau's construction."""
+    points = list(curve)
+    while len(points) > 1:
+        points = [between(start, end, share) for start, end in pairwise(points)]
+    return points[0]
