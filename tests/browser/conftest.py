@@ -8,7 +8,6 @@ from playwright.sync_api import Page, Route
 
 from labkit.view import assets
 from labkit.view.director import story
-from labkit.view.layout import positions
 from tests.harness.browser import drawn
 from tests.harness.frontend import FRONTEND
 from tests.view.runs import eventful_run
@@ -70,10 +69,7 @@ def open_widget(
     In the page, `view.model.sent` lists the messages that the view has sent to the kernel.
     """
     document = document or eventful_run()
-    document = document | {
-        "positions": positions(document["nodes"], document["edges"], document["events"]),
-        "story": story(document),
-    }
+    document = {"story": story(document)} | document
     if options.get("fork"):
         options["fork"] = options["fork"] | {"story": story(document | options["fork"])}
     page.set_content(f"<!DOCTYPE html><html lang='en'><style>{assets.style()}</style><body></body>")

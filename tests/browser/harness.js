@@ -28,7 +28,7 @@ window.FakeModel = class {
 
     /** The widget's traits. */
     this.values = {
-      header: { ...header, run: "test" },
+      header: { ...header, story: { plan: story.plan }, run: "test" },
       speed,
       _css: window.labkitStyle,
       views: options.views ?? ["cluster", "table", "spacetime"],

@@ -1,4 +1,4 @@
-"""The player draws elements, tags and frames so that nothing covers anything else."""
+"""The player draws elements, tags and groups so that nothing covers anything else."""
 
 import json
 import re
@@ -7,7 +7,8 @@ from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Node
 from labkit.view import Replay
-from labkit.view.director import Countdown, Records
+from labkit.view.director import Countdown, Records, Tag
+from labkit.view.layout.pictograms import pictogram_path
 from tests.harness.projector import Animation, Projector
 from tests.view.test_elements import draw_queue, overloaded, tag_job
 
@@ -18,8 +19,8 @@ def test_a_long_queue_has_a_mark_for_each_item_and_tells_them_apart(page: Page, 
     replay = Replay(cluster, at=cluster.now, draw=draw_queue, messages=tag_job)
     page.goto(replay.save(tmp_path / "queue.html").as_uri())
 
-    queue = page.locator("[data-panel=server] .lk-queue")
-    expect(queue.locator(".lk-card-note")).to_have_text(f"{len(waiting)} waiting")
+    queue = page.locator("[data-node=server] .lk-queue")
+    expect(queue.locator(".lk-element-note")).to_have_text(f"{len(waiting)} waiting")
     retry_count = sum(number % 3 == 0 for number in waiting)
     stale_count = sum(cluster.now - number / 100 > 0.5 for number in waiting)
     expect(queue.locator(".lk-remark")).to_have_text(
@@ -42,7 +43,7 @@ class Leader(Node):
         self.after(1.0, self.start)
 
 
-def test_crowns_records_and_frames_have_room_in_a_crowded_picture(page: Page):
+def test_records_and_groups_have_room_in_a_crowded_picture(page: Page):
     names = ["controller", *(f"{group}{number}" for group in "abc" for number in (1, 2, 3))]
     cluster = Cluster(nodes=dict.fromkeys(names, Leader))
     cluster.run(0.5)
@@ -54,9 +55,9 @@ def test_crowns_records_and_frames_have_room_in_a_crowded_picture(page: Page):
 
     recording = json.dumps(Replay(cluster, draw=draw).player_data())
     assert Projector(page).inspect(Animation(1, "groups", recording)) == []
-    expect(page.locator(".lk-group text")).to_have_text(["group a", "group b", "group c"])
+    expect(page.locator(".lk-group")).to_have_text(["group a", "group b", "group c"])
     expect(page.locator(".lk-block text")).to_have_count(27)
-    expect(page.locator(".lk-countdown .lk-card-note")).to_have_text("0.50 s")
+    expect(page.locator(".lk-countdown .lk-element-note")).to_have_text("0.50 s")
 
 
 def test_a_film_opens_with_its_nodes_running_and_an_empty_label_stays_empty(page: Page, tmp_path):
@@ -69,25 +70,22 @@ def test_a_film_opens_with_its_nodes_running_and_an_empty_label_stays_empty(page
     page.keyboard.press("Home")
     page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
     expect(page.locator(".lk-node.lk-leader")).to_have_count(2)
-    expect(page.locator(".lk-node .lk-sub")).to_have_text(["", "leader"])
+    expect(page.locator(".lk-node .lk-status")).to_have_text(["", "leader"])
 
 
-class Diarist(Node):
-    def start(self):
-        self.lines = ["the first line"]
-        self.after(1.0, self.write)
-
-    def write(self):
-        self.lines = [f"line number {number}" for number in range(12)]
-
-
-def test_records_that_will_grow_leave_no_gap_meanwhile(page: Page, tmp_path):
-    cluster = Cluster(Diarist, size=1)
-    cluster.run(1.5)
+def test_a_tag_shows_its_pictogram_and_a_leader_without_one_a_crown(page: Page, tmp_path):
+    cluster = overloaded(0.0105)
+    cluster.add("boss", Leader)
     replay = Replay(
-        cluster, at=0.5, draw=lambda node, state: [Records(state["lines"]), Countdown("next")]
+        cluster,
+        at=cluster.now,
+        pictograms={"server": "store"},
+        messages=lambda _: Tag("job", pictogram="coffee"),
     )
-    page.goto(replay.save(tmp_path / "diary.html").as_uri())
-    records = page.locator(".lk-records").bounding_box()
-    countdown = page.locator(".lk-countdown").bounding_box()
-    assert 0 < countdown["y"] - (records["y"] + records["height"]) < 10
+    page.goto(replay.save(tmp_path / "shop.html").as_uri())
+    for owner, name in (
+        ("[data-node=server]", "store"),
+        ("[data-node=boss]", "crown"),
+        (".lk-label", "coffee"),
+    ):
+        expect(page.locator(f"{owner} .lk-pictogram")).to_have_attribute("d", pictogram_path(name))

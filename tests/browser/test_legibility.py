@@ -48,8 +48,9 @@ def test_long_names_and_a_crashed_node_can_be_read(projector: Projector):
     [
         (".lk-name { font-size: 9px }", "(.lk-name) is too small"),
         (".lk-words { height: 10px; overflow: hidden }", "is clipped by .lk-words"),
-        (".lk-sub { translate: 0 -14px }", "(.lk-name) overlaps .lk-sub"),
-        (".lk-cross { d: path('M-30 -30L30 30') }", "is crossed by .lk-cross"),
+        (".lk-status { translate: 0 -19px }", "(.lk-name) overlaps .lk-status"),
+        (".lk-emblem { r: 70px }", "is crossed by .lk-emblem"),
+        (".lk-status { translate: 0 40px }", "is outside its card"),
         (".lk-story { height: 600px !important }", "a laptop has room for"),
     ],
 )
@@ -104,22 +105,21 @@ def partitioned(size: int, *sides: list[str], newcomer: str = ""):
 @pytest.mark.parametrize(
     ("size", "sides", "enclosed", "letters"),
     [
-        (5, ["n1 n2"], ["n1 n2", "n3 n4 n5"], ""),
-        (4, ["n1 n3"], ["n2 n4"], "A B A B"),
-        (7, ["n1"], ["n1"], "A B B B B B B"),
-        (7, ["n1 n4"], ["n1 n4"], "A B B A B B B"),
-        (7, ["n1 n4", "n2 n6"], ["n1 n4", "n2 n6"], "A B C A C B C"),
+        (5, ["n2 n3"], ["n2 n3"], ""),
+        (4, ["n1 n3"], ["n4", "n2"], ""),
+        (7, ["n1"], ["n1"], ""),
+        (7, ["n1 n4", "n2 n6"], ["n1", "n4", "n6", "n2"], "A B C A C B C"),
         (5, ["n1 n3", "n2 n3 n4 n5"], ["n1"], "A B AB B B"),
     ],
 )
 def test_the_sides_of_a_partition_can_be_told_apart(page: Page, size, sides, enclosed, letters):
     assert problems(Projector(page), partitioned(size, *map(str.split, sides))) == ""
     assert enclosed_nodes(page) == enclosed
-    assert page.locator(".lk-badge:visible text").all_text_contents() == letters.split()
+    assert " ".join(page.locator(".lk-side").all_text_contents()).strip() == letters
 
 
 def enclosed_nodes(page: Page) -> list[str]:
-    """Return the ids within each side's outline, as in "n1 n2"."""
+    """Return the ids within each outline, as in "n1 n2"."""
     return page.locator(".lk-hull").evaluate_all(
         """hulls => hulls.map(hull => {
           const nodes = [...document.querySelectorAll(".lk-node")].filter(node => {
@@ -131,15 +131,10 @@ def enclosed_nodes(page: Page) -> list[str]:
     )
 
 
-def test_a_node_on_two_sides_of_a_partition_is_noticed(projector: Projector):
-    with projector.styled(".lk-hull { d: path('M0 0H2000V2000H0Z') }"):
-        assert "n3 is drawn on two sides" in problems(projector, partitioned(3, ["n1"]))
-
-
-def test_a_node_that_bridges_a_partition_is_within_both_outlines(page: Page):
+def test_a_node_that_bridges_a_partition_is_not_cut_off(page: Page):
     data = partitioned(5, ["n1", "n2", "n3"], ["n3", "n4", "n5"])
     assert problems(Projector(page), data) == ""
-    assert enclosed_nodes(page) == ["n1 n2 n3", "n3 n4 n5"]
+    assert enclosed_nodes(page) == ["n5", "n4"]
     assert page.locator(".lk-severed").count() == 4
 
 
@@ -156,24 +151,6 @@ def test_the_nodes_of_a_large_cluster_keep_their_names_beside_a_tally(page: Page
     assert page.locator(".lk-node .lk-name:visible").all_text_contents() == list(cluster.ids)
 
 
-class Sleeper(Node):
-    """It has no elements, so that even 30 such nodes are drawn large enough for timers."""
-
-    def start(self):
-        self.after(1.0, self.wake)
-
-    def wake(self):
-        self.note("awake")
-
-
-@pytest.mark.parametrize(("size", "has_timers"), [(9, True), (30, False)])
-def test_timers_are_drawn_unless_they_would_run_into_each_other(page: Page, size, has_timers):
-    cluster = Cluster(Sleeper, size=size, seed=3)
-    cluster.run(0.5)
-    assert problems(Projector(page), Replay(cluster).player_data()) == ""
-    assert bool(page.locator(".lk-arc-track:not([hidden])").count()) == has_timers
-
-
 def test_the_header_says_that_a_partition_is_one_way(page: Page):
     cluster = Cluster(Shop, size=3, seed=1)
     cluster.partition(["n1"], one_way=True)
@@ -182,15 +159,15 @@ def test_the_header_says_that_a_partition_is_one_way(page: Page):
     assert page.get_by_text("1 cut off one way").is_visible()
 
 
-@pytest.mark.parametrize(("size", "min_timers"), [(10, 10), (12, 0), (14, 14), (15, 0)])
-def test_timers_and_outlines_stay_within_the_picture(page: Page, size, min_timers):
+@pytest.mark.parametrize("size", [5, 10, 14, 30])
+def test_timers_and_outlines_stay_within_the_picture(page: Page, size):
     cluster = Cluster(Raft, size=size, seed=3)
     cluster.run(0.5)
     cluster.partition(cluster.ids[:5])
     cluster.run(0.05)
     assert problems(Projector(page), Replay(cluster).player_data()) == ""
-    assert page.locator(".lk-arc-track:not([hidden])").count() >= min_timers
-    overhangs = page.locator(".lk-arc-track:not([hidden]), .lk-hull").evaluate_all(
+    assert page.locator(".lk-timer:not([hidden])").count() == size
+    overhangs = page.locator(".lk-timer:not([hidden]), .lk-hull").evaluate_all(
         """shapes => shapes.flatMap(shape => {
           const { left, right, top, bottom } = shape.getBoundingClientRect();
           const edge = shape.ownerSVGElement.getBoundingClientRect();

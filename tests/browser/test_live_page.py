@@ -8,7 +8,7 @@ from playwright.sync_api import Page, expect
 from labkit import Cluster
 from labkit.protocols.raft import RaftLog
 from labkit.view import Replay
-from labkit.view.layout import positions
+from labkit.view.director import story
 from labkit.view.views import names
 from tests.browser.conftest import import_sources, open_widget
 from tests.harness.browser import drawn
@@ -417,17 +417,12 @@ def test_every_view_keeps_working_while_nodes_join_and_leave(page: Page):
     errors: list[str] = []
     page.on("pageerror", lambda error: errors.append(str(error)))
     document = changing_run().trace.document()
-    places = positions(document["nodes"], None)
+    document["story"] = story(document)
     del document["joined"]
     # The header lists only the nodes that existed when the view was opened.
     document["nodes"] = document["nodes"][:3]
     widget = open_widget(page, document, views=list(names()), known=0.4, openAt=0.4, speed=1)
     assert shown(widget) == ["n1", "n2", "n3"]
-    widget.evaluate(
-        "places => { const { model } = view; const answer = model.answer.bind(model);"
-        " model.answer = (message) => answer(message, { positions: places }); }",
-        places,
-    )
     for now, there in ((0.9, ["n1", "n2", "n3", "n4"]), (1.4, ["n1", "n3", "n4"])):
         widget.evaluate(
             "now => { view.model.now = now;"

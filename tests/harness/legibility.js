@@ -17,7 +17,7 @@ const CONTROLS = "button, select, .lk-legend, .lk-picture-legend, .lk-view-legen
 /** The debugger abbreviates a program's values on purpose, since they can have any length. */
 const ABBREVIATED = ".lk-jump code, .lk-step-row";
 /** The lines of these shapes spoil a text even if they are drawn beneath it. */
-const OUTLINES = ".lk-cross, .lk-crown, .lk-ring, .lk-client rect, .lk-badge:not(.lk-own) rect";
+const OUTLINES = ".lk-sheet, .lk-emblem, .lk-timer";
 
 /**
  * A piece of text that is visible.
@@ -76,57 +76,19 @@ export function* illegibleTexts(root) {
 }
 
 /**
- * Yield the elements that seem to belong to another node or client, because they are nearer to it
- * and no stem leads to their own.
+ * Yield the texts that stick out of their cards.
  * @param {Element} root
  * @returns {Generator<{kind: string, sentence: string}>}
  */
-export function* strayElements(root) {
-  const bodies = new Map();
-  for (const ring of root.querySelectorAll(".lk-node .lk-ring")) {
-    bodies.set(ring.closest(".lk-node").dataset.node, boxOf(ring));
+export function* strayTexts(root) {
+  for (const card of root.querySelectorAll(".lk-card[text-anchor=start]")) {
+    const sheet = boxOf(card.querySelector(".lk-sheet"));
+    for (const text of card.querySelectorAll("text:not(.lk-side)")) {
+      if (!text.textContent || !isVisible(text) || contains(sheet, boxOf(text))) continue;
+      const sentence = `“${text.textContent}” is outside its card`;
+      yield { kind: `${nameOf(text)} is outside its card`, sentence };
+    }
   }
-  for (const rect of root.querySelectorAll(".lk-client rect")) {
-    bodies.set(rect.nextElementSibling.textContent, boxOf(rect));
-  }
-
-  for (const panel of root.querySelectorAll("[data-panel]")) {
-    if (panel.querySelector(".lk-stem").getAttribute("d")) continue;
-    const marks = [...panel.querySelectorAll("text, rect:not(.lk-plate)")].map((mark) => boxOf(mark));
-    const distanceTo = (id) => Math.min(...marks.map((mark) => distance(mark, bodies.get(id))));
-    const owner = panel.dataset.panel;
-    const nearer = [...bodies.keys()].find((id) => distanceTo(id) < distanceTo(owner));
-    if (!nearer) continue;
-    const sentence = `the elements of ${owner} are nearer to ${nearer}`;
-    yield { kind: sentence, sentence };
-  }
-}
-
-/**
- * Yield the nodes that are drawn on two sides of a partition, although they bridge none.
- * @param {Element} root
- * @param {string[][]} groups The ids on each side.
- * @returns {Generator<{kind: string, sentence: string}>}
- */
-export function* nodesOnTwoSides(root, groups) {
-  const hulls = [...root.querySelectorAll(".lk-hull")];
-  for (const node of root.querySelectorAll(".lk-node[transform]")) {
-    const { e: x, f: y } = node.transform.baseVal[0].matrix;
-    const hullsAround = hulls.filter((hull) => hull.isPointInFill({ x, y }));
-    const sides = new Set(hullsAround.map((hull) => hull.getAttribute("class")));
-    const sentence = `${node.dataset.node} is drawn on two sides of the partition`;
-    const isBridge = groups.filter((group) => group.includes(node.dataset.node)).length > 1;
-    if (sides.size > 1 && !isBridge) yield { kind: sentence, sentence };
-  }
-}
-
-/** Return the distance from a box to a body, whose left and right ends are taken to be round. */
-function distance(box, body) {
-  const radius = (body.bottom - body.top) / 2;
-  const y = body.top + radius;
-  const dx = Math.max(0, box.left - (body.right - radius), body.left + radius - box.right);
-  const dy = Math.max(0, box.top - y, y - box.bottom);
-  return Math.hypot(dx, dy) - radius;
 }
 
 /** Name an element by its tag and the nearest CSS class. */

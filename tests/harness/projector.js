@@ -3,7 +3,7 @@ import { isGap } from "../frontend/data/film.js";
 import { Player } from "../frontend/player/player.js";
 import { Trace } from "../frontend/data/trace.js";
 import { formatPhrase } from "../frontend/base/words.js";
-import { illegibleTexts, nodesOnTwoSides, strayElements } from "./legibility.js";
+import { illegibleTexts, strayTexts } from "./legibility.js";
 
 const MAX_WORDS_PER_MINUTE = 200;
 /** The real seconds by which playback advances at a time. A caption's duration is this exact. */
@@ -125,11 +125,7 @@ function pictureProblems(moments) {
   for (const moment of moments) {
     show(moment);
     pixelsToPlayButton = Math.max(pixelsToPlayButton, playButtonBottom());
-    const faults = [
-      ...illegibleTexts(player.root),
-      ...strayElements(player.root),
-      ...nodesOnTwoSides(player.root, player.scene.groups ?? []),
-    ];
+    const faults = [...illegibleTexts(player.root), ...strayTexts(player.root)];
     for (const { kind, sentence } of faults) {
       if (!seen.has(kind)) sentences.push(`at ${moment.time.toFixed(3)} s, ${sentence}`);
       seen.add(kind);

@@ -12,6 +12,7 @@ from pathlib import Path
 from playwright.sync_api import Page, Route
 
 from tests.harness.frontend import FRONTEND
+from tests.harness.plans import plan_problems
 
 HARNESS = Path(__file__).parent
 # No server listens here: the projector intercepts the requests.
@@ -73,7 +74,8 @@ class Projector:
             [animation.recording, animation.is_challenge],
         )
         inspection = "problemsAtBothEnds" if animation.is_challenge else "problems"
-        return list(self._page.evaluate(f"projector.{inspection}()"))
+        plan = json.loads(animation.recording)["story"]["plan"]
+        return [*plan_problems(plan), *self._page.evaluate(f"projector.{inspection}()")]
 
     @contextmanager
     def styled(self, css: str) -> Iterator[None]:

@@ -24,7 +24,6 @@ from labkit.view.director import (
     story,
 )
 from labkit.view.director.drawing_rows import elements_after, without_first_events
-from labkit.view.layout import positions
 
 
 class Job(Message):
@@ -220,29 +219,6 @@ def test_an_exception_in_an_authors_function_names_its_line():
 def test_a_group_must_name_nodes_of_its_own(groups, error):
     with pytest.raises(LabkitError, match=error):
         Replay(overloaded(0.01), groups=groups)
-
-
-def test_the_nodes_of_a_group_stand_together():
-    nodes = ["n1", "n2", "n3", "n4", "n5"]
-    groups = {"left": ["n1", "n3", "n5"], "right": ["n2", "n4"]}
-    places = dict(zip(nodes, positions(nodes, None, groups=groups), strict=True))
-    left, right = ([places[node][0] for node in members] for members in groups.values())
-    assert max(left) < min(right)
-
-
-def test_groups_that_the_names_show_get_frames():
-    cluster = Cluster(nodes=dict.fromkeys(["a1", "a2", "a3", "b1", "b2", "b3"], Node))
-    cluster.run(0.01)
-    assert story(cluster.trace)["groups"] == {
-        "group a": ["a1", "a2", "a3"],
-        "group b": ["b1", "b2", "b3"],
-    }
-
-
-def test_kinds_of_nodes_that_the_names_show_get_no_frames():
-    cluster = Cluster(nodes=dict.fromkeys(["n1", "n2", "n3", "phone1", "phone2", "phone3"], Node))
-    cluster.run(0.01)
-    assert story(cluster.trace)["groups"] == {}
 
 
 def test_an_absurd_queue_length_is_not_drawn():

@@ -60,7 +60,7 @@ def test_each_direction_of_a_link_shows_the_latest_setting_that_covers_it(tmp_pa
 
 def test_latencies_are_regional_only_if_every_link_has_one_and_they_differ(tmp_path: Path) -> None:
     script = """
-    import { hasRegionalLatencies } from "./frontend/picture/cluster.js";
+    import { hasRegionalLatencies } from "./frontend/picture/links.js";
     const pairs = [{ a: "n1", b: "n2" }, { a: "n1", b: "n3" }];
     for (const [first, second] of [[0.01, 0.08], [undefined, 0.08], [0.08, 0.08]]) {
       const links = new Map([["n1>n2", { latency: first }], ["n1>n3", { latency: second }]]);

@@ -3,7 +3,6 @@
 from labkit import Cluster, Node
 from labkit.protocols.raft import RaftElection
 from labkit.view.director import transcript
-from labkit.view.layout import positions
 from labkit.view.scene import moment
 
 SERVERS = ("n1", "n2", "n3")
@@ -42,25 +41,3 @@ def test_the_picture_shows_the_parts_state_under_its_own_names():
     assert sorted(shown[id].look for id in SERVERS) == ["leader", "member", "member"]
     assert shown["client"].look == "member"
     assert not any(name.startswith("raft.") for node in shown.values() for name in node.attributes)
-
-
-def test_servers_that_talk_to_each_other_are_not_placed_in_one_column():
-    cluster = Cluster(
-        nodes=dict.fromkeys(SERVERS, Server) | {"client1": Visitor, "client2": Visitor}, seed=1
-    )
-    cluster.run(0.5)
-    columns = cluster.trace.columns()
-    for client in ("client1", "client2"):
-        columns["kind"].append("send")
-        for name, value in {
-            "time": 0.5,
-            "node": client,
-            "peer": "n1",
-            "id": 0,
-            "due": None,
-            "data": {},
-        }.items():
-            columns[name].append(value)
-    places = dict(zip(cluster.ids, positions(cluster.ids, None, columns), strict=True))
-    assert len({places[id][0] for id in SERVERS}) == 3
-    assert max(places["client1"][0], places["client2"][0]) < min(places[id][0] for id in SERVERS)

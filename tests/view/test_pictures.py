@@ -9,9 +9,10 @@ import pytest
 from labkit import Cluster, Message, Node, on
 from labkit.view import Replay
 from labkit.view.director import Item, Queue, Records, Tag
+from labkit.view.layout.text import text_width
 from labkit.view.pictures import Picture
 from labkit.view.pictures.spacetime import MAX_EQUAL_LABELS
-from labkit.view.pictures.svg import FONT_SIZE, Box, text_width
+from labkit.view.pictures.svg import FONT_SIZE, Box
 from tests.view.runs import big_run, eventful_run
 
 KINDS = ("still", "first_frame", "opening", "thumbnail")
@@ -105,7 +106,7 @@ def test_the_still_of_a_marked_step_does_not_claim_to_show_the_end():
     trace = rally().subject
     trace.mark(next(trace.select("deliver")).seq, "The first hit.", "bookmark")
     still = Replay(trace, draw=lambda node, state: [Records([], title="log")]).still()
-    assert {"at 0.100 s", "empty"} <= set(texts(still))
+    assert {"at 0.100 s", "log"} <= set(texts(still))
     assert "in the end" not in texts(still)
 
 
@@ -393,8 +394,8 @@ def test_an_opening_that_ends_in_silence_rests_on_its_last_messages():
 @pytest.mark.parametrize("make", [lambda: rally(8.0), lambda: Replay(big_run(9, 0.6))])
 def test_the_pictures_of_a_long_run_stay_small(make):
     replay = make()
-    assert len(replay.opening().svg) <= 35_000
-    assert len(replay.thumbnail().svg) <= 1200
+    assert len(replay.opening().svg) <= 40_000
+    assert len(replay.thumbnail().svg) <= 3000
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -429,15 +430,14 @@ def dotted_links(svg: str) -> int:
     ("size", "sides", "letters"),
     [
         (5, [["n1", "n2"]], ""),
-        (5, [["n1", "n3"]], "A A B B B"),
-        (7, [["n1"]], "A B B B B B B"),
+        (5, [["n1"], ["n3"]], "A B C C C"),
         (5, [["n1", "n2", "n3"], ["n3", "n4", "n5"]], "A A AB B B"),
-        (200, [["n50"]], ""),
+        (200, [["n50"], ["n60"]], ""),
     ],
 )
-def test_intermingled_sides_have_letters_if_there_is_room(size, sides, letters):
+def test_sides_have_letters_if_outlines_cannot_tell_them_apart(size, sides, letters):
     svg = partitioned(size, *sides)
-    assert " ".join(re.findall(r">([A-Z]+)</text>", svg)) == letters
+    assert " ".join(sorted(re.findall(r">([A-Z]+)</text>", svg))) == letters
 
 
 @pytest.mark.usefixtures("slow")
@@ -450,12 +450,13 @@ def test_the_links_of_a_node_that_joins_during_a_partition_are_not_dotted():
 
 
 @pytest.mark.parametrize(
-    ("size", "sides", "circled"),
+    ("size", "sides", "outlines"),
     [
         (5, [["n2", "n4", "n5"], ["n1", "n3"]], 2),
         (5, [["n1", "n3"], ["n2", "n3", "n4", "n5"]], 1),
+        (5, [["n2", "n3"]], 1),  # they are neighbours
         (200, [["n50"]], 1),
     ],
 )
-def test_only_the_nodes_outside_the_largest_side_are_circled(size, sides, circled):
-    assert partitioned(size, *sides).count('stroke-linejoin="round"') == circled
+def test_only_the_nodes_outside_the_largest_side_are_outlined(size, sides, outlines):
+    assert partitioned(size, *sides).count('stroke-dasharray="7 5"') == outlines

@@ -10,7 +10,6 @@ import pytest
 
 from labkit import Cluster, Node
 from labkit.view import Replay
-from labkit.view.layout import positions
 from labkit.view.scene import moment
 from tests.harness.frontend import run_with_frontend
 from tests.view.election import Raft
@@ -110,30 +109,6 @@ def test_an_empty_trace_can_be_shown():
     assert "not started" in replay.fragment()
 
 
-@pytest.mark.parametrize("count", [1, 2, 3, 5, 16, 17, 40, 50, 90])
-def test_no_two_nodes_have_the_same_position(count):
-    places = positions([f"n{i}" for i in range(count)], None)
-    assert len(set(places)) == count
-    assert all(-1 <= x <= 1 and -1 <= y <= 1 for x, y in places)
-
-
-def test_rows_of_servers_fill_the_picture():
-    rows = [y for _, y in positions(["n1", "n2", "n3", "phone1", "phone2", "phone3"], None)]
-    assert (min(rows), max(rows)) == (-1, 1)
-
-
-def test_a_ring_of_links_is_drawn_as_a_ring_in_its_own_order():
-    nodes = ["a", "b", "c", "d"]
-    places = dict(
-        zip(nodes, positions(nodes, [["a", "c"], ["c", "b"], ["b", "d"], ["d", "a"]]), strict=True)
-    )
-    distance = {
-        pair: sum((p - q) ** 2 for p, q in zip(places[pair[0]], places[pair[1]], strict=True))
-        for pair in ("ac", "ab")
-    }
-    assert distance["ac"] < distance["ab"]
-
-
 SCENE = """
 import { readFileSync } from "node:fs";
 import { scene } from "./frontend/data/scene.js";
@@ -174,13 +149,6 @@ def test_python_and_the_player_compute_the_same_scene(tmp_path):
                 "term": node.term,
                 "changed": sorted(node.changed),
             }
-
-
-def test_a_controller_is_placed_beside_the_rows_of_its_groups():
-    servers = [f"{group}{number}" for group in "abc" for number in (1, 2, 3)]
-    (left, _), *places = positions(["controller", *servers], None)
-    assert all(x > left for x, _ in places)
-    assert [round(y) for _, y in places] == [-1] * 3 + [0] * 3 + [1] * 3
 
 
 def test_a_marks_caption_does_not_overtake_an_earlier_event_of_its_instant() -> None:

@@ -354,7 +354,9 @@ def _queue(demand: Demand, max_width: int, max_rows: int) -> Body:
             break
     # Smaller marks are harder to tell apart, which counts like leaving some out.
     hidden_share = QUEUE_PITCHES.index(pitch) / (2 * len(QUEUE_PITCHES))
-    return Body(columns * pitch, rows * pitch, columns, rows, has_key, hidden_share)
+    return Body(
+        columns * pitch, rows * pitch, columns, rows, has_key=has_key, hidden_share=hidden_share
+    )
 
 
 def _tally(demand: Demand, max_width: int) -> Body:

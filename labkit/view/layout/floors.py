@@ -42,9 +42,8 @@ MAX_STRAIGHT_RING_SIZE = 5
 BEND_PER_NODE = 0.1
 MAX_BEND = 0.5
 
-DISC_RADII = (22, 17, 13)
 MAX_LARGE_DISCS = 12  # these have a status below their names
-MAX_MEDIUM_DISCS = 30
+DISC_RADII = {MAX_LARGE_DISCS: 22, 30: 17, MAX_NAMED_NODES: 13}  # by the most discs
 MAX_DISC_TEXT_WIDTH = 130
 MAX_DOT_RADIUS = 9
 DOT_SHARE = 0.36  # a dot's radius, relative to the distance between two
@@ -71,7 +70,7 @@ def make_plan(
         emblem_by_id |= dict.fromkeys(seating.matching(patterns, cast.ids), name)
     names = {pictograms.SERVER, *pictograms.BY_LOOK.values(), *emblem_by_id.values()}
     links = cast.contacts | {(min(edge), max(edge)) for edge in cast.edges or []}
-    is_dense = len(links) > MAX_LINKS + (len(cast.edges) if cast.edges else 0)
+    is_dense = len(links) > MAX_LINKS + len(cast.edges or []) or len(cast.nodes) > MAX_NAMED_NODES
     return Plan(
         floors=floors,
         links=[] if is_dense else [list(link) for link in sorted(links)],
@@ -90,9 +89,10 @@ def _floor(
     ring_order = graphs.ring_order(cast.nodes, cast.edges)
     has_topology = ring_order is None and not graphs.is_complete(cast.nodes, cast.edges)
     holds_something = any(cast.demands[id] for id in cast.ids)
-    if has_topology and not (columns or is_ring or holds_something):
-        if places := graphs.places(cast.ids, [*(cast.edges or []), *sorted(cast.contacts)]):
-            return _discs(cast, places, space, is_ring=False)
+    follows_topology = has_topology and not (columns or is_ring or holds_something)
+    if follows_topology and graphs.MIN_NODES <= len(cast.ids) <= MAX_NAMED_NODES:
+        places = graphs.places(cast.ids, [*(cast.edges or []), *sorted(cast.contacts)])
+        return _discs(cast, places, space, is_ring=False)
     if not cast.ids or len(cast.nodes) > MAX_NAMED_NODES:
         return _dots(cast.ids, space)
 
@@ -113,8 +113,8 @@ def _floor(
         return floor
     if len(circle) > MAX_NAMED_NODES:
         return _dots(cast.ids, space)
-    places = graphs.on_ellipse(len(circle), space.width / space.height)
-    return _discs(cast, dict(zip(circle, places, strict=True)), space, is_ring=True)
+    ellipse = graphs.on_ellipse(len(circle), space.width / space.height)
+    return _discs(cast, dict(zip(circle, ellipse, strict=True)), space, is_ring=True)
 
 
 @dataclass
@@ -174,7 +174,7 @@ def _contents(cast: Cast, id: str, column: Party) -> Contents:
 def _fit_column(
     cast: Cast, ids: Party, groups: Groups, max_width: int, max_height: int
 ) -> _Column | None:
-    """Return the column in the form that leaves out least, or None if even the lowest is too high."""
+    """Return the column in the form that leaves out least, or None if none is low enough."""
     titles = {id: title for title, members in groups.items() for id in members}
     headings = {
         id: titles[id]
@@ -296,7 +296,7 @@ def _ring_bend(size: int) -> float:
 def _discs(cast: Cast, places: Mapping[str, Place], space: Space, *, is_ring: bool) -> Floor:
     """Put emblems at places from 0 to 1, each with its name on the side away from the middle."""
     has_status = len(places) <= MAX_LARGE_DISCS
-    radius = DISC_RADII[(not has_status) + (len(places) > MAX_MEDIUM_DISCS)]
+    radius = next(radius for count, radius in DISC_RADII.items() if len(places) <= count)
     text_widths = [text_width(id, NAME_SIZE, bold=True) + 2 for id in places]
     if has_status:
         text_widths += [COMMON_STATUS_WIDTH, *(cast.status_widths[id] for id in places)]

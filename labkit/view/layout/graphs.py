@@ -14,8 +14,7 @@ Edges = Iterable[Sequence[str]]
 # Coordinates are rounded, so that every platform makes the same plan.
 DECIMALS = 4
 ELLIPSE_SAMPLES = 720
-# An iteration of stress majorization takes quadratic time, so large graphs are not laid out.
-MAX_STRESS_NODES = 60
+MIN_NODES = 3  # fewer have no shape
 STRESS_ITERATIONS = 150
 GOLDEN_ANGLE = 2.4  # radians
 
@@ -62,10 +61,8 @@ def on_ellipse(count: int, aspect_ratio: float) -> list[Place]:
     return [(round(x, DECIMALS), round(y, DECIMALS)) for x, y in chosen_points]
 
 
-def places(nodes: Sequence[str], edges: Edges) -> dict[str, Place] | None:
-    """Lay out a topology. The result is None if it is tiny or too large."""
-    if not 3 <= len(nodes) <= MAX_STRESS_NODES:
-        return None
+def places(nodes: Sequence[str], edges: Edges) -> dict[str, Place]:
+    """Lay out a topology of at least `MIN_NODES` nodes. This takes quadratic time."""
     neighbours = _neighbours(nodes, edges)
     hops = [_hops_from(node, neighbours) for node in nodes]
     return dict(zip(nodes, _fit_to_square(_minimize_stress(hops)), strict=True))

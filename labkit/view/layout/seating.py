@@ -1,4 +1,4 @@
-"""Who stands in which column: as the author says, or by groups, by kind and by who talks to whom."""
+"""Who stands in which column: as the author says, or by kind and by who talks to whom."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Fits a floor of the plan into a picture, and routes its links, as the frontend's floor.js does."""
+"""Fits a planned floor into a picture and routes its links, as the frontend's floor.js does."""
 
 from __future__ import annotations
 

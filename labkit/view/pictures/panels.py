@@ -64,7 +64,7 @@ class Panel:
 
     def _deadlines(self, slot: str) -> Track[tuple[float, float] | None]:
         """Return when the countdown in a slot is full and when it is empty, while it runs."""
-        countdowns = Track[ElementData]({})
+        countdowns = Track[Element]({})
         for instant, elements in zip(self._track.instants, self._track.values, strict=True):
             countdowns.set(instant, dict(by_slot(elements)).get(slot, {}))
         names = {countdown.get("timer") for countdown in countdowns.values if countdown}

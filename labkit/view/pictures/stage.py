@@ -163,7 +163,7 @@ class Stage:
         return shapes, visible(self._trails(labelled, taken), shot.clock(shot.end.time))
 
     def _trails(self, journeys: list[Journey], taken: list[Box]) -> str:
-        """Draw the last messages on their links, so that a run that has fallen silent shows them."""
+        """Draw the last messages again, so that a run that has fallen silent shows them."""
         latest = {(journey.source, journey.target): journey for journey in journeys}
         lines = labels = ""
         for journey in sorted(latest.values(), key=lambda journey: journey.end)[-MAX_TRAILS:]:
@@ -252,7 +252,7 @@ def _heading(seat: Seat) -> str:
 
 def _partition(sides: list[list[str]], seats: dict[str, Seat]) -> str:
     """Outline the cards outside the largest side. Neighbours in a column share one outline."""
-    largest_side = set(max(sides, key=len, default=[]))
+    largest_side = max((set(side) for side in sides), key=len, default=set())
     ids = sorted(seats, key=lambda id: (seats[id].column, seats[id].centre[1]))
     shapes = ""
     for side in sides:
@@ -314,7 +314,8 @@ def _stops(route: Route, first_share: float, last_share: float) -> list[Place]:
 
 def _tip(route: Route, share: float, label: Box, colour: str | None) -> str:
     """Draw a triangle that sticks out of a label where its message is heading."""
-    (x1, y1), (x2, y2) = route.at(max(0, share - 0.01)), route.at(share + 0.01)
+    x1, y1 = route.at(max(0, share - 0.01))
+    x2, y2 = route.at(share + 0.01)
     angle = math.atan2(y2 - y1, x2 - x1)
     radius = MESSAGE_HEIGHT // 2
     x = min(max(3 * math.cos(angle), -1), 1) * (label.right - radius)

@@ -14,7 +14,6 @@ const MAX_CLAUSES = 7;
 
 /** CJK and fullwidth characters, which are nearly twice as wide as Latin letters. */
 const WIDE_CHARACTER = /[\u2e80-\u9fff\uf900-\ufaff\uff00-\uff60]/;
-const WIDE_CHARACTER_WIDTH = 1.8;
 
 /** Fields that identify a request but do not say what it asks for. */
 const BOOKKEEPING_FIELDS = new Set(["serial", "id", "client", "request", "seq"]);

@@ -61,7 +61,7 @@ export class Card {
     this.kind = onactivate ? "lk-node" : "lk-client";
     this.tooltip = svg("title");
     this.sheet = svg("rect", { class: "lk-sheet" });
-    this.disc = svg("circle", { class: "lk-disc" });
+    this.emblem = svg("circle", { class: "lk-emblem" });
     this.timer = svg("circle", { class: "lk-timer", pathLength: 100, transform: "rotate(-90)" });
     this.pictogram = svg("path", { class: "lk-pictogram" });
     this.name = svg("text", { class: "lk-name", dy: "0.35em" });
@@ -76,7 +76,7 @@ export class Card {
     this.body = svg(
       "g",
       { class: `lk-card ${this.kind}`, ...role },
-      [this.tooltip, this.sheet, this.disc, this.timer, this.pictogram],
+      [this.tooltip, this.sheet, this.emblem, this.timer, this.pictogram],
       [this.name, this.status, this.contents, this.letters],
     );
     if (!onactivate) return;
@@ -104,7 +104,7 @@ export class Card {
 
     const [x, y, width, height] = box ?? [0, 0, 0, 0];
     setAttributes(this.sheet, { x, y, width, height, rx: CORNER_RADIUS });
-    setAttribute(this.disc, "r", radius);
+    setAttribute(this.emblem, "r", radius);
     setAttribute(this.timer, "r", radius + TIMER_DISTANCE);
     const scale = (PICTOGRAM_SHARE * radius / 24).toFixed(2);
     setAttribute(this.pictogram, "transform", `scale(${scale}) translate(-12 -12)`);

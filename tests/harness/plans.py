@@ -1,0 +1,60 @@
+"""Finds the faults of a picture's plan: cards that collide, and links or texts that stray."""
+
+from collections.abc import Iterator
+from itertools import combinations, pairwise
+
+from labkit.view.layout import Plan
+from labkit.view.layout.plan import MIN_SCALE
+from labkit.view.pictures.floor import Floor, Seat
+from labkit.view.pictures.svg import Box
+
+# A notebook's cell, the debugger and a phone.
+WIDTHS = (1160, 790, 360)
+HEIGHT = 340
+# The corners of cards and emblems are round, so a link may enter their boxes by this much.
+ROUNDING = 5
+
+
+def plan_problems(plan: Plan) -> list[str]:
+    """Return a sentence for each fault, at each of the `WIDTHS`."""
+    return [
+        f"at a width of {width} px, {problem}"
+        for width in WIDTHS
+        for problem in _floor_problems(plan, width)
+    ]
+
+
+def _floor_problems(plan: Plan, width: int) -> Iterator[str]:
+    floor = Floor(plan, (width, HEIGHT))
+    if floor.scale < MIN_SCALE - 0.001:
+        yield f"the picture is shrunk to {floor.scale:.0%}"
+    picture = Box(0, 0, width / floor.scale, floor.height / floor.scale)
+    for id, seat in floor.seats.items():
+        if not _contains(picture, seat.bounds):
+            yield f"{id} is outside the picture"
+        if not _holds_its_contents(seat):
+            yield f"the contents of {id} are outside its card"
+    for first, second in combinations(floor.seats, 2):
+        if floor.seats[first].bounds.grown(-1).overlaps(floor.seats[second].bounds.grown(-1)):
+            yield f"{first} and {second} overlap"
+
+    cards = {id: seat.bounds.grown(-ROUNDING) for id, seat in floor.seats.items() if seat.facing}
+    for source, target in plan["links"]:
+        pieces = list(pairwise(floor.route(source, target).points))
+        for id in cards.keys() - {source, target}:
+            if any(cards[id].is_crossed_by(*piece) for piece in pieces):
+                yield f"the link {source} – {target} runs through {id}"
+
+
+def _holds_its_contents(seat: Seat) -> bool:
+    shape = seat.shape
+    if shape["box"] is None:
+        return True
+    lines = [Box(x, y - 7, x + width, y + 7) for x, y, width in (shape["name"], shape["status"])]
+    rooms = [Box.of(room["box"]) for room in shape["rooms"]]
+    notes = [Box.at(room["note"], 0, 14) for room in shape["rooms"]]
+    return all(_contains(Box.of(shape["box"]), box) for box in [*lines, *rooms, *notes])
+
+
+def _contains(outer: Box, inner: Box) -> bool:
+    return Box.around([outer, inner]) == outer

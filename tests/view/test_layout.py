@@ -1,0 +1,249 @@
+"""The plan of a picture: who stands where, and that nothing collides at any size."""
+
+import json
+import math
+
+import networkx as nx
+import pytest
+
+from labkit import Cluster, LabkitError, Message, Node, on
+from labkit.view import Replay
+from labkit.view.director import (
+    Chart,
+    Countdown,
+    Director,
+    Focus,
+    Gauge,
+    Item,
+    Queue,
+    Records,
+    Series,
+    Tag,
+    Tally,
+    story,
+)
+from labkit.view.layout import Cast, Plan
+from labkit.view.layout.pictograms import pictogram_path
+from labkit.view.pictures.floor import Floor
+from tests.harness.frontend import run_with_frontend
+from tests.harness.plans import HEIGHT, WIDTHS, plan_problems
+
+ELEMENTS = {
+    "nothing": [],
+    "a log": [Records([f"x={number}" for number in range(9)])],
+    "a ledger and votes": [
+        Records(["seat 1: Ann", "seat 2: Bob"], title="ledger", stacked=True),
+        Tally(["n1"], needed=2, out_of=3),
+    ],
+    "a queue and bars": [
+        Queue([Item(retry=True)] * 40),
+        Gauge(1, 4, "budget"),
+        Countdown("lease", 0, 1),
+    ],
+    "a chart": [Chart([Series("sent", [1, 2])], maximum=4, capacity=20, title="requests")],
+}
+
+
+class Hello(Message):
+    pass
+
+
+class Greeter(Node):
+    partners = ()
+
+    def start(self):
+        self.greetings = 0
+        for partner in self.partners:
+            self.send(partner, Hello())
+
+    @on(Hello)
+    def greet(self, msg, sender):
+        pass
+
+
+def greeter(*partners: str) -> type[Node]:
+    return type("Greeter", (Greeter,), {"partners": partners})
+
+
+def plan_of(cluster: Cluster, elements=(), **focus) -> Plan:
+    cluster.run(0.1)
+    return story(cluster.trace, Focus(draw=lambda *_: list(elements), **focus))["plan"]
+
+
+def mesh(size: int) -> Cluster:
+    """Return a cluster in which the first nodes greet all others, and a client greets n1."""
+    ids = [f"n{number}" for number in range(1, size + 1)]
+    cluster = Cluster(
+        nodes={
+            id: greeter(*(ids[index + 1 :] if size <= 12 else ())) for index, id in enumerate(ids)
+        }
+    )
+    cluster.client("ann").invoke("n1", Hello())
+    return cluster
+
+
+def columns_of(plan: Plan) -> list[str]:
+    """Return the ids in each column of the widest floor, from the top."""
+    cards = plan["floors"][0]["cards"]
+    ids = sorted(cards, key=lambda id: cards[id]["y"])
+    columns = sorted({card["column"] for card in cards.values()})
+    return [" ".join(id for id in ids if cards[id]["column"] == column) for column in columns]
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("elements", ELEMENTS)
+@pytest.mark.parametrize("focus", [{}, {"ring": True}, {"columns": ("ann n1", "n2 n3", "n*")}])
+def test_nothing_collides_in_a_cluster_of_any_size(elements, focus):
+    for size in (1, 2, 3, 4, 5, 6, 7, 9, 12, 17, 20, 25, 39, 41, 200):
+        assert plan_problems(plan_of(mesh(size), ELEMENTS[elements], **focus)) == [], size
+
+
+def test_a_link_through_a_card_and_overlapping_cards_are_noticed():
+    plan = plan_of(mesh(3), columns=("ann n1", "n2", "n3"))
+    floor = plan["floors"][0]
+    floor["lane"] = floor["cards"]["n2"]["y"]
+    floor["cards"]["ann"]["y"] = floor["cards"]["n1"]["y"]
+    problems = " ".join(plan_problems(plan))
+    assert "n1 – n3 runs through n2" in problems
+    assert "ann and n1 overlap" in problems
+
+
+@pytest.mark.parametrize(
+    ("size", "has_elements", "has_card", "has_name"),
+    [(12, True, True, True), (30, False, False, True), (200, False, False, False)],
+)
+def test_cards_shrink_to_discs_and_dots(size, has_elements, has_card, has_name):
+    floor = plan_of(Cluster(Greeter, size=size), ELEMENTS["a log"])["floors"][0]
+    for shape in floor["shapes"]:
+        parts = (shape["rooms"], shape["box"], shape["name"])
+        assert tuple(map(bool, parts)) == (has_elements, has_card, has_name)
+
+
+def test_the_logs_of_replicas_line_up_slot_under_slot():
+    cluster = Cluster(Greeter, size=3)
+    cluster.run(0.1)
+    logs = {"n1": ["a"], "n2": ["a", "a much longer entry"], "n3": []}
+    plan = story(cluster.trace, Focus(draw=lambda node, _: [Records(logs[node])]))["plan"]
+    cards = plan["floors"][0]["cards"].values()
+    assert len({(card["x"], card["shape"]) for card in cards}) == 1
+
+
+def test_an_author_names_the_columns_and_the_others_find_a_place():
+    assert columns_of(plan_of(mesh(4), columns=("n3", "n2 n1"))) == ["n3 ann", "n2 n1 n4"]
+
+
+def test_clients_face_the_servers():
+    assert columns_of(plan_of(mesh(3))) == ["ann", "n1 n2 n3"]
+
+
+def test_a_balancer_stands_between_its_customers_and_its_servers():
+    cluster = Cluster(nodes={"s1": Greeter, "s2": Greeter, "balancer": greeter("s1", "s2")})
+    cluster.client("ann").invoke("balancer", Hello())
+    assert columns_of(plan_of(cluster)) == ["ann", "balancer", "s1 s2"]
+
+
+def test_the_nodes_of_a_group_stand_together_below_its_title():
+    groups = {"odd": ["n1", "n3", "n5"], "even": ["n2", "n4"]}
+    plan = plan_of(Cluster(Greeter, size=5), groups=groups)
+    assert columns_of(plan) == ["n1 n3 n5", "n2 n4"]
+    headings = {id: card["heading"] for id, card in plan["floors"][0]["cards"].items()}
+    assert headings == {"n1": "odd", "n2": "even", "n3": "", "n4": "", "n5": ""}
+
+
+def test_names_such_as_a1_and_b1_show_groups():
+    ids = ["a1", "a2", "a3", "b1", "b2", "b3"]
+    cards = plan_of(Cluster(nodes=dict.fromkeys(ids, Greeter)))["floors"][0]["cards"]
+    assert [cards[id]["heading"] for id in ("a1", "b1")] == ["group a", "group b"]
+
+
+def test_kinds_of_nodes_that_the_names_show_get_no_titles():
+    ids = ["n1", "n2", "n3", "phone1", "phone2", "phone3"]
+    cards = plan_of(Cluster(nodes=dict.fromkeys(ids, Greeter)))["floors"][0]["cards"]
+    assert not any(card["heading"] for card in cards.values())
+
+
+def test_a_ring_of_links_is_drawn_as_a_ring_in_its_own_order():
+    cluster = Cluster(Greeter, topology=nx.cycle_graph(["a", "c", "b", "d"]))
+    cards = plan_of(cluster)["floors"][0]["cards"]
+    places = {id: (card["x"], card["y"]) for id, card in cards.items()}
+    assert math.dist(places["a"], places["c"]) < math.dist(places["a"], places["b"])
+
+
+def test_the_hub_of_a_star_stands_in_the_middle():
+    plan = plan_of(Cluster(Greeter, topology=nx.star_graph(["hub", *"abcdef"])))
+    xs = {id: card["x"] for id, card in plan["floors"][0]["cards"].items()}
+    assert min(xs.values()) + 100 < xs["hub"] < max(xs.values()) - 100
+    assert plan_problems(plan) == []
+
+
+def test_a_plan_carries_only_the_pictograms_that_it_uses():
+    plan = plan_of(mesh(2), pictograms={"n*": "store"}, messages=lambda _: Tag(pictogram="coffee"))
+    assert plan["emblems"] == {"ann": "user", "n1": "store", "n2": "store"}
+    assert set(plan["pictograms"]) == {"user", "store", "coffee", "server", "crown", "pause", "zap"}
+
+
+def test_a_pictogram_is_one_path():
+    assert pictogram_path("circle") == "M2 12a10 10 0 1 0 20 0a10 10 0 1 0 -20 0"
+
+
+@pytest.mark.parametrize(
+    ("focus", "error"),
+    [
+        ({"pictograms": {"n1": "shoppe"}}, "there is no pictogram 'shoppe'"),
+        ({"columns": "n1 n2"}, "give up to 3 strings"),
+        ({"columns": [["n1"], ["n2"]]}, "give up to 3 strings"),
+        ({"columns": ("a", "b", "c", "d")}, "give up to 3 strings"),
+        ({"columns": ("n1",), "ring": True}, "only one of them"),
+    ],
+)
+def test_a_wrong_composition_is_refused(focus, error):
+    with pytest.raises(LabkitError, match=error):
+        Replay(Cluster(Node, size=2), **focus)
+
+
+class Scribe(Node):
+    def start(self):
+        self.log = []
+        self.every(0.1, self.write)
+
+    def write(self):
+        self.log.append("x=1")
+
+
+def test_a_live_player_gets_a_new_plan_only_when_the_room_runs_out():
+    cluster = Cluster(Scribe, size=1)
+    focus = Focus(draw=lambda _, state: [Records(state["log"])])
+    director = Director(cluster.trace, focus, cast=Cast(is_live=True))
+    cluster.run(0.05)
+    read = director.since()["read"]
+    lengths_with_plan = []
+    for length in range(1, 11):
+        cluster.run(0.1)
+        update = director.since(read=read)
+        read = update["read"]
+        if "plan" in update:
+            lengths_with_plan.append(length)
+    assert lengths_with_plan == [5, 9]
+
+
+FLOORS = """
+import { Floor } from "./frontend/picture/floor.js";
+const [plan, widths, height] = INPUT;
+console.log(JSON.stringify(widths.map((width) => {
+  const floor = new Floor(plan.floors, { width, height });
+  const middles = plan.links.map(([a, b]) => floor.route(a, b).at(0.4));
+  return [floor.scale, ...middles.flatMap(({ x, y }) => [x, y])];
+})));
+"""
+
+
+@pytest.mark.usefixtures("subprocesses")
+@pytest.mark.parametrize("focus", [{}, {"ring": True}, {"columns": ("ann n1", "n2 n3", "n*")}])
+def test_the_player_and_the_stills_draw_the_links_at_the_same_places(focus, tmp_path):
+    plan = plan_of(mesh(6), ELEMENTS["a log"], **focus)
+    script = FLOORS.replace("INPUT", json.dumps([plan, WIDTHS, HEIGHT]))
+    for width, numbers in zip(WIDTHS, json.loads(run_with_frontend(script, tmp_path)), strict=True):
+        floor = Floor(plan, (width, HEIGHT))
+        places = [floor.route(*link).at(0.4) for link in plan["links"]]
+        expected = [floor.scale, *(number for place in places for number in place)]
+        assert numbers == pytest.approx(expected, abs=1.5)
