@@ -189,9 +189,11 @@ def test_an_interrupt_ends_a_run_that_would_never_end_and_the_next_cell_works(
     running: Kernel,
 ) -> None:
     since = len(running.seen)
+    # The kernel's own thread flushes the line, so the interrupt cannot land in ipykernel's locks.
     cell = running.start(
-        "print('running', flush=True)\nCluster(Beat, size=2, seed=1).run(until=lambda c: False, "
-        "limit=1e9)"
+        "endless = Cluster(Beat, size=2, seed=1)\n"
+        "print('running')\n"
+        "endless.run(until=lambda c: False, limit=1e9)"
     )
     running.prints("running", since)
     running.manager.interrupt_kernel()

@@ -162,8 +162,6 @@ class RunningContext:
             if self._preparation is not None:
                 self._preparation.__exit__(error_type, error, traceback)
 
-        if error_type is KeyboardInterrupt:
-            drop_frames_without_a_line(traceback)
         if error_type is EndlessLoop:  # The watchdog struck between two steps, not in a node.
             raise BudgetExceeded(
                 f"stopped at {loop.now:g} s: virtual time did not advance for too many steps"
@@ -371,6 +369,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             gc.disable()
             with isolation():
                 yield
+        except KeyboardInterrupt as interrupt:
+            drop_frames_without_a_line(interrupt.__traceback__)
+            raise
         finally:
             # Ctrl-C may cut this short, so what matters most comes first.
             self._is_prepared = False

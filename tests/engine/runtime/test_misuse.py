@@ -18,6 +18,7 @@ from labkit import (
     on,
 )
 from labkit.engine.runtime import watchdog
+from labkit.engine.stdlib import restrictions
 from tests.engine.doubler import Answer, Ask, Caller, Doubler, kinds, pair
 
 
@@ -387,6 +388,18 @@ def test_an_interrupt_between_two_lines_leaves_a_traceback_that_ipython_can_prin
 
     Caption.start.__code__ = Caption.start.__code__.replace(co_linetable=b"")
     cluster = Cluster(Caption, size=1)
+    with pytest.raises(KeyboardInterrupt) as interrupt:
+        cluster.run(1.0)
+    assert all(entry._rawentry.tb_lineno is not None for entry in interrupt.traceback)
+
+
+def test_an_interrupt_while_a_run_is_set_up_leaves_such_a_traceback_too(monkeypatch):
+    def patches():
+        raise KeyboardInterrupt
+
+    patches.__code__ = patches.__code__.replace(co_linetable=b"")
+    monkeypatch.setattr(restrictions, "patches_for_a_run", patches)
+    cluster = Cluster(Node, size=1)
     with pytest.raises(KeyboardInterrupt) as interrupt:
         cluster.run(1.0)
     assert all(entry._rawentry.tb_lineno is not None for entry in interrupt.traceback)
