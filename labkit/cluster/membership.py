@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 # The keys of a node class's attribute `drawn`. Each names something that views or captions read.
 DRAWN = (
     "label", "badge", "role", "term", "vote", "log", "commit", "discarded", "applied", "promised",
-    "accepted", "value", "chosen", "part", "waiting", "active", "tokens", "keys", "space",
+    "accepted", "value", "chosen", "part", "queue", "active", "tokens", "keys", "space",
 )  # fmt: skip
 
 Edges = list[list[str]]  # pairs of node ids

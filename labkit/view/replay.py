@@ -17,7 +17,7 @@ from labkit.view.fallback import NOTICE
 from labkit.view.pictures import Picture
 from labkit.view.scene import Scene, moment
 from labkit.view.verdicts import verdict_document, violation
-from labkit.view.views import CHARTS, COMPACT, DEBUGGER_HEIGHT, chosen, chosen_layout, height
+from labkit.view.views import COMPACT, DEBUGGER_HEIGHT, chosen, chosen_layout, height
 
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
@@ -284,10 +284,6 @@ class Replay:
     def _title(self) -> str:
         return str(self.document.get("title") or "a cluster")
 
-    def _is_report(self) -> bool:
-        """Return whether this is the replay in the report of a failure."""
-        return self.layout == "compact" and "debugger" in self.document
-
     def _marks(self) -> list[dict[str, Any]]:
         return self.document.get("marks") or []
 
@@ -307,11 +303,7 @@ class Replay:
 
     def player_data(self) -> dict[str, Any]:
         """Return the document with everything else that the player needs."""
-        document = self._directed_document()
-        if self._is_report() and CHARTS.isdisjoint(self.views):
-            document["withheld_views"] = sorted(CHARTS)
-
-        return document | {
+        return self._directed_document() | {
             "layout": self.layout,
             "speed": self.speed,
             "run": self.live,

@@ -33,9 +33,7 @@ class ViewHeight:
 VIEW_HEIGHTS = {
     "cluster": ViewHeight(base=360),
     "history": ViewHeight(base=120, per_client=40, maximum=600),
-    "load": ViewHeight(base=100, per_node=29, maximum=570),
     "logs": ViewHeight(base=110, per_node=33, maximum=540),
-    "rates": ViewHeight(base=460),
     "ring": ViewHeight(base=510),
     "spacetime": ViewHeight(base=60, per_node=25, per_client=25, maximum=260),
     "table": ViewHeight(base=60, per_node=26, maximum=450),
@@ -48,10 +46,6 @@ CONTROLS_HEIGHT = 120  # the header, the timeline and the row of buttons togethe
 CAPTION_HEIGHT = 115  # the caption, when there is no cluster picture for it to stand beside
 LEGEND_HEIGHT = 26  # the legend of message symbols, which only these views use:
 VIEWS_WITH_LEGEND = frozenset({"spacetime", "table"})
-
-# The views that the menu of a failure's report does not offer. Several of them count
-# messages, and would mislead where a long run has only some of its messages.
-CHARTS = frozenset({"load", "rates", "ring"})
 
 # The height of the whole page, in pixels, for each of the small layouts.
 COMPACT = {"compact": 400, "minimal": 320}

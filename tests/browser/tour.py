@@ -20,8 +20,7 @@ from tests.view.runs import eventful_run
 VIEWS = [
     (protocol_runs.divergent_logs, ["table", "spacetime", "logs"], ("Home", "End")),
     (data_runs.ring_run, ["ring"], ("End",)),
-    (data_runs.load_run, ["load"], ("End",)),
-    (data_runs.lossy_run, ["rates", "history"], ("End",)),
+    (data_runs.lossy_run, ["history"], ("End",)),
 ]
 
 

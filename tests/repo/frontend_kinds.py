@@ -48,7 +48,6 @@ def source() -> str:
         _constant("HEALED_SETTINGS", "Record<string, boolean>", kinds.HEALED_SETTINGS),
         _constant("DROP_REASONS", "Record<string, string>", kinds.DROP_REASONS),
         _constant("WAIT_REASONS", "Record<string, string>", kinds.WAIT_REASONS),
-        _constant("WAITS_ON_LINK", "Set<string>", set(kinds.WAITS_ON_LINK)),
         _constant("MESSAGE_ACTIONS", "Set<Action>", set(kinds.MESSAGE_ACTIONS)),
         _constant("INJECTED_KINDS", "Set<EventKind>", kinds.INJECTED_KINDS),
         _constant("NETWORK_KINDS", "Set<EventKind>", network_kinds),

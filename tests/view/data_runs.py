@@ -1,4 +1,4 @@
-"""Recorded runs of small programs for the chart views: ring, load and rates."""
+"""Recorded runs of small programs for the views `ring` and `history`."""
 
 import zlib
 from functools import cache
@@ -92,83 +92,6 @@ def ring_run(size: int = 5, keys: int = 16, vnodes: int = 4) -> dict:
     cluster.run(1.0)
     cluster.crash("n2")
     cluster.run(0.5)
-    return cluster.trace.document()
-
-
-class Work(Message):
-    n: int
-
-
-class WorkReply(Message):
-    n: int
-
-
-class Server(Node):
-    """A server with one worker and a queue in front of it."""
-
-    MEAN = 0.02  # seconds of work for each request
-
-    def start(self):
-        self.queue = []
-        self.active = 0
-
-    @on(Work)
-    async def work(self, msg, sender):
-        self.queue.append(msg.n)
-        if self.active:
-            return
-        self.active = 1
-        while self.queue:
-            await self.sleep(self.random.expovariate(1 / self.MEAN))
-            self.send(sender, WorkReply(n=self.queue.pop(0)))
-        self.active = 0
-
-
-class Secretive(Node):
-    """A server that keeps its queue private, so that its load must be inferred from messages."""
-
-    MEAN = 0.02
-
-    @on(Work)
-    async def work(self, msg, sender):
-        await self.sleep(self.random.expovariate(1 / self.MEAN))
-        return WorkReply(n=msg.n)
-
-
-class Balancer(Node):
-    """Sends work to the servers in turn, at random times."""
-
-    EVERY = 0.011  # seconds from one request to the next, on average
-    UNTIL = 2.4
-
-    def start(self):
-        self.sent = 0
-        self.after(0.05, self.more)
-
-    def more(self):
-        self.send(self.peers[self.sent % len(self.peers)], Work(n=self.sent))
-        self.sent += 1
-        if self.now < self.UNTIL:
-            self.after(self.random.expovariate(1 / self.EVERY), self.more)
-
-
-@cache
-def load_run(kind: type[Node] = Server, servers: int = 4) -> dict:
-    """Servers behind a balancer: the third is slow from 0.8 s to 1.8 s, the second is down from 1.2
-    s to 1.7 s.
-    """
-    ids = [f"s{n + 1}" for n in range(servers)]
-    every = type("Balancer", (Balancer,), {"EVERY": Balancer.EVERY * 4 / servers})
-    cluster = Cluster(nodes={"lb": every, **dict.fromkeys(ids, kind)}, seed=5, title="Four servers")
-    cluster.run(0.8)
-    cluster.slow(ids[2], 0.06)
-    cluster.run(0.4)
-    cluster.crash(ids[1])
-    cluster.run(0.5)
-    cluster.restart(ids[1])
-    cluster.run(0.1)
-    cluster.slow(ids[2], None)
-    cluster.run(1.2)
     return cluster.trace.document()
 
 

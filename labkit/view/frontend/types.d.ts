@@ -131,8 +131,6 @@ export interface RoleSpan {
 
 /** The document in a saved page, as labkit/view/replay.py writes it. */
 export interface Recording extends TraceHeader {
-  /** The views that the menu must not offer. */
-  withheld_views?: string[];
   /** The events of the run. */
   events: EventColumns;
   /** Where the player opens: at the event `seq`, or at `time` if that is null. */

@@ -39,19 +39,6 @@ def test_three_of_the_largest_failures_fit_into_a_notebook(result: ExerciseResul
     assert 3 * failure_bytes + shared_player.COPIES * player_bytes <= MAX_NOTEBOOK_BYTES
 
 
-@pytest.mark.parametrize(
-    ("options", "is_withheld"),
-    [
-        ({"layout": "compact"}, True),
-        ({"layout": "compact", "views": ["rates"]}, False),
-        ({}, False),
-    ],
-)
-def test_only_a_report_without_charts_withholds_them(result, options, is_withheld) -> None:
-    data = result.counterexample.view(**options).player_data()
-    assert ("load" in data.get("withheld_views", ())) == is_withheld
-
-
 def test_the_evidence_precedes_the_replay_and_the_advice_follows_it(result: ExerciseResult) -> None:
     violation = result.counterexample.violation
     fact = violation.evidence[0].text

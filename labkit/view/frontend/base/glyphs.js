@@ -28,7 +28,7 @@ const MIN_STEM_LENGTH = 3;
  * @param {Iterable<string>} names The message types to choose from.
  * @returns {string | null} Null if the type does not look like a reply to any of them.
  */
-export function requestOf(name, names) {
+function requestOf(name, names) {
   const stem = name.replace(REPLY_SUFFIX, "");
   if (stem === name || stem.length < MIN_STEM_LENGTH) return null;
   return [...names].find((other) => other !== name && other.startsWith(stem)) ?? null;

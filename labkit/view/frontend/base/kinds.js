@@ -29,9 +29,6 @@ export const DROP_REASONS = {"loss": "the network dropped it", "partition": "a p
 /** @type {Record<string, string>} */
 export const WAIT_REASONS = {"pause": "the node is paused", "slow": "the node is busy", "disk": "the node is waiting for its disk", "clog": "the link is clogged", "withhold": "the network withholds it"};
 
-/** @type {Set<string>} */
-export const WAITS_ON_LINK = new Set(["clog", "withhold"]);
-
 /** @type {Set<Action>} */
 export const MESSAGE_ACTIONS = new Set(["delay", "deliver", "drop", "duplicate"]);
 

@@ -13,8 +13,6 @@ export const CONVENTIONAL_NAMES = {
   commit: ["commit_index", "commitIndex", "commit", "committed"],
   discarded: ["discarded"],
   applied: ["last_applied", "lastApplied", "applied"],
-  waiting: ["waiting", "queue", "backlog", "inbox"],
-  active: ["active", "in_service", "serving", "running"],
   tokens: ["tokens"],
   keys: ["keys"],
   space: ["ring_size"],

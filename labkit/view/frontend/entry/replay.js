@@ -11,7 +11,6 @@ import { Player } from "../player/player.js";
 import { reportTakeovers } from "../base/scrolling.js";
 import { Trace } from "../data/trace.js";
 import { unpack } from "../base/unpack.js";
-import { VIEWS } from "../player/views.js";
 
 /** @import { Recording } from "../types.d.ts" */
 
@@ -126,7 +125,6 @@ class RecordingPlayer extends Player {
 async function main() {
   const packed = document.getElementById("labkit-run").textContent;
   const recording = /** @type {Recording} */ (await unpack(packed));
-  for (const name of recording.withheld_views ?? []) VIEWS.delete(name);
   const isInIframe = window.parent !== window;
 
   const root = html("div", { class: "labkit-view" });
