@@ -179,7 +179,7 @@ def _public_attributes(node: Node) -> dict[str, Any]:
 def _scene_of_states(states: Mapping[str, dict[str, Any]], paused: Collection[str] = ()) -> Scene:
     """Return a scene with running nodes and nothing else, which is enough for a table."""
     nodes = [
-        SceneNode(id, up=True, paused=id in paused, boot=1, attributes=attributes)
+        SceneNode(id, up=True, paused=id in paused, attributes=attributes)
         for id, attributes in states.items()
     ]
     return Scene(time=0.0, count=0, nodes=nodes, flights=[], groups=None, mark=None)

@@ -1,18 +1,20 @@
 """The state of a recorded run at one moment, computed from its document.
 
-The frontend's scene.js does the same for the player.
+`ClusterState` reads the events. The frontend's world.js and scene.js do the same for the player.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from labkit.engine.data.kinds import PAUSED_AFTER, STEP_BEGINNING_KINDS, EventKind
+from labkit.engine.data.kinds import STEP_BEGINNING_KINDS, EventKind
 from labkit.engine.trace.descriptions import count_of, id_list, partition_text
-from labkit.view.parts import inner_state
+from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState, Event
+from labkit.engine.trace.trace import COLUMNS
+from labkit.view.parts import inner, inner_state
 
 # The roles that are drawn as a leader or as a candidate.
 LEADER_ROLES = frozenset({"leader", "primary", "coordinator", "master"})
@@ -28,7 +30,7 @@ class SceneNode:
     """One node at a moment.
 
     Attributes:
-        boot: How often it has started.
+        crash_reason: Why it is down, unless it is up or has never started.
         changed: The attributes that changed in the current step.
         drawn: The `drawn` attribute of its class.
     """
@@ -36,10 +38,9 @@ class SceneNode:
     id: str
     up: bool = False
     paused: bool = False
-    boot: int = 0
+    crash_reason: str | None = None
     attributes: dict[str, Any] = field(default_factory=dict)
     changed: set[str] = field(default_factory=set)
-    error: str | None = None
     drawn: dict[str, str] = field(default_factory=dict)
 
     @property
@@ -56,7 +57,7 @@ class SceneNode:
     def look(self) -> str:
         """How it is drawn: "leader", "candidate", "member", "down" or "new"."""
         if not self.up:
-            return "down" if self.boot else "new"
+            return "down" if self.crash_reason else "new"
         if self.role in LEADER_ROLES:
             return "leader"
         if self.role and self.role.lower() in CANDIDATE_ROLES:
@@ -69,7 +70,7 @@ class SceneNode:
         if self.look == "new":
             return "not started"
         if self.look == "down":
-            return "error" if self.error else "crashed"
+            return "error" if self.crash_reason == "error" else "crashed"
         if self.paused:
             return f"{self.role} · paused" if self.role else "paused"
         return self.role or "up"
@@ -137,16 +138,22 @@ def moment(document: dict[str, Any], *, seq: int | None = None, time: float | No
         count = bisect_right(times, time)
         step_start = _step_bounds(events, count - 1)[0] if count else 0
 
-    nodes = _nodes_after(document, count, step_start)
+    state = ClusterState()
+    changed: dict[str | None, set[str]] = {}
+    for event in read_events(document, STATE_CHANGING_KINDS, count):
+        state.apply(event)
+        if event.seq >= step_start and event.kind == "state":
+            changed.setdefault(event.node, set()).update(event.data)
+
+    nodes = [_node_in(state, id, document, changed.get(id, ())) for id in document["nodes"]]
     marks = [mark for mark in document.get("marks") or [] if step_start <= mark["seq"] < count]
-    groups, is_one_way = _partition_after(events, count)
     return Scene(
         time=time,
         count=count,
-        nodes=list(nodes.values()),
+        nodes=[node for node in nodes if node is not None],
         flights=_flights_after(events, count),
-        groups=groups,
-        is_one_way=is_one_way,
+        groups=state.sides or None,
+        is_one_way=state.is_one_way,
         mark=marks[0] if marks else None,
     )
 
@@ -186,78 +193,44 @@ def _was_just_sent(events: Columns, drop_seq: int) -> bool:
     return False
 
 
-def _first_nodes(document: dict[str, Any]) -> dict[str, SceneNode]:
-    drawn = document.get("drawn", {})
-    joined = document.get("joined", ())
-    return {
-        id: SceneNode(id, drawn=drawn.get(id, {})) for id in document["nodes"] if id not in joined
-    }
+def read_events(
+    document: dict[str, Any], kinds: Collection[EventKind], count: int | None = None
+) -> Iterator[Event]:
+    """Yield the events of these kinds, among the first `count` or else among all."""
+    columns = [document["events"][name] for name in COLUMNS]
+    for seq, kind in enumerate(document["events"]["kind"][:count]):
+        if kind in kinds:
+            yield Event(seq, *[column[seq] for column in columns])
 
 
-def _nodes_after(document: dict[str, Any], count: int, step_start: int) -> dict[str, SceneNode]:
-    """Return the nodes after `count` events. Changes from `step_start` on are marked."""
-    events = document["events"]
-    nodes = _first_nodes(document)
-    for seq, id, node in node_changes(document, count):
-        if node is None:
-            del nodes[id]
-            continue
-        nodes[id] = node
-        if seq >= step_start and events["kind"][seq] == "state":
-            node.changed.update(inner_state(events["data"][seq], node.drawn.get("part")))
-    return nodes
+def node_changes(document: dict[str, Any]) -> Iterator[tuple[int, str, SceneNode | None]]:
+    """Yield the seq, the id and the node, or None if it was removed, whenever a node changes."""
+    state = ClusterState()
+    ids = set(document["nodes"])
+    for event in read_events(document, STATE_CHANGING_KINDS - {"link"}):
+        state.apply(event)
+        if event.node is not None and event.node in ids:
+            yield event.seq, event.node, _node_in(state, event.node, document)
 
 
-def node_changes(
-    document: dict[str, Any], count: int | None = None
-) -> Iterator[tuple[int, str, SceneNode | None]]:
-    """Yield the seq, the id and the node for each of the first `count` events that changes a node.
-
-    The node is None if it was removed. Later events change it in place.
-    """
-    events = document["events"]
-    nodes = _first_nodes(document)
-    rows = zip(events["kind"][:count], events["node"], events["data"], strict=False)
-    kind: EventKind
-    for seq, (kind, id, data) in enumerate(rows):
-        node = nodes.get(id)
-        if kind == "add":
-            nodes[id] = SceneNode(id, drawn=document.get("drawn", {}).get(id, {}))
-        elif node is None:
-            continue
-        elif kind == "state":
-            node.attributes |= inner_state(data, node.drawn.get("part"))
-        elif kind == "start":
-            boot = events["id"][seq] or node.boot + 1
-            nodes[id] = SceneNode(id, up=True, paused=node.paused, boot=boot, drawn=node.drawn)
-        elif kind == "remove":
-            del nodes[id]
-        elif kind in ("error", "crash") or kind in PAUSED_AFTER:
-            _apply_fault(node, kind, data)
-        else:
-            continue
-        yield seq, id, nodes.get(id)
-
-
-def _apply_fault(node: SceneNode, kind: EventKind, data: Any) -> None:
-    node.paused = PAUSED_AFTER.get(kind, node.paused)
-    if kind == "error":
-        node.error = data["error"]
-    elif kind == "crash":
-        node.up = False
-        node.attributes = {}
-        node.changed = set()
-
-
-def _partition_after(events: Columns, count: int) -> tuple[list[list[str]] | None, bool]:
-    """Return the sides of the partition after `count` events, if any, and whether it is one-way."""
-    for seq in reversed(range(count)):
-        kind: EventKind = events["kind"][seq]
-        if kind == "partition":
-            return events["data"][seq], bool(events["id"][seq])
-        if kind == "heal":
-            break
-    return None, False
+def _node_in(
+    state: ClusterState, id: str, document: dict[str, Any], changed: Collection[str] = ()
+) -> SceneNode | None:
+    """Return a node as it is drawn, or None if it does not belong to the cluster at that moment."""
+    joins_later = id in document.get("joined", ()) and id not in state.added
+    if joins_later or id in state.removed:
+        return None
+    drawn = document.get("drawn", {}).get(id, {})
+    attributes = dict(inner_state(state.shown.get(id, {}), drawn.get("part")))
+    return SceneNode(
+        id,
+        up=id in state.state,
+        paused=id in state.paused,
+        crash_reason=state.crashed.get(id),
+        attributes=attributes,
+        changed={inner(name, drawn.get("part")) for name in changed} & attributes.keys(),
+        drawn=drawn,
+    )
 
 
 def _flights_after(events: Columns, count: int) -> list[int]:

@@ -36,14 +36,13 @@ def test_a_shortened_run_has_the_same_scenes_as_the_whole_run(run: Cluster, even
     for seq in range(len(run.trace) - events, len(run.trace)):
         was = moment(whole, seq=seq)
         here = moment(part, seq=seq - shift)
-        assert [(n.id, n.up, n.paused, n.boot, n.attributes, n.error) for n in here.nodes] == [
+        assert [(n.id, n.up, n.paused, n.crash_reason, n.attributes) for n in here.nodes] == [
             (
                 n.id,
                 n.up,
                 n.paused,
-                n.boot,
+                n.crash_reason,
                 {k: v for k, v in n.attributes.items() if v is not None},
-                n.error,
             )
             for n in was.nodes
         ]
@@ -71,4 +70,4 @@ def test_a_shortened_run_does_not_bring_back_faults_that_have_ended():
     cluster.run(0.5)
     state = Trace.from_document(last(cluster.trace, 1)).at(0.5)
     assert not state.paused
-    assert not state.links["n1", "n2"]["cut"]
+    assert not any(state.cuts.values())

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 from labkit.display import Displayable, bundle
 from labkit.engine.data.changes import Form, NodeState, apply
-from labkit.engine.data.kinds import HEALED_SETTINGS, PAUSED_AFTER, EventKind
+from labkit.engine.data.kinds import PAUSED_AFTER, EventKind
 
 
 class Event(NamedTuple):
@@ -54,6 +54,14 @@ STATE_CHANGING_KINDS = frozenset[EventKind](
 )
 
 
+class LinkScope(NamedTuple):
+    """The links from `sender` to `receiver`. None is any node, and with `clients` any client."""
+
+    sender: str | None = None
+    receiver: str | None = None
+    clients: bool = True
+
+
 @dataclass
 class ClusterState(Displayable):
     """The state of the cluster just after an event, reconstructed from the trace.
@@ -64,7 +72,8 @@ class ClusterState(Displayable):
         sides: The ids on each side of the partition, if there is one. A bridge is on several.
         is_one_way: Whether the partition blocks messages only from an earlier side to a later one.
         paused: The ids of the paused nodes.
-        links: Maps (sender, receiver) to the link's changed settings. None matches any node.
+        crashed: Maps each node that is down to the reason: "fault", "error" or "removed".
+        cuts: Whether links are cut. Where scopes overlap, the later entry holds.
         added: The ids of the nodes that have joined during the run.
         removed: The ids of the nodes that have been removed.
         shown: Like `state`, but as the picture shows it. It is empty if no trace gave the state.
@@ -85,7 +94,8 @@ class ClusterState(Displayable):
     sides: list[list[str]] = field(default_factory=list)
     is_one_way: bool = False
     paused: frozenset[str] = frozenset()
-    links: dict[tuple[str | None, str | None], dict[str, Any]] = field(default_factory=dict)
+    crashed: dict[str, str] = field(default_factory=dict)
+    cuts: dict[LinkScope, bool] = field(default_factory=dict)
     added: frozenset[str] = frozenset()
     removed: frozenset[str] = frozenset()
     shown: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)
@@ -105,11 +115,17 @@ class ClusterState(Displayable):
         elif event.kind == "start":
             self.state[node] = NodeState()
             self.shown[node] = {}
+            self.crashed.pop(node, None)
         elif event.kind == "crash":
             self.state.pop(node, None)
             self.shown.pop(node, None)
+            self.crashed[node] = event.data
         elif event.kind == "add":
             self.added |= {node}
+            if self.cuts:  # A new node inherits only what was set for all links.
+                is_cut = self.cuts.get(LinkScope(), False)
+                self._set_cut(LinkScope(sender=node), is_cut)
+                self._set_cut(LinkScope(receiver=node), is_cut)
         elif event.kind == "remove":
             self.removed |= {node}
         elif event.kind in ("partition", "heal", "link"):
@@ -122,13 +138,16 @@ class ClusterState(Displayable):
         elif event.kind == "heal":
             self.sides = []
             self.is_one_way = False
-            self.links = {pair: settings | HEALED_SETTINGS for pair, settings in self.links.items()}
-        else:
-            pairs = [(event.node, event.peer)]
-            if not event.node and not event.peer:
-                pairs += self.links  # A setting for all links overrides those for single links.
-            for pair in pairs:
-                self.links[pair] = {**self.links.get(pair, {}), **event.data}
+            self.cuts = {}
+        elif "cut" in event.data:
+            clients = event.data.get("clients", True)
+            self._set_cut(LinkScope(event.node, event.peer, clients), event.data["cut"])
+            if not event.data.get("one_way"):
+                self._set_cut(LinkScope(event.peer, event.node, clients), event.data["cut"])
+
+    def _set_cut(self, scope: LinkScope, is_cut: bool) -> None:
+        self.cuts.pop(scope, None)  # so that it becomes the last entry
+        self.cuts[scope] = is_cut
 
     def copy(self) -> ClusterState:
         """Return a copy that can be updated independently."""
@@ -138,7 +157,8 @@ class ClusterState(Displayable):
             sides=[list(side) for side in self.sides],
             is_one_way=self.is_one_way,
             paused=self.paused,
-            links=dict(self.links),
+            crashed=dict(self.crashed),
+            cuts=dict(self.cuts),
             added=self.added,
             removed=self.removed,
             shown=dict(self.shown),

@@ -12,14 +12,13 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.trace.descriptions import count_of
-from labkit.engine.trace.state import Event
-from labkit.engine.trace.trace import COLUMNS
+from labkit.engine.trace.state import ClusterState, Event, LinkScope
 from labkit.view.director import say, short
 from labkit.view.director.colours import TINTS
 from labkit.view.director.default_captions import message_label
 from labkit.view.director.drawing_rows import ElementData, element_changes
 from labkit.view.parts import inner_message
-from labkit.view.scene import SceneNode, node_changes
+from labkit.view.scene import SceneNode, node_changes, read_events
 
 Value = TypeVar("Value")
 
@@ -129,10 +128,11 @@ class Beat(NamedTuple):
 
 
 class Connectivity(NamedTuple):
-    """The sides of the partition, and the ends of the links that are cut. None is any node."""
+    """The ids of all nodes, and the `sides` and the `cuts` of a `ClusterState`."""
 
+    nodes: Sequence[str]
     sides: list[list[str]]
-    cuts: frozenset[tuple[str | None, str | None]] = frozenset()
+    cuts: Sequence[tuple[LinkScope, bool]]
 
     def separates(self, first: str, second: str) -> bool:
         """Return whether the partition lies between two nodes. A node on no side reaches all."""
@@ -142,8 +142,19 @@ class Connectivity(NamedTuple):
 
     def blocks(self, first: str, second: str) -> bool:
         """Return whether messages between two nodes are lost, in at least one direction."""
-        is_cut = any({first, second, None}.issuperset(ends) for ends in self.cuts)
+        is_cut = self.is_cut(first, second) or self.is_cut(second, first)
         return is_cut or self.separates(first, second)
+
+    def is_cut(self, sender: str, receiver: str) -> bool:
+        """Return whether the link is cut in this direction."""
+
+        def matches(end: str | None, id: str, clients: bool) -> bool:
+            return end == id or (end is None and (clients or id in self.nodes))
+
+        for (source, target, clients), is_cut in reversed(self.cuts):
+            if matches(source, sender, clients) and matches(target, receiver, clients):
+                return is_cut
+        return False
 
 
 class Footage:
@@ -177,10 +188,7 @@ class Footage:
         self.start = min(Instant(captions[0]["from"]), self.end) if captions else self.end
 
     def events(self, *kinds: EventKind) -> Iterator[Event]:
-        columns = self.data["events"]
-        for seq, kind in enumerate(columns["kind"]):
-            if kind in kinds:
-                yield Event(seq, **{name: columns[name][seq] for name in COLUMNS})
+        return read_events(self.data, kinds)
 
     def node_of(self, seq: int) -> str:
         """Return the node at which an event happens, or "" if there is none."""
@@ -343,20 +351,12 @@ class Footage:
     @cached_property
     def network(self) -> Track[Connectivity]:
         """Who can reach whom."""
-        state = Connectivity([])
-        track = Track(state)
-        for event in self.events("partition", "heal", "link"):
-            if event.kind == "heal":
-                state = Connectivity([])
-            elif event.kind == "partition":
-                state = state._replace(sides=event.data)
-            elif "cut" in event.data:
-                ends = {(event.node, event.peer)}
-                cuts = state.cuts | ends if event.data["cut"] else state.cuts - ends
-                if not (event.node or event.peer or event.data["cut"]):
-                    cuts = frozenset()  # a setting for all links overrides those for single ones
-                state = state._replace(cuts=cuts)
-            track.set(self.after(event.seq), state)
+        state = ClusterState()
+        track = Track(Connectivity(self.nodes, sides=[], cuts=[]))
+        for event in self.events("partition", "heal", "link", "add"):
+            state.apply(event)
+            network = Connectivity(self.nodes, state.sides, list(state.cuts.items()))
+            track.set(self.after(event.seq), network)
         return track
 
 

@@ -81,6 +81,7 @@ export class World {
         break;
       case "add":
         this.nodes.set(id, blankNode(id));
+        this._resetLinks(id);
         break;
       case "partition":
         this.groups = trace.data[seq];
@@ -104,6 +105,23 @@ export class World {
     }
   }
 
+  _members() {
+    return [...this.nodes.values()].filter((node) => node.member).map((node) => node.id);
+  }
+
+  /**
+   * Give the links of a new node only the settings for all links, and none of "n1>*" or "*>n1".
+   * @param {string} id
+   */
+  _resetLinks(id) {
+    for (const [link, settings] of [...this.links]) {
+      if (link === "*>*" || !link.split(">").includes("*")) continue;
+      const unset = Object.fromEntries(Object.keys(settings).map((name) => [name, undefined]));
+      const ends = link.split(">").map((end) => (end === "*" ? id : end));
+      this.links.set(ends.join(">"), { ...unset, ...this.links.get("*>*") });
+    }
+  }
+
   /**
    * Apply a "link" event, in which a null end stands for any end.
    * @param {Trace} trace
@@ -112,7 +130,7 @@ export class World {
   _configureLinks(trace, seq) {
     /** @type {Values} */
     const { clients: includesClients = true, ...settings } = trace.data[seq];
-    const wildcardEnds = includesClients ? ["*"] : trace.nodes;
+    const wildcardEnds = includesClients ? ["*"] : this._members();
     const sender = trace.node[seq];
     const receiver = trace.peer[seq];
     const senders = sender == null ? wildcardEnds : [sender];
