@@ -13,7 +13,7 @@ CHART_MAXIMUM = 40  # orders a second, which is the capacity of four servers
 def charted(crowd: type[Node]) -> type[Node]:
     """Return a subclass of the notebook's `Crowd` that counts its orders in each second."""
 
-    class Crowd(crowd):
+    class Crowd(crowd):  # type: ignore[valid-type, misc]
         def start(self) -> None:
             super().start()
             self.each_second: list[tuple[int, int]] = []

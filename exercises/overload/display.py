@@ -15,7 +15,7 @@ CAPTIONS = {"each_second": "So far, {succeeded} of {placed} orders have succeede
 def charted(crowd: type[Node]) -> type[Node]:
     """Return a subclass of the notebook's `Crowd` that counts its orders in each second."""
 
-    class Crowd(crowd):
+    class Crowd(crowd):  # type: ignore[valid-type, misc]
         def start(self) -> None:
             super().start()
             self.each_second: list[tuple[int, int]] = []
