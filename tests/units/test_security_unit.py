@@ -4,6 +4,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.authoring import Attempt
+from labkit.course.notebook.steps import find_step
 from tests.harness.challenges import find_challenge
 from tests.harness.plays import NEXT, play, presses
 from tests.harness.units import rejection, rematch, solved, violations
@@ -93,6 +94,22 @@ def is_authentic(key, me, packet):
 """
     assert not rematch("security", "authenticate", code).still_works
     assert "removes the tag" in rejection("security", "authenticate", code)
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("omitted", ["sender", "receiver", "number", "payload"])
+def test_a_forgery_that_is_accepted_comes_with_a_run_in_which_it_is_executed(omitted):
+    code = f"""
+def make_tag(key, packet):
+    names = [name for name in ("sender", "receiver", "number", "payload") if name != {omitted!r}]
+    fields = [getattr(packet, name) for name in names]
+    return hmac.new(key, repr(fields).encode(), "sha256").hexdigest()
+"""
+    with pytest.raises(AssertionError) as failure:
+        find_step("authenticate").judged(solved("security", code).get)
+    _, trace = failure.value.args[0]
+    ledgers = [state.get("ledger", []) for state in trace.at(trace.now).state.values()]
+    assert sorted(map(len, ledgers)) == [0, 1, 1, 2]
 
 
 @pytest.mark.usefixtures("slow")

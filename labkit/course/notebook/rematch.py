@@ -23,6 +23,7 @@ from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.descriptions import join_names
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.explore.counterexamples.counterexample_view import ended
+from labkit.view import Replay
 from labkit.view.fallback import NOTICE, Fallback
 from labkit.view.kernel import main_loop
 
@@ -106,6 +107,18 @@ class Rematch:
         if replacement is not None and replacement in self._notebook:
             return self._notebook[replacement]
         return self._find_given(replacement or name)
+
+    def draw(self, document: Mapping[str, Any]) -> Replay:
+        """Return the animation of another attack on the fix, without a debugger.
+
+        It looks like the challenge if it has the same nodes, which the challenge's focus presumes.
+        """
+        run = {key: value for key, value in document.items() if key != "debugger"}
+        with quietly():
+            own_nodes = Attempt(self.challenge, find=self.find).cluster.ids
+        if set(run["nodes"]) != set(own_nodes):
+            return Replay(run, layout="compact")
+        return Replay(run, layout="compact", **vars(self.challenge.focus.for_any_run()))
 
     def record_win(self, attempt: Attempt) -> str:
         """Keep an `attempt` that has broken the fix. Return a warning if it cannot be stored."""

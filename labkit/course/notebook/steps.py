@@ -92,6 +92,21 @@ _VERDICT_HTML = """
   {% if guide %}<div class="next">{{ guide|safe }}</div>{% endif %}
 </div>
 """
+_NEW_ATTACK_HTML = """
+<div class="said violated">
+  <strong>{{ message|safe }}</strong>
+  {% for remark in remarks %}{{ remark|safe }}{% endfor %}
+</div>
+{{ picture|safe }}
+<div class="after">
+  {% if debugger %}
+    <details><summary>Step through your code</summary>{{ debugger|safe }}</details>
+  {% endif %}
+  {{ hints|safe }}
+  {{ footer|safe }}
+</div>
+"""
+_AFTER_EDIT = "After an edit, run the edited cell, then this one."
 
 
 @dataclass(frozen=True)
@@ -103,6 +118,7 @@ class StepVerdict:
         passed: Whether the code is correct.
         wrong: Whether the code has a mistake.
         counterexample: The run that shows the mistake, if one does.
+        failing_trace: The run that shows the mistake, if a function has found it.
         picture: A replay of a passing run, as HTML.
         remarks: Notes about earlier failures, and about output and breakpoints.
         rematch: The challenge that the code repairs, with that code in it.
@@ -113,10 +129,17 @@ class StepVerdict:
     passed: bool = False
     wrong: bool = False
     counterexample: Counterexample | None = None
+    failing_trace: Trace | None = None
     picture: str = ""
     remarks: tuple[Remark, ...] = ()
     rematch: Rematch | None = None
     replayed: Replayed | None = None
+
+    @property
+    def is_too_narrow(self) -> bool:
+        """Whether the code is a fix that stops the learner's own attack, but fails the check."""
+        replayed = self.replayed
+        return self.wrong and replayed is not None and replayed.kind in ("stopped", "outdated")
 
 
 class StepCard(Card):
@@ -437,7 +460,11 @@ def _call(
     try:
         feedback = judged(find)
     except Exception as error:
-        return StepVerdict(_explain_exception(error, notebook), wrong=True)
+        message = _explain_exception(error, notebook)
+        failing_trace = _failing_trace(error)
+        if failing_trace is not None:
+            failing_trace.mark(len(failing_trace) - 1, message)
+        return StepVerdict(message, wrong=True, failing_trace=failing_trace)
     if isinstance(feedback, str):
         return StepVerdict(feedback, passed=True)
     message, trace = feedback
@@ -510,12 +537,23 @@ def _explain_exception(error: Exception, notebook: Mapping[str, Any]) -> str:
     for place in reversed(program_stack(error)):
         if place.file in notebook_files:
             return f"Your code raised {type(error).__name__}: {error} ({place})."
+    if _failing_trace(error) is not None:
+        message, _ = error.args[0]
+        return ended(message)
     if isinstance(error, AssertionError | CourseError | Unreadable):
         return ended(str(error) or "An assertion of the check has failed")
     return (
         f"Your code did something that this check does not expect ({type(error).__name__}: "
         f"{error})."
     )
+
+
+def _failing_trace(error: Exception) -> Trace | None:
+    """Return the trace of an assertion such as `assert is_safe, (sentence, trace)`."""
+    match error:
+        case AssertionError(args=[(str(), Trace() as trace)]):
+            return trace
+    return None
 
 
 # --- Showing the verdict
@@ -531,13 +569,14 @@ def _card(
 
     remarks = (*_remarks_on_attack(verdict), *verdict.remarks)
     hints = _hints_html(check, verdict)
-    if verdict.counterexample is not None:
-        after_edit = "After an edit, run the edited cell, then this one."
+    if verdict.is_too_narrow:
+        body = _new_attack_html(verdict, remarks, hints, footer)
+    elif verdict.counterexample is not None:
         body = story_html(
             verdict.counterexample,
             remarks=remarks,
             folded_hints=hints,
-            after_edit=after_edit,
+            after_edit=_AFTER_EDIT,
             footer=footer,
         )
     else:
@@ -555,9 +594,33 @@ def _card(
         )
     html = verdict_html(f"{warning_html(unrun_edit)}{body}")
     card = StepCard(html, f"{unrun_edit}\n{verdict.message}".strip(), verdict.counterexample)
-    if verdict.rematch is None or verdict.replayed is None:
+    if verdict.rematch is None or verdict.replayed is None or verdict.is_too_narrow:
         return card
     return _RepairCard(card, verdict.rematch, verdict.replayed)
+
+
+def _new_attack_html(
+    verdict: StepVerdict, remarks: Sequence[Remark], hints: str, footer: str
+) -> str:
+    """Show how the check has broken a fix: a sentence and a picture, with the debugger folded."""
+    assert verdict.rematch is not None
+    picture = ""
+    debugger = ""
+    if counterexample := verdict.counterexample:
+        picture = verdict.rematch.draw(counterexample.picture).fragment()
+        debugger = story_html(counterexample, after_edit=_AFTER_EDIT)
+    elif (trace := verdict.failing_trace) is not None:
+        picture = verdict.rematch.draw(trace.document()).fragment()
+    html = markup(
+        _NEW_ATTACK_HTML,
+        message=with_code(verdict.message),
+        remarks=[remark.html() for remark in remarks],
+        picture=picture,
+        debugger=debugger,
+        hints=hints,
+        footer=footer,
+    )
+    return str(html)
 
 
 def _remarks_on_attack(verdict: StepVerdict) -> list[Remark]:
@@ -567,11 +630,11 @@ def _remarks_on_attack(verdict: StepVerdict) -> list[Remark]:
         return []
     if replayed.attempt is None:
         return [Remark(replayed.sentence)]
-    if verdict.passed:
+    if not verdict.wrong:
         return []
     if replayed.still_works:
         return [Remark(f"{replayed.headline}: see the last picture below.")]
-    return [Remark(f"{replayed.headline} (see the last picture below), but the check found this.")]
+    return [Remark(f"{replayed.headline}, but the check found this.")]
 
 
 def _css_class(verdict: StepVerdict) -> str:

@@ -202,7 +202,7 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         return [Records(orders, title="orders", capacity=len(WORKERS))]
     if node == "lock" and state["holder"]:
         return [Countdown("free again", timer="expire")]
-    if state.get("holding"):
+    if state.get("holding") and "lease_end" in state:
         end = state["lease_end"]
         return [Countdown(f"lease {state['token']}", start=end - LEASE, end=end)]
     return []

@@ -105,7 +105,7 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         return [Records([PRICE] * state["paid"], title="till", capacity=COFFEES + 1)]
     cups = [str(number) for number in range(1, state["cups"] + 1)]
     elements: list[Element] = [Records(cups, title="coffees", capacity=COFFEES)]
-    if state["cups"] < COFFEES:
+    if state["cups"] < COFFEES and "waiting" in state:
         elements.append(Countdown("timeout", *state["waiting"]))
     return elements
 

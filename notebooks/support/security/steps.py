@@ -25,7 +25,7 @@ from labkit.authoring import (
     describe_step,
 )
 
-from .challenges import describe_victim
+from .challenges import LATENCY, OVERPAY_BOB, describe_victim
 
 KEY = b"the key of the bank's servers"
 OTHER_KEY = b"a key that Mallory has chosen"
@@ -81,6 +81,23 @@ def _attacks(packet: Any, make_tag: Callable[[bytes, Any], str]) -> list[Attack]
     ]
 
 
+def _run_attack(index: int, find: Callable[[str], Any]) -> Trace:
+    """Return a run of the notebook's bank in which Ann pays Bob, and Mallory makes an attack."""
+    cluster = OVERPAY_BOB.cluster(find)
+    cluster.run(2 * LATENCY)
+    genuine_packet = next(
+        event.data for event in cluster.trace.select("send", node="router") if event.peer == "n2"
+    )
+    attack = _attacks(genuine_packet, find("make_tag"))[index]
+    if attack.packet.sender != "n1":  # A server obeys only its leader.
+        handover = find("Order")(f"leader {attack.packet.sender}")
+        cluster.client("Ann").invoke("n1", handover, timeout=None)
+        cluster.run(3 * LATENCY)
+    cluster.send("router", attack.server, attack.packet)
+    cluster.run(LATENCY)
+    return cluster.trace
+
+
 def _names_used(function: Any, visited: set[Any]) -> set[str]:
     """Return the names that a function uses, directly or through the notebook's other functions.
 
@@ -113,9 +130,10 @@ def check_mac(find: Callable[[str], Any]) -> str:
     )
 
     attacks = _attacks(packet, make_tag)
-    for attack in attacks:
+    for index, attack in enumerate(attacks):
         assert not is_authentic(KEY, attack.server, attack.packet), (
-            f"Mallory {attack.action}, and {attack.server} accepts it. {attack.question}"
+            f"Mallory {attack.action}, and {attack.server} accepts it. {attack.question}",
+            _run_attack(index, find),
         )
 
     assert len(tag) >= MIN_TAG_LENGTH, (

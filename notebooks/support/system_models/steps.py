@@ -51,7 +51,8 @@ def _check_valley(valley: Valley) -> str:
             f"Your generals send {sent_count} messengers in one night, but have {MAX_MESSENGERS}"
         )
         assert len(attackers(night)) != 1, (
-            f"{describe_dawn(night)} if the enemy captures {_describe_captures(night)}"
+            f"{describe_dawn(night)} if the enemy captures {_describe_captures(night)}",
+            night.trace,
         )
     return f"Your generals agree in all {run_count} runs with up to {MAX_CAPTURES} captures."
 

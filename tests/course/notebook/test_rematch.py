@@ -162,6 +162,33 @@ def test_the_learners_code_stays_under_attack_after_the_reference_has_replaced_i
     assert not hasattr(notebook["Careful"], "last")
 
 
+@pytest.mark.usefixtures("slow")
+def test_a_fix_that_is_too_narrow_shows_the_new_attack_and_folds_the_debugger():
+    win()
+    card = judge(UNIT, "once", LAST_NUMBER)
+    assert type(card) is steps.StepCard  # No live view follows, to play the old attack.
+    shown, folded = card.html.split("<details><summary>Step through your code", 1)
+    assert "Your attack no longer works, but the check found this" in shown
+    assert shown.count("<iframe") == folded.count("<iframe") == 1
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(("unit", "step"), REPAIRS)
+def test_an_attack_that_the_check_finds_is_drawn_without_errors(unit, step):
+    check = steps.find_step(step)
+    no_fix = "\n".join(f"{fix} = {faulty}" for faulty, fix in check.repairs.replaces.items())
+    notebook = solved(unit, no_fix, step=step)
+    verdict = steps._run_check(check, notebook)
+    if verdict.counterexample is not None:
+        run = verdict.counterexample.picture
+    elif verdict.failing_trace is not None:
+        run = verdict.failing_trace.document()
+    else:
+        return  # This check has no run to show.
+    data = Rematch(check, notebook).draw(run).player_data()
+    assert "debugger" not in data and not data["story"]["problems"]
+
+
 def test_a_message_is_found_again_among_others_that_the_fix_sends():
     attempt = cafe().attempt
     attempt.next_turn()

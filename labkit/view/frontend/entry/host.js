@@ -68,7 +68,7 @@ function fitDebugger(holder) {
     holder.style.setProperty("--measured", "calc(var(--high) + var(--more))");
     return;
   }
-  const verdict = holder.closest(".labkit-result") ?? holder;
+  const verdict = holder.closest(".labkit-result details, .labkit-result") ?? holder;
   const above = holder.getBoundingClientRect().top - verdict.getBoundingClientRect().top;
   const room = windowHeight - above - DEBUGGER_MARGIN;
   setHeight(holder, clamp(room, MIN_DEBUGGER_HEIGHT, MAX_DEBUGGER_HEIGHT));

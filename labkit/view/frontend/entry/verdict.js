@@ -12,8 +12,9 @@ import { bringIntoView, isInRunningCell } from "../base/scrolling.js";
 function linkSteps(verdict) {
   verdict.addEventListener("click", ({ target }) => {
     const button = target instanceof Element ? target.closest("button[data-step]") : null;
-    const replay = verdict.querySelector("iframe");
-    if (!button || !replay) return;
+    // A folded debugger comes after another replay.
+    const replay = button?.closest("details, .labkit-result").querySelector("iframe");
+    if (!replay) return;
     const step = Number(button.getAttribute("data-step"));
     replay.contentWindow.postMessage({ labkit: "show-step", step }, "*");
     replay.scrollIntoView({ block: "nearest" });
