@@ -116,7 +116,9 @@ export class World {
   _resetLinks(id) {
     for (const [link, settings] of [...this.links]) {
       if (link === "*>*" || !link.split(">").includes("*")) continue;
-      const unset = Object.fromEntries(Object.keys(settings).map((name) => [name, undefined]));
+      /** @type {Values} */
+      const unset = {};
+      for (const name in settings) unset[name] = undefined;
       const ends = link.split(">").map((end) => (end === "*" ? id : end));
       this.links.set(ends.join(">"), { ...unset, ...this.links.get("*>*") });
     }
