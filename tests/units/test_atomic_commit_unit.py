@@ -88,9 +88,3 @@ def test_problem_2_a_majority_sees_the_same_under_both_decisions(rental, commits
 )
 def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("atomic-commit", "half a trip", goal, moves).loss.reason
-
-
-def test_crossing_bookings_split_the_last_trip():
-    moves = [("deliver", "ann Book airline"), ("deliver", "bob Book hotel")]
-    attempt = play("atomic-commit", "the last trip to Lisbon", 0, moves)
-    assert "Ann has a flight without a room" in attempt.status

@@ -2,7 +2,6 @@
 
 import pytest
 
-from tests.harness.plays import play
 from tests.harness.units import solved
 
 
@@ -21,10 +20,3 @@ def test_the_latency_and_survival_of_five_replicas(replicas, milliseconds, survi
     outcome = names["run"](choice, names["Workload"](("virginia",)))
     assert round(outcome.latency("writer", "virginia")) == milliseconds
     assert names["survives"](replicas, 3) == survives
-
-
-@pytest.mark.parametrize(("design", "confirmed"), [("Raft", 0), ("primary-backup", 1), ("CRDT", 1)])
-def test_in_the_opening_only_raft_refuses_an_order_without_a_majority(design, confirmed):
-    moves = [("partition", ("tokyo-3", "tokyo-bob")), ("press", "Order in Tokyo")]
-    attempt = play("choosing", "three designs", 0, moves, design=design)
-    assert attempt.cluster.nodes["tokyo-bob"].confirmed == confirmed

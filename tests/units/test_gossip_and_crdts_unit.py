@@ -5,7 +5,6 @@ import pytest
 from labkit import Cluster
 from labkit.check import History, consistency
 from labkit.protocols import abd
-from tests.harness.plays import play
 from tests.harness.units import solved
 
 
@@ -43,22 +42,6 @@ def test_problem_2_counts_that_are_used_twice_are_lost():
     admit(2)
     assert museum.nodes["north"].state == {"north": 2}
     assert final_counts(museum) == [3, 3]
-
-
-@pytest.mark.parametrize(
-    ("gap", "status"),
-    [
-        (0.1, "Visitors inside: 2. The doors agree on 1, which is wrong."),
-        (9.0, "Visitors inside: 2"),
-    ],
-)
-def test_the_opening_says_when_the_doors_agree_on_a_wrong_total(gap, status):
-    moves = [
-        ("press", "Enter by the north door"),
-        ("run", gap),
-        ("press", "Enter by the east door"),
-    ]
-    assert play("gossip-and-crdts", "three doors", 0, moves).status == status
 
 
 @pytest.mark.parametrize(("city", "seconds"), [("toronto", 0.16), ("singapore", 0.34)])

@@ -103,12 +103,5 @@ def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("isolation", "miscount the savings", goal, moves).loss.reason
 
 
-def test_two_reads_before_either_write_lose_a_euro():
-    moves = []
-    for request in ("ann Read", "bob Read", "ann Euros", "bob Euros"):
-        moves += [("deliver", f"{request} bank"), ("finish",)]
-    assert "Lost: 1 €" in play("isolation", "the piggy bank", 0, moves).status
-
-
 def test_the_prompt_says_who_is_blocked():
     assert "Bob is waiting" in play("isolation", "miscount the savings", 2, ANN + BOB).prompt

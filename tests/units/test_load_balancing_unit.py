@@ -33,12 +33,3 @@ def test_problem_1_one_fast_server_halves_the_response_time(servers, work, expec
 )
 def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("load-balancing", "one slow server", goal, moves).loss.reason
-
-
-def test_orders_wait_behind_a_huge_one_while_a_server_is_idle():
-    trace = play(
-        "load-balancing", "equal turns", 0, [("press", "Place a huge order")]
-    ).cluster.trace
-    servers = [state for state in trace.at(15.0).state.values() if "queue" in state]
-    assert max(server["queue"] for server in servers) >= 4
-    assert not all(server["active"] for server in servers)

@@ -88,11 +88,6 @@ def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("paxos", "two signs", goal, deliveries(moves)).loss.reason
 
 
-def test_a_split_and_one_crash_leave_the_island_without_a_law():
-    moves = [*deliveries("left:alpha right:beta"), ("crash", "gamma")]
-    assert "never be a law" in play("paxos", "left or right", 0, moves).status
-
-
 NARROW_FIX = """
 class Faithful(Faithful):
     def accept(self, msg, sender):

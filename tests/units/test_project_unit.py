@@ -104,11 +104,6 @@ def test_never_truncating_stops_the_recorded_attack():
     assert not rematch("project", "the fix", edited("fix", TRUNCATION, "self.log")).still_works
 
 
-def test_without_replication_a_failover_loses_an_order():
-    attempt = play("project", "two brokers", 0, [("run", 0.1), ("crash", "b1")])
-    assert "b2 leads without the tea" in attempt.status
-
-
 def test_the_follower_can_be_restarted_at_the_pause_after_its_crash():
     moves = [("crash", "b2"), NEXT, ("restart", "b2"), ("crash", "b1")]
     assert play("project", "lose the figs", 0, moves).achievement

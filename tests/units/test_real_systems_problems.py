@@ -3,7 +3,6 @@
 import pytest
 
 from labkit.check import History, linearizable, lost_writes
-from tests.harness.plays import play
 
 
 def one_at_a_time(*operations):
@@ -36,10 +35,3 @@ def test_a_set_shows_a_loss_that_a_register_hides(function, final, lost):
     updates = [("Ann", function, value, "ok") for value in (1, 2, 3)]
     history = one_at_a_time(*updates, ("Bob", "read", final, "ok"))
     assert [operation.value for operation in lost_writes(history)] == lost
-
-
-@pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("fault", "is_caught"), [("partition", True), ("crash", False)])
-def test_the_opening_store_is_stale_only_at_a_deposed_leader_that_runs(fault, is_caught):
-    moves = [(fault, "n3"), ("run", 1.0), ("press", "Write"), ("run", 0.1), ("press", "Read at n3")]
-    assert ("Caught" in play("real-systems", "be the nemesis", 0, moves).status) == is_caught

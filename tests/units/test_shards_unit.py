@@ -110,11 +110,6 @@ def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("shards", "there and back", goal, moves).loss.reason
 
 
-def test_the_fifth_server_makes_baskets_move_between_old_servers():
-    attempt = play("shards", "a fifth server", 0, [("press", "Add the fifth server")])
-    assert attempt.status.startswith("6 of 8 baskets have moved, 4 of them")
-
-
 def test_the_picture_pauses_at_the_retry_after_lost_thanks():
     moves = [*MOVE, NEXT, ("drop", "n2 Thanks n1"), NEXT, ("delay", "n1 Basket n2", 0.5), *MOVE]
     assert play("shards", "there and back", 0, moves).achievement

@@ -3,7 +3,6 @@
 import pytest
 
 from labkit import Cluster, Node, on
-from tests.harness.plays import play
 from tests.harness.units import rejection, solved
 
 SKIPS_ONLY_THE_LAST = """
@@ -132,8 +131,3 @@ def test_a_copy_of_a_command_arrives_after_its_session_has_expired(code, places,
         cluster.restart(follower)
         cluster.run(0.3)
     assert control.places() == places
-
-
-def test_simultaneous_commands_make_the_computers_disagree():
-    attempt = play("state-machines", "where is the rover", 0, [("press", "Both at once")])
-    assert attempt.status == "The computers disagree: -1 m and 1 m."

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Node
-from labkit.authoring import Attempt, Challenge
+from labkit.authoring import Attempt, Challenge, Goal
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 from .animations import CAPACITY, PLACES
@@ -40,14 +40,25 @@ def _buyer(booked: list[int]) -> str | None:
     return next((traveller for traveller, trip in TRIPS.items() if trip in booked), None)
 
 
-def _describe_trips(cluster: Cluster) -> str:
-    passenger = _buyer(cluster.nodes["airline"].booked)
-    guest = _buyer(cluster.nodes["hotel"].booked)
-    if passenger is None or guest is None:
-        return ""
-    if passenger == guest:
-        return f"{passenger.title()} has the whole trip. Can it end differently?"
-    return f"{passenger.title()} has a flight without a room, and {guest.title()} the opposite."
+def _buyers(cluster: Cluster) -> tuple[str | None, str | None]:
+    """Return who has the last seat, and who has the last room."""
+    return _buyer(cluster.nodes["airline"].booked), _buyer(cluster.nodes["hotel"].booked)
+
+
+def trip_is_split(cluster: Cluster) -> str | None:
+    passenger, guest = _buyers(cluster)
+    if passenger is None or guest is None or passenger == guest:
+        return None
+    return (
+        f"{passenger.title()} has a flight without a room, and {guest.title()} a room without a "
+        "flight. Nothing failed, yet neither can travel."
+    )
+
+
+def _why_trip_is_whole(cluster: Cluster) -> str:
+    passenger, _ = _buyers(cluster)
+    name = str(passenger).title()
+    return f"Both companies heard from {name} first, so {name} has the whole trip."
 
 
 def _deliver_in_order(attempt: Attempt) -> None:
@@ -56,15 +67,12 @@ def _deliver_in_order(attempt: Attempt) -> None:
         attempt.deliver(booking)
 
 
-def _deliver_crosswise(attempt: Attempt) -> tuple[str, str]:
+def _deliver_crosswise(attempt: Attempt) -> None:
     attempt.say("Ann's message reaches the airline first, and Bob's reaches the hotel first.")
     bookings = {(booking.sender, booking.receiver): booking for booking in attempt.in_flight()}
     for route in (("ann", "airline"), ("bob", "airline"), ("bob", "hotel"), ("ann", "hotel")):
         attempt.run(LATENCY)
         attempt.deliver(bookings[route])
-    assert _buyer(attempt.cluster.nodes["airline"].booked) == "ann"
-    assert _buyer(attempt.cluster.nodes["hotel"].booked) == "bob"
-    return "No: Ann has the seat, and Bob has the room.", "Nothing failed, yet neither can travel."
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -94,6 +102,17 @@ def _caption_booking(step: NarratedStep) -> str:
 OPENING = Challenge(
     name="the last trip to Lisbon",
     cluster=last_places,
+    goals=(
+        Goal(
+            "Leave Ann and Bob with half a trip each.",
+            reached=trip_is_split,
+            hint="The two companies need not hear from the same person first.",
+            solution=_deliver_crosswise,
+            turn=lambda cluster: "Which message arrives next?",
+            is_lost=lambda cluster: all(_buyers(cluster)),
+            why_lost=_why_trip_is_whole,
+        ),
+    ),
     controls=("deliver",),
     focus=Focus(
         title="One seat and one room are left. Does somebody always get both?",
@@ -103,7 +122,5 @@ OPENING = Challenge(
         groups={f"trip {trip}": [traveller] for traveller, trip in TRIPS.items()},
         says={"Book": _caption_booking},
     ),
-    status=_describe_trips,
     preview=_deliver_in_order,
-    demonstration=_deliver_crosswise,
 )

@@ -7,7 +7,7 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Cluster, Message, on
-from labkit.authoring import Action, Attempt, Challenge, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
 
 from .choice import Choice, region_of
@@ -17,6 +17,9 @@ REGIONS = ("virginia", "oregon", "tokyo")
 DESIGNS = {"Raft": "raft", "primary-backup": "primary-backup", "CRDT": "crdt"}
 CUSTOMERS = ("virginia-ann", "tokyo-bob")
 SPEED = 0.08  # a message then crosses the Pacific in about a second
+FAST_MILLISECONDS = 10  # too short for a message to leave Tokyo and come back
+# Every design confirms an order within this many seconds, unless a partition is in its way.
+LONGEST_WAIT = 0.3
 
 
 class Click(Message):
@@ -71,30 +74,63 @@ def _order_in_both_regions(attempt: Attempt) -> None:
     attempt.run(until=lambda cluster: all(cluster.nodes[id].confirmed for id in CUSTOMERS))
 
 
-def _order_in_tokyo(attempt: Attempt) -> int:
-    """Place Bob's first order, and return the milliseconds until its confirmation."""
-    bob = attempt.cluster.nodes["tokyo-bob"]
-    attempt.press("Order in Tokyo")
-    assert attempt.run(until=lambda cluster: bob.confirmed)
-    return int(bob.milliseconds)
+def _is_tokyo_cut_off(cluster: Cluster) -> bool:
+    past = Past.of(cluster.trace)
+    return not any(past.connected("tokyo-3", other) for other in ("virginia-1", "oregon-2"))
 
 
-def _order_while_cut_off(attempt: Attempt) -> tuple[str, str]:
-    raft_ms = _order_in_tokyo(attempt)
-    attempt.set("design", "primary-backup")
-    backup_ms = _order_in_tokyo(attempt)
+def _bobs_order_time(cluster: Cluster) -> float | None:
+    """Return when Bob placed his first order, if he has."""
+    return next((send.time for send in cluster.trace.select("send", node="tokyo-bob")), None)
 
+
+def confirmed_in_isolation(cluster: Cluster, design: str) -> str | None:
+    bob = cluster.nodes["tokyo-bob"]
+    if not bob.confirmed or bob.milliseconds > FAST_MILLISECONDS or not _is_tokyo_cut_off(cluster):
+        return None
+    server = "The CRDT" if design == "CRDT" else "The backup has made itself a primary, and"
+    return (
+        f"{server} confirms in {bob.milliseconds} ms, without asking anybody. The price is that "
+        "the other regions know nothing of the order."
+    )
+
+
+def _is_order_settled(cluster: Cluster) -> bool:
+    ordered_at = _bobs_order_time(cluster)
+    if ordered_at is None:
+        return False
+    return bool(cluster.nodes["tokyo-bob"].confirmed) or cluster.now > ordered_at + LONGEST_WAIT
+
+
+def _explain_order(cluster: Cluster, design: str) -> str:
+    bob = cluster.nodes["tokyo-bob"]
+    if _bobs_order_time(cluster) is None:
+        return "Bob has not ordered anything."
+    if bob.confirmed and bob.milliseconds <= FAST_MILLISECONDS:
+        return f"Bob waited only {bob.milliseconds} ms, but Tokyo could still reach another region."
+
+    wait = f"Bob waited {bob.milliseconds} ms." if bob.confirmed else "Bob is still waiting."
+    if design == "Raft":
+        return f"{wait} Raft confirms an order only when two of the three regions have it."
+    if any(reply.sender == "tokyo-3" for reply in Past.of(cluster.trace).received("tokyo-bob")):
+        return f"{wait} The server in Tokyo was only a backup, and sent him on to the primary."
+    return f"{wait} Your partition came between him and the server in Tokyo."
+
+
+def _why_bob_waits(cluster: Cluster, design: str) -> Loss:
+    return Loss(_explain_order(cluster, design), rewind_to=BEGIN)
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    return "Choose a design, and then let Bob order." if _bobs_order_time(cluster) is None else None
+
+
+def _order_while_cut_off(attempt: Attempt) -> None:
     attempt.set("design", "CRDT")
     attempt.say("The shop uses a CRDT. Tokyo is cut off, and Bob orders there.")
     attempt.partition({"tokyo-3", "tokyo-bob"})
-    crdt_ms = _order_in_tokyo(attempt)
+    attempt.press("Order in Tokyo")
     attempt.run(one_way_delay("tokyo-3", "virginia-1"))
-    assert crdt_ms < min(raft_ms, backup_ms)
-    assert [attempt.cluster.nodes[id].writes for id in ("virginia-1", "oregon-2")] == [0, 0]
-    return (
-        f"The CRDT confirms in {crdt_ms} ms, but the other replicas do not know of the order.",
-        f"Without any fault, primary-backup takes {backup_ms} ms for Bob, and Raft {raft_ms} ms.",
-    )
 
 
 def _label(node: str, state: Mapping[str, Any]) -> Label:
@@ -135,7 +171,18 @@ CHALLENGES = (
     Challenge(
         name="three designs",
         cluster=shop,
-        controls=("crash", "partition"),
+        goals=(
+            Goal(
+                f"Cut Tokyo off, and still get Bob's order confirmed in {FAST_MILLISECONDS} ms.",
+                reached=confirmed_in_isolation,
+                hint="Keep Bob with his server. In which design does a server need no other?",
+                solution=_order_while_cut_off,
+                turn=_prompt,
+                is_lost=_is_order_settled,
+                why_lost=_why_bob_waits,
+            ),
+        ),
+        controls=("partition",),
         actions=tuple(_order_button(customer) for customer in CUSTOMERS),
         parameters=(Parameter("design", "Design", values=tuple(DESIGNS), default="Raft"),),
         focus=Focus(
@@ -155,8 +202,7 @@ CHALLENGES = (
             },
         ),
         speed=SPEED,
-        horizon=4.0,
+        horizon=1.5,  # long enough for the backup in Tokyo to take over
         preview=_order_in_both_regions,
-        demonstration=_order_while_cut_off,
     ),
 )

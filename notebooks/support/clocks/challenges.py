@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
 from labkit.view.director import Focus, NarratedStep
 
 from .animations import draw_phone, label_phone, tag_note
@@ -50,23 +50,65 @@ def _take_turns(attempt: Attempt) -> None:
     attempt.run(LATENCY / 2)
 
 
-def _edit_a_second_apart(attempt: Attempt) -> tuple[str, str]:
+def later_change_is_ignored(cluster: Cluster) -> str | None:
+    """Only Ann's clock can be ahead, so only her phone can prefer an earlier change."""
+    past = Past.of(cluster.trace)
+    own_notes = past.sent("ann")
+    bobs_notes = past.received("ann")
+    if not own_notes or not bobs_notes:
+        return None
+    kept = own_notes[-1]
+    ignored = bobs_notes[-1]
+    if kept.time >= ignored.time or kept["stamp"] <= ignored["stamp"]:
+        return None
+    return (
+        f"Bob wrote “{ignored['text']}” later, but Ann's phone keeps “{kept['text']}”. Her fast "
+        "clock gave the earlier change the higher timestamp."
+    )
+
+
+def _have_both_edited(cluster: Cluster) -> bool:
+    return cluster.is_idle and all(Past.of(cluster.trace).sent(who) for who in TEXTS)
+
+
+def _why_last_change_wins(cluster: Cluster, clock: str) -> Loss:
+    past = Past.of(cluster.trace)
+    ann_time = past.sent("ann")[-1].time
+    bob_time = past.sent("bob")[-1].time
+    if ann_time == bob_time:
+        reason = "Ann and Bob edited at the same moment, so neither change is the later one."
+    elif not SKEWS[clock]:
+        reason = "Both clocks are right, so the later change has the higher timestamp."
+    elif ann_time > bob_time:
+        reason = "Ann made the last change, so her fast clock only helped the right one to win."
+    else:
+        reason = "Bob edited so much later that even Ann's fast clock could not outbid him."
+    return Loss(reason, rewind_to=past.sent()[0].time)
+
+
+def _edit_a_second_apart(attempt: Attempt) -> None:
     attempt.say("Ann's clock is a minute fast. She edits the list, and Bob does a second later.")
     attempt.press("Ann edits the list")
     attempt.run(1.0)
     attempt.press("Bob edits the list")
-    attempt.run(LATENCY)
-    assert [phone.text for phone in attempt.cluster.nodes.values()] == ["milk", "milk"]
-    return (
-        "No. Both phones keep the earlier change, “milk”.",
-        "Bob wrote “oat milk” later, but Ann's fast clock gave her change the higher timestamp.",
-    )
+    attempt.finish()
 
 
 CHALLENGES = (
     Challenge(
         name="the shopping list",
         cluster=home,
+        goals=(
+            Goal(
+                "Make a phone ignore a later change, and keep an earlier one.",
+                reached=later_change_is_ignored,
+                hint="Whose changes look newer than they are? Let that person edit first.",
+                solution=_edit_a_second_apart,
+                turn=lambda cluster: "Who edits the list next?",
+                is_lost=_have_both_edited,
+                why_lost=_why_last_change_wins,
+            ),
+        ),
         actions=tuple(map(_editing, TEXTS)),
         parameters=(
             Parameter("clock", "Ann's clock is", values=tuple(SKEWS), default="a minute fast"),
@@ -80,6 +122,5 @@ CHALLENGES = (
         ),
         speed=1.0,
         preview=_take_turns,
-        demonstration=_edit_a_second_apart,
     ),
 )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, messages_in_flight
+from labkit.authoring import Action, Attempt, Challenge, Goal, messages_in_flight
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 DINNER_TINTS = {"sushi": "tint1", "pizza": "tint2", "curry": "tint3", "tacos": "tint4"}
@@ -51,11 +51,32 @@ def _read(cluster: Cluster) -> None:
     tokyo.after(0, tokyo.look)
 
 
-def _prompt(cluster: Cluster) -> str | None:
+def _prompt(cluster: Cluster) -> str:
     notes = messages_in_flight(cluster)
     if not notes:
-        return None
+        return "Both cities agree on the dinner."
     return f"Paris has confirmed “{notes[-1].message.value}”, and sent it to Tokyo."
+
+
+def old_dinner_is_read(cluster: Cluster) -> str | None:
+    operations = [event for event in cluster.trace.select("state") if event.data.get("dinners")]
+    written = cluster.nodes["paris"].dinners
+    read = cluster.nodes["tokyo"].dinners
+    if not written or operations[-1].node != "tokyo" or read[-1] == written[-1]:
+        return None
+    return (
+        f"Bob reads “{read[-1]}” after Ann has changed it to “{written[-1]}”. Paris confirms her "
+        f"write at once, but Tokyo learns of it only {LATENCY:g} s later."
+    )
+
+
+def _has_change_arrived(cluster: Cluster) -> bool:
+    return any(cluster.trace.select("deliver", node="tokyo"))
+
+
+def _why_old_dinner_is_gone(cluster: Cluster) -> str:
+    dinner = cluster.nodes["paris"].dinners[-1]
+    return f"Bob did not read while “{dinner}” was on its way, and now Tokyo has it too."
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -87,26 +108,34 @@ def _read_between_two_writes(attempt: Attempt) -> None:
     attempt.run(LATENCY / 2)
 
 
-def _read_before_the_copy_arrives(attempt: Attempt) -> tuple[str, str]:
+def _read_before_the_copy_arrives(attempt: Attempt) -> None:
     attempt.say("Bob reads while Ann's change is on its way, and again after it has arrived.")
     attempt.press(WRITE)
     attempt.run(LATENCY / 2)
     attempt.press(READ)
     attempt.run(LATENCY)
     attempt.press(READ)
-    attempt.run(0)
-    assert attempt.cluster.nodes["tokyo"].dinners == ["sushi", "pizza"]
-    return (
-        "Yes. Bob reads “sushi” after Ann has changed it to “pizza”.",
-        f"Paris confirms her write at once, but Tokyo learns of it only {LATENCY:g} s later.",
-    )
 
 
 CHALLENGES = (
     Challenge(
         name="what is for dinner",
         cluster=app,
-        actions=(Action(WRITE, _write), Action(READ, _read)),
+        goals=(
+            Goal(
+                "Let Bob read the old dinner after Ann has changed it.",
+                reached=old_dinner_is_read,
+                hint="What does Tokyo know while the change is still on its way?",
+                solution=_read_before_the_copy_arrives,
+                turn=_prompt,
+                is_lost=_has_change_arrived,
+                why_lost=_why_old_dinner_is_gone,
+            ),
+        ),
+        actions=(
+            Action(WRITE, _write, enabled=lambda cluster: cluster.is_idle),
+            Action(READ, _read),
+        ),
         focus=Focus(
             title="Can Bob still read the old dinner after Ann has changed it?",
             watch=_watch,
@@ -116,7 +145,5 @@ CHALLENGES = (
         ),
         speed=1.0,
         preview=_read_between_two_writes,
-        turn=_prompt,
-        demonstration=_read_before_the_copy_arrives,
     ),
 )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message
-from labkit.authoring import Attempt, Challenge, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
 
 from .animations import label_at_sea, tag_radio
@@ -52,22 +52,59 @@ def _await_the_second_reply(attempt: Attempt) -> None:
     attempt.run(attempt.values["delay"] / 2)
 
 
-def _delay_the_reply(attempt: Attempt) -> tuple[str, str]:
-    attempt.run(until=lambda cluster: any(cluster.trace.select("send", node="boat")))
+def alarm_is_false(cluster: Cluster) -> str | None:
+    guard = cluster.nodes["guard"]
+    if not guard.flights or not cluster.up("boat"):
+        return None
+    return (
+        "The boat is afloat, and no message was lost. Its reply only takes longer than the "
+        f"{guard.TIMEOUT:g} s that the guard waits."
+    )
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    is_replying = any(message.sender == "boat" for message in messages_in_flight(cluster))
+    return "The boat's reply is on its way." if is_replying else None
+
+
+def _has_guard_decided(cluster: Cluster) -> bool:
+    return not cluster.nodes["guard"].waiting
+
+
+def _why_no_false_alarm(cluster: Cluster) -> Loss:
+    guard = cluster.nodes["guard"]
+    if guard.flights:
+        return Loss("The boat has really gone down, so the helicopter is needed.")
+    reason = f"The reply came after {cluster.now:.3g} s, within the guard's {guard.TIMEOUT:g} s."
+    reply = next(cluster.trace.select("send", node="boat"))
+    return Loss(reason, rewind_to=reply.time)
+
+
+def _delay_the_reply(attempt: Attempt) -> None:
+    attempt.next_turn()
     attempt.say("The boat's reply is delayed beyond the guard's timeout.")
     (reply,) = attempt.in_flight()
     attempt.delay(reply, DELAY)
     attempt.run(until=lambda cluster: any(cluster.trace.select("deliver", node="guard")))
-    assert attempt.cluster.up("boat")
-    assert attempt.cluster.nodes["guard"].flights == 1
-    return "Yes: one late reply is enough.", "The boat is afloat, and no message was lost."
 
 
 CHALLENGES = (
     Challenge(
         name="false alarm",
         cluster=at_sea,
-        controls=("crash", "restart", "delay"),
+        goals=(
+            Goal(
+                "Make the helicopter take off for nothing.",
+                reached=alarm_is_false,
+                hint="The guard cannot tell a late reply from none at all.",
+                solution=_delay_the_reply,
+                spares=("guard",),
+                turn=_prompt,
+                is_lost=_has_guard_decided,
+                why_lost=_why_no_false_alarm,
+            ),
+        ),
+        controls=("crash", "delay"),
         parameters=(
             Parameter("delay", "A message takes", values=RADIO_DELAYS, default=2, unit="s"),
         ),
@@ -85,6 +122,5 @@ CHALLENGES = (
         speed=SPEED,
         delay=DELAY,
         preview=_await_the_second_reply,
-        demonstration=_delay_the_reply,
     ),
 )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
 from labkit.view.director import Element, Focus, Label, Records, SendRecord, Tag
 
 from .animations import VISITORS
@@ -43,19 +43,58 @@ def _entering(name: str) -> Action:
     return Action(f"Enter by the {name} door", admit)
 
 
-def _status(cluster: Cluster) -> str:
-    inside = sum(door.entered for door in cluster.nodes.values())
-    totals = {door.visitors for door in cluster.nodes.values()}
-    if len(totals) == 1 and inside not in totals:
-        return f"Visitors inside: {inside}. The doors agree on {totals.pop()}, which is wrong."
-    return f"Visitors inside: {inside}"
+def _count_inside(cluster: Cluster) -> int:
+    return sum(door.entered for door in cluster.nodes.values())
+
+
+def wrong_total_is_agreed(cluster: Cluster) -> str | None:
+    inside = _count_inside(cluster)
+    total = cluster.nodes["north"].visitors
+    if not _doors_agree(cluster) or total == inside:
+        return None
+    return (
+        f"{inside} visitors are inside, and all three doors say {total}. One door counted before "
+        "it had heard from another, and a door keeps only one of two totals."
+    )
+
+
+def _are_newest_totals_tied(cluster: Cluster) -> bool:
+    """Return whether different totals have the newest time, so that none gives way."""
+    doors = cluster.nodes.values()
+    newest_time = max(door.state["time"] for door in doors)
+    return len({door.visitors for door in doors if door.state["time"] == newest_time}) > 1
+
+
+def _is_gossip_over(cluster: Cluster, moves: Sequence[Move]) -> bool:
+    if not moves or moves[-1].time == cluster.now:
+        return False
+    return _doors_agree(cluster) or _are_newest_totals_tied(cluster)
+
+
+def _why_no_wrong_total(cluster: Cluster) -> Loss | str:
+    inside = _count_inside(cluster)
+    if not inside:
+        return "Nobody has entered, so the doors are right to say 0."
+    if _are_newest_totals_tied(cluster):
+        return (
+            "Two doors counted different totals at the same moment. Neither is newer, so they "
+            "will never agree."
+        )
+    if not _doors_agree(cluster):
+        return Loss("By chance, the newest total has not reached every door yet.", is_bad_luck=True)
+    if inside == 1:
+        return "Only one visitor has entered, and every door has heard of that one."
+    return (
+        f"Each door knew of all earlier visitors when it counted a new one, so {inside} is right."
+    )
 
 
 def _prompt(cluster: Cluster, moves: Sequence[Move]) -> str | None:
-    entries = [move for move in moves if move.verb == "press"]
-    if not entries or entries[-1].time < cluster.now:
+    if not moves:
+        return "The museum is empty."
+    if moves[-1].time < cluster.now:
         return None
-    return f"Visitor {len(entries)} has entered. Let another one in, or let the doors gossip."
+    return f"Visitor {len(moves)} has entered. Let another one in, or let the doors gossip."
 
 
 def _tint(count: int) -> str | None:
@@ -85,27 +124,29 @@ def _admit_two_far_apart(attempt: Attempt) -> None:
         attempt.run(until=_doors_agree)
 
 
-def _admit_two_close_together(attempt: Attempt) -> tuple[str, str]:
+def _admit_two_close_together(attempt: Attempt) -> None:
     attempt.say("A second visitor enters by the east door before it has heard of the first.")
     for name in ("north", "east"):
         attempt.press(f"Enter by the {name} door")
         attempt.run(0.2)
-    attempt.run(until=_doors_agree)
-
-    doors = attempt.cluster.nodes.values()
-    assert sum(door.entered for door in doors) == 2
-    assert all(door.visitors == 1 for door in doors)
-    return (
-        "Yes: two visitors are inside, and all three doors say 1.",
-        "North and east each counted from 0 to 1, and neither total includes the other visitor.",
-    )
+    attempt.finish()
 
 
 CHALLENGES = (
     Challenge(
         name="three doors",
         cluster=museum,
-        controls=("partition",),
+        goals=(
+            Goal(
+                "Make the doors agree on a wrong total.",
+                reached=wrong_total_is_agreed,
+                hint="Let a visitor in by a door that has not yet heard of the previous one.",
+                solution=_admit_two_close_together,
+                turn=_prompt,
+                is_lost=_is_gossip_over,
+                why_lost=_why_no_wrong_total,
+            ),
+        ),
         actions=tuple(map(_entering, VISITORS)),
         focus=Focus(
             title="Can you make the doors agree on a wrong total?",
@@ -117,11 +158,9 @@ CHALLENGES = (
                 "visitors": "The {node} door hears from {sender}, and now counts {visitors}.",
             },
         ),
-        status=_status,
+        status=lambda cluster: f"Visitors inside: {_count_inside(cluster)}",
         speed=SPEED,
         horizon=10.0,  # rounds enough for three doors to agree
         preview=_admit_two_far_apart,
-        turn=_prompt,
-        demonstration=_admit_two_close_together,
     ),
 )

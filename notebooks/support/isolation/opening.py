@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Past
+from labkit.authoring import Attempt, Challenge, Goal, Past, messages_in_flight
 from labkit.view.director import Element, Focus, Label, NarratedStep, Records, SendRecord, Tag
 
 from .animations import draw_bank
@@ -26,11 +26,35 @@ def piggy_bank(find: Callable[[str], Any]) -> Cluster:
     return cluster
 
 
-def _count_euros(cluster: Cluster) -> str:
-    paid = len(Past.of(cluster.trace).received("bank", "Euros"))
+def _count_deposits(cluster: Cluster) -> int:
+    return len(Past.of(cluster.trace).received("bank", "Euros"))
+
+
+def euro_has_vanished(cluster: Cluster) -> str | None:
+    deposits = Past.of(cluster.trace).received("bank", "Euros")
     balance = cluster.nodes["bank"].euros
-    summary = f"Paid in: {paid} €. In the bank: {balance} €."
-    return f"{summary} Lost: {paid - balance} €." if balance < paid else summary
+    if balance >= len(deposits):
+        return None
+    return (
+        f"They have paid in {len(deposits)} €, and the bank holds {balance} €. "
+        f"{deposits[-1].sender.title()}'s write rests on a balance that is out of date, and erases "
+        "what was paid in since."
+    )
+
+
+def _have_taken_turns(cluster: Cluster) -> bool:
+    """Return whether two deposits are complete, and no waiting write could erase one."""
+    if not cluster.is_idle or _count_deposits(cluster) < 2:
+        return False
+    writes = [request for request in messages_in_flight(cluster) if request.name == "Euros"]
+    return all(write.message.amount > cluster.nodes["bank"].euros for write in writes)
+
+
+def _why_no_euro_is_lost(cluster: Cluster) -> str:
+    return (
+        "Each deposit was written before the next one read the balance, so the bank holds the "
+        f"{_count_deposits(cluster)} € that were paid in."
+    )
 
 
 def _deliver_requests(attempt: Attempt, savers: list[str]) -> None:
@@ -40,15 +64,9 @@ def _deliver_requests(attempt: Attempt, savers: list[str]) -> None:
         attempt.run(until=lambda cluster: cluster.is_idle)
 
 
-def _hold_back_a_write(attempt: Attempt) -> tuple[str, str]:
+def _hold_back_a_write(attempt: Attempt) -> None:
     attempt.say("Ann's write is slow, and Bob makes two deposits before it arrives.")
     _deliver_requests(attempt, ["ann", "bob", "bob", "bob", "bob", "ann"])
-    assert len(Past.of(attempt.cluster.trace).received("bank", "Euros")) == 3
-    assert attempt.cluster.nodes["bank"].euros == 1
-    return (
-        "Yes: they have paid in 3 €, and the bank holds 1 €.",
-        "Ann's write rests on a balance that is out of date, and erases both of Bob's deposits.",
-    )
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -80,6 +98,17 @@ def _caption_euros(step: NarratedStep) -> str:
 OPENING = Challenge(
     name="the piggy bank",
     cluster=piggy_bank,
+    goals=(
+        Goal(
+            "Make a euro vanish, although every message arrives.",
+            reached=euro_has_vanished,
+            hint="Let both read the balance before either writes.",
+            solution=_hold_back_a_write,
+            turn=lambda cluster: "Which request reaches the bank next?",
+            is_lost=_have_taken_turns,
+            why_lost=_why_no_euro_is_lost,
+        ),
+    ),
     controls=("deliver",),
     focus=Focus(
         title="Can a euro vanish, although every message arrives?",
@@ -90,7 +119,6 @@ OPENING = Challenge(
         says={"Euros": _caption_euros},
     ),
     speed=SPEED,
-    status=_count_euros,
+    status=lambda cluster: f"Paid in: {_count_deposits(cluster)} €",
     preview=lambda attempt: _deliver_requests(attempt, ["ann", "ann", "bob", "bob"]),
-    demonstration=_hold_back_a_write,
 )

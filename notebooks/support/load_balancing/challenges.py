@@ -6,12 +6,12 @@ A test tries every setting, and confirms the highest loads that are stated here.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
 from labkit import Cluster, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Move, Parameter
 from labkit.protocols.load_balancing import (
     Busy,
     Crowd,
@@ -147,7 +147,7 @@ def use_least_connections(attempt: Attempt) -> None:
 # --- The opening
 
 SMALL_WORK = 1.0  # seconds
-HUGE_WORK = 15.0  # long enough for a queue of seven to form behind it
+HUGE_WORK = 15.0  # long enough for a long queue to form behind it
 HUGE_ORDER = "Place a huge order"
 
 
@@ -202,29 +202,53 @@ def _idle_servers(cluster: Cluster) -> list[str]:
     return [server.id for server in _servers(cluster) if not server.active]
 
 
-def _count_waiting(cluster: Cluster) -> str:
-    waiting = sum(server.queue for server in _servers(cluster))
-    return f"{waiting} waiting, {len(_idle_servers(cluster))} of 4 servers idle"
+def orders_are_stuck(cluster: Cluster) -> str | None:
+    blocked = max(_servers(cluster), key=lambda server: server.queue)
+    idle = _idle_servers(cluster)
+    if blocked.queue < animations.LONG_QUEUE or not idle:
+        return None
+    verb = "is" if len(idle) == 1 else "are"
+    return (
+        f"{blocked.queue} orders wait at {blocked.id}, while {join_names(idle)} {verb} idle. "
+        f"{blocked.id} is held up by a huge order, and keeps getting every fourth new one."
+    )
 
 
-def _block_one_server(attempt: Attempt) -> tuple[str, str]:
+def _are_all_blocked(cluster: Cluster) -> bool:
+    return all(server.queue for server in _servers(cluster))
+
+
+def _why_nothing_is_stuck(cluster: Cluster, moves: Sequence[Move]) -> str:
+    if moves:
+        return "Every server has got a huge order. So orders wait, but no server is idle."
+    return (
+        f"Every order needs {SMALL_WORK:g} s, so each server is done before its next one arrives."
+    )
+
+
+def _block_one_server(attempt: Attempt) -> None:
     attempt.say(f"One order needs {HUGE_WORK:g} s of work. All others need {SMALL_WORK:g} s.")
     attempt.press(HUGE_ORDER)
-    attempt.run(HUGE_WORK - SMALL_WORK)
-    attempt.run(until=lambda cluster: len(_idle_servers(cluster)) > 1)
-    (blocked,) = [server for server in _servers(attempt.cluster) if server.queue]
-    idle = _idle_servers(attempt.cluster)
-    assert blocked.queue >= animations.LONG_QUEUE
-    return (
-        f"Yes: {blocked.queue} orders wait at {blocked.id}, while {join_names(idle)} are idle.",
-        f"{blocked.id} is still working on the huge order, and keeps getting every fourth new one.",
-    )
+    attempt.finish()
 
 
 CHALLENGES = (
     Challenge(
         name="equal turns",
         cluster=calm_shop,
+        goals=(
+            Goal(
+                f"Get {animations.LONG_QUEUE} orders stuck in a queue while a server is idle.",
+                reached=orders_are_stuck,
+                hint="The balancer gives every server its turn, however busy that server is.",
+                solution=_block_one_server,
+                turn=lambda cluster: (
+                    f"An ordinary order needs {SMALL_WORK:g} s, and a huge one {HUGE_WORK:g}."
+                ),
+                is_lost=_are_all_blocked,
+                why_lost=_why_nothing_is_stuck,
+            ),
+        ),
         actions=(Action(HUGE_ORDER, _place_huge_order),),
         focus=Focus(
             title="Can an order be stuck in a queue while other servers are idle?",
@@ -234,9 +258,8 @@ CHALLENGES = (
             says={"queue": animations.caption_queue},
         ),
         speed=1.5,
-        status=_count_waiting,
+        horizon=10.0,  # a queue is long about eight seconds after a huge order
         preview=_send_huge_order_on_its_way,
-        demonstration=_block_one_server,
     ),
     Challenge(
         name="one slow server",

@@ -56,18 +56,46 @@ def _signs(cluster: Cluster) -> set[str]:
 # --- the opening
 
 
-def _describe_law(cluster: Cluster) -> str:
-    acceptances = Past.of(cluster.trace).sent(kind="Accepted")
-    supported = [acceptance.receiver for acceptance in acceptances]
-    favourite = max(PROPOSERS, key=supported.count)
-    missing_count = QUORUM - supported.count(favourite)
-    if missing_count <= 0:
-        return f"Two clerks have accepted {favourite.title()}'s proposal, so it is the law."
+def _crashed_clerks(cluster: Cluster) -> list[str]:
+    return [clerk for clerk in ACCEPTORS if not cluster.up(clerk)]
 
-    clerks = [node for id, node in cluster.nodes.items() if id in ACCEPTORS]
-    if sum(clerk.accepted_value is None for clerk in clerks) < missing_count:
-        return "Neither proposal can get two clerks now. There will never be a law."
-    return "There is no law yet."
+
+def no_law_is_possible(cluster: Cluster) -> str | None:
+    past = Past.of(cluster.trace)
+    for_ann = _acceptances(past, "ann")
+    for_bob = _acceptances(past, "bob")
+    if len(for_ann) != 1 or len(for_bob) != 1:
+        return None
+    (undecided,) = set(ACCEPTORS) - {for_ann[0].node, for_bob[0].node}
+    if cluster.up(undecided):
+        return None
+    return (
+        f"Each proposal has one clerk, and needs two. {_clerks(for_ann + for_bob)} never change "
+        f"their minds, and {undecided.title()}, who could decide, is down."
+    )
+
+
+def _why_law_is_certain(cluster: Cluster) -> str:
+    """Return why there is or will be a law, or "" if that can still be prevented."""
+    past = Past.of(cluster.trace)
+    for proposer in PROPOSERS:
+        acceptances = _acceptances(past, proposer)
+        if len(acceptances) >= QUORUM:
+            return (
+                f"{_clerks(acceptances)} have accepted {proposer.title()}'s proposal, so it is "
+                "the law."
+            )
+    for clerk in _crashed_clerks(cluster):
+        if past.sent(clerk, "Accepted"):
+            return (
+                f"{clerk.title()} had accepted a proposal before the crash, and that still counts. "
+                "Whatever the other two accept, one proposal gets two clerks."
+            )
+    return ""
+
+
+def _is_law_certain(cluster: Cluster) -> bool:
+    return cluster.is_idle and bool(_why_law_is_certain(cluster))
 
 
 def _let_ann_win(attempt: Attempt) -> None:
@@ -76,21 +104,13 @@ def _let_ann_win(attempt: Attempt) -> None:
     _deliver(attempt, "ann", "Accept", "beta")
 
 
-def _crash_the_deciding_clerk(attempt: Attempt) -> tuple[str, str]:
+def _crash_the_deciding_clerk(attempt: Attempt) -> None:
     attempt.say("Alpha hears from Ann first, and Gamma from Bob. Then Beta crashes.")
     _deliver(attempt, "ann", "Accept", "alpha")
     _deliver(attempt, "bob", "Accept", "gamma")
     attempt.crash("beta")
     _deliver(attempt, "ann", "Accept", "gamma")
     _deliver(attempt, "bob", "Accept", "alpha")
-
-    nodes = attempt.cluster.nodes
-    assert (nodes["alpha"].accepted_value, nodes["gamma"].accepted_value) == ("left", "right")
-    assert not _signs(attempt.cluster)
-    return (
-        "Yes: each proposal has one clerk, and needs two.",
-        "Alpha and Gamma never change their minds, and Beta, who could decide, is down.",
-    )
 
 
 # --- the challenge
@@ -290,6 +310,19 @@ CHALLENGES = (
     Challenge(
         name="left or right",
         cluster=lambda find: _island(find("Acceptor"), find("Proposer")),
+        goals=(
+            Goal(
+                "Leave the island without a law for good, by crashing just one clerk.",
+                reached=no_law_is_possible,
+                hint="Let two clerks disagree. Who has the deciding vote then?",
+                solution=_crash_the_deciding_clerk,
+                spares=PROPOSERS,
+                budget={"crash": 1},
+                turn=lambda cluster: "Which proposal arrives next?",
+                is_lost=_is_law_certain,
+                why_lost=_why_law_is_certain,
+            ),
+        ),
         controls=("deliver", "crash"),
         focus=replace(
             _FOCUS,
@@ -298,9 +331,7 @@ CHALLENGES = (
             draw=draw_acceptances,
         ),
         speed=SPEED,
-        status=_describe_law,
         preview=_let_ann_win,
-        demonstration=_crash_the_deciding_clerk,
     ),
     Challenge(
         name="two signs",

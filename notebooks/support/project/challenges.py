@@ -78,10 +78,29 @@ def _order(cluster: Cluster) -> None:
     cluster.client("ann").invoke(leader.id, order, timeout=3 * LATENCY)
 
 
-def _status(cluster: Cluster) -> str:
-    if not _leaders(cluster):
-        return "No broker leads."
-    return leader_lacks_an_order(cluster) or "The leader has every acknowledged order."
+def _announce_acknowledgement(cluster: Cluster) -> str | None:
+    order: Any = cluster.history[-1]
+    if not order.reply or not cluster.up(order.to):
+        return None
+    return f"{order.to} has acknowledged Ann's {order.request.value}."
+
+
+def _has_first_order_failed(cluster: Cluster) -> bool:
+    return cluster.history[0].outcome not in ("pending", "ok")
+
+
+def _why_no_order_is_lost(cluster: Cluster) -> Loss | str:
+    first_order = cluster.history[0]
+    if not first_order.reply:
+        return "Ann's order was never acknowledged, so she was promised nothing."
+    if leaders := _leaders(cluster):
+        reason = (
+            f"{leaders[0].id} leads, and has every acknowledged order on its disk. The controller "
+            "replaces only a leader that stays silent."
+        )
+    else:
+        reason = "Both brokers are down, so neither can take over."
+    return Loss(reason, rewind_to=first_order.completed)
 
 
 def _place_three_orders(attempt: Attempt) -> None:
@@ -91,31 +110,34 @@ def _place_three_orders(attempt: Attempt) -> None:
         attempt.run(until=_can_order)
 
 
-def _crash_the_only_copy(attempt: Attempt) -> tuple[str, str]:
-    attempt.say("Without replication, b1 acknowledges three orders, and then crashes.")
-    _place_three_orders(attempt)
+def _crash_the_only_copy(attempt: Attempt) -> None:
+    attempt.next_turn()
+    attempt.say("b1 has acknowledged an order that is only on its own disk, and now crashes.")
     attempt.crash("b1")
-    attempt.run(until=_leaders)
-    (leader,) = _leaders(attempt.cluster)
-    assert all(operation.reply for operation in attempt.cluster.history)
-    assert (leader.id, leader.log) == ("b2", [])
-    return (
-        "The new leader has none of them.",
-        "Ann has three acknowledgements, but her orders are only on the disk of b1.",
-    )
+    attempt.finish()
 
 
 TWO_BROKERS = Challenge(
     name="two brokers",
     cluster=unreplicated_shop,
+    goals=(
+        Goal(
+            "Get a leader that lacks an order which has been acknowledged.",
+            reached=leader_lacks_an_order,
+            hint="Which disks have the order when Ann gets her acknowledgement?",
+            solution=_crash_the_only_copy,
+            spares=("controller",),
+            turn=_announce_acknowledgement,
+            is_lost=_has_first_order_failed,
+            why_lost=_why_no_order_is_lost,
+        ),
+    ),
     controls=("crash", "restart"),
     actions=(Action("Ann orders", _order, enabled=_can_order),),
     focus=replace(FOCUS, title="What becomes of Ann's orders if the leader crashes?"),
     speed=SPEED,
-    status=_status,
-    horizon=2.0,
+    horizon=FAILOVER_SECONDS,
     preview=_place_three_orders,
-    demonstration=_crash_the_only_copy,
 )
 
 

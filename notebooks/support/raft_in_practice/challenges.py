@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge
+from labkit.authoring import Action, Attempt, Challenge, Goal
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
@@ -15,7 +15,8 @@ from .outage import OUTAGE
 
 RAISE = "Raise the price"
 FIRST_PRICE = 101  # cents
-MISSED_PRICES = 4
+MISSED_PRICES = 4  # at the start
+LONG_BACKLOG = 6
 ENTRIES_SHOWN = 8
 LATENCY = 0.01
 SPEED = 0.025  # a write takes under two seconds on screen
@@ -54,19 +55,44 @@ def _raise_once(attempt: Attempt) -> None:
     attempt.run(2 * WRITE_SECONDS)
 
 
-def _restart_n3(attempt: Attempt) -> tuple[str, str]:
-    latest_price = FIRST_PRICE + MISSED_PRICES
-    attempt.say(f"n3 restarts, after it has missed {MISSED_PRICES} changes of the price.")
-    attempt.say("The numbers on the arrows only count the leader's messages.")
-    attempt.restart("n3")
-    n3 = attempt.cluster.nodes["n3"]
-    old_length = len(n3.log)
-    assert attempt.run(until=lambda cluster: n3.store.get("espresso") == latest_price)
-    assert len(n3.log) - old_length == MISSED_PRICES
+def _fetched_prices(cluster: Cluster) -> list[int]:
+    """Return the prices that n3 has received since it failed."""
+    if not cluster.up("n3"):
+        return []
+    prices = [entry.command.value for entry in cluster.nodes["n3"].log if entry.command]
+    return prices[1:]
+
+
+def backlog_is_fetched(cluster: Cluster) -> str | None:
+    prices = _fetched_prices(cluster)
+    if len(prices) < LONG_BACKLOG:
+        return None
     return (
-        f"Every entry that it has missed: here {MISSED_PRICES}.",
-        f"Only the last one, the price {latest_price}, still matters.",
+        f"n3 has fetched all {len(prices)} prices that it missed, although only the last one, "
+        f"{prices[-1]}, still matters."
     )
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    if cluster.up("n3") or not _can_raise_price(cluster):
+        return None
+    return f"n3 is down, and has missed {len(cluster.history) - 1} prices."
+
+
+def _why_backlog_is_short(cluster: Cluster) -> str:
+    if not cluster.up("n3"):
+        return "n3 is still down, so it has fetched nothing."
+    count = len(_fetched_prices(cluster))
+    return f"n3 fetches one entry for each price that it has missed, and those were only {count}."
+
+
+def _restart_n3_late(attempt: Attempt) -> None:
+    attempt.say(f"n3 restarts, after it has missed {LONG_BACKLOG} changes of the price.")
+    for _ in range(LONG_BACKLOG - MISSED_PRICES):
+        attempt.press(RAISE)
+        attempt.run(WRITE_SECONDS)
+    attempt.restart("n3")
+    attempt.finish()
 
 
 def _prices(entries: list[Mapping[str, Any]]) -> list[int]:
@@ -112,7 +138,19 @@ CHALLENGES = (
     Challenge(
         name="the price of an espresso",
         cluster=cafe,
-        controls=("crash", "restart"),
+        goals=(
+            Goal(
+                f"Make n3 fetch {LONG_BACKLOG} log entries at once, just to learn one price.",
+                reached=backlog_is_fetched,
+                hint="Every price that n3 misses is one more entry. Restart it last.",
+                solution=_restart_n3_late,
+                spares=("n1", "n2"),
+                turn=_prompt,
+                is_lost=lambda cluster: bool(_fetched_prices(cluster)),
+                why_lost=_why_backlog_is_short,
+            ),
+        ),
+        controls=("restart",),
         actions=(Action(RAISE, _raise_price, enabled=_can_raise_price),),
         focus=Focus(
             title="When n3 restarts, how much must it fetch to learn one price?",
@@ -122,9 +160,8 @@ CHALLENGES = (
             says={"log": _caption_log, "drop": ""},
         ),
         speed=SPEED,
-        horizon=1.0,
+        horizon=0.3,  # several heartbeats
         preview=_raise_once,
-        demonstration=_restart_n3,
     ),
     OUTAGE,
 )

@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge
-from labkit.protocols.sessions import Done, Get, Put, Value
-from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag, plain
+from labkit.authoring import Action, Attempt, Challenge, Goal
+from labkit.protocols.sessions import Done, Get, Put, Refused, Value
+from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag, join_names
 
 from .simulated import LocalReads
 
@@ -42,10 +42,13 @@ def _can_write(cluster: Cluster) -> bool:
     return _is_ann_free(cluster) and _leader(cluster) is not None
 
 
+def _latest_value(cluster: Cluster) -> int:
+    return sum(isinstance(operation.reply, Done) for operation in cluster.history)
+
+
 def _write(cluster: Cluster) -> None:
     """Write 1, 2, 3 and so on, each until it is acknowledged. So the replies tell the history."""
-    acknowledged = sum(isinstance(operation.reply, Done) for operation in cluster.history)
-    request = Put(key="x", value=str(acknowledged + 1))
+    request = Put(key="x", value=str(_latest_value(cluster) + 1))
     cluster.client("Ann").invoke(str(_leader(cluster)), request, timeout=TIMEOUT)
 
 
@@ -73,11 +76,40 @@ def _checked_history(replies: Sequence[Mapping[str, Any]]) -> list[Item]:
     return items
 
 
-def _verdict(cluster: Cluster) -> str:
-    replies = [plain(operation.reply) for operation in cluster.history if operation.reply]
-    if any(item.colour == "red" for item in _checked_history(replies)):
-        return "Caught: a read has missed an acknowledged write."
-    return "The checker has found nothing wrong so far."
+def stale_value_is_read(cluster: Cluster) -> str | None:
+    read = cluster.history[-1]
+    latest_value = _latest_value(cluster)
+    if not isinstance(read.reply, Value) or int(str(read.reply.value or 0)) >= latest_value:
+        return None
+    return (
+        f"Ann reads {read.reply.value or 'nothing'}, after her write of {latest_value} was "
+        f"acknowledged. {read.to} believed that it led, and answered from its own, outdated copy."
+    )
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    leaders = [id for id, node in cluster.nodes.items() if node.role == "leader"]
+    if not leaders or not _is_ann_free(cluster):
+        return None
+    claim = "leads" if len(leaders) == 1 else "each believe that they lead"
+    return (
+        f"{join_names(leaders)} {claim}. The last acknowledged write is {_latest_value(cluster)}."
+    )
+
+
+def _has_read(cluster: Cluster) -> bool:
+    return isinstance(cluster.history[-1].request, Get) and _is_ann_free(cluster)
+
+
+def _why_nothing_is_stale(cluster: Cluster) -> str:
+    read = cluster.history[-1]
+    if not _has_read(cluster):
+        return "Ann has not read anything, and only a read can reveal an old value."
+    if isinstance(read.reply, Value):
+        return f"{read.to} returned {read.reply.value}, and no later write has been acknowledged."
+    if isinstance(read.reply, Refused):
+        return f"{read.to} knew that it was not the leader, so it refused the read."
+    return f"Ann got no reply from {read.to}. It was unavailable, but it said nothing wrong."
 
 
 def _write_and_read(attempt: Attempt) -> None:
@@ -86,23 +118,14 @@ def _write_and_read(attempt: Attempt) -> None:
         attempt.run(until=_is_ann_free)
 
 
-def _read_at_deposed_leader(attempt: Attempt) -> tuple[str, str]:
-    cluster = attempt.cluster
-    old_leader = str(_leader(cluster))
+def _read_at_deposed_leader(attempt: Attempt) -> None:
+    old_leader = str(_leader(attempt.cluster))
     attempt.say(f"{old_leader} is cut off from the other servers, but Ann can reach all three.")
     attempt.partition({old_leader})
     attempt.run(until=lambda cluster: _leader(cluster) != old_leader)
     for label in ("Write", f"Read at {old_leader}"):
         attempt.press(label)
         attempt.run(until=_is_ann_free)
-    *_, write, read = cluster.history
-    assert isinstance(write.reply, Done)
-    assert read.reply == Value(value="1")
-    assert cluster.nodes[old_leader].role == "leader"
-    return (
-        "Yes: Ann reads 1, after her write of 2 was acknowledged.",
-        f"{old_leader} still believes that it leads, and answers from its own copy.",
-    )
 
 
 def _label(node: str, state: Mapping[str, Any]) -> Label:
@@ -133,6 +156,17 @@ CHALLENGES = (
     Challenge(
         name="be the nemesis",
         cluster=store,
+        goals=(
+            Goal(
+                "Make this store return a value that has been overwritten.",
+                reached=stale_value_is_read,
+                hint="Cut the leader off, and write to its successor. Who has not heard of that?",
+                solution=_read_at_deposed_leader,
+                turn=_prompt,
+                is_lost=_has_read,
+                why_lost=_why_nothing_is_stale,
+            ),
+        ),
         controls=("crash", "restart", "partition"),
         actions=(Action("Write", _write, enabled=_can_write), *map(_read_button, SERVERS)),
         focus=Focus(
@@ -148,9 +182,7 @@ CHALLENGES = (
             },
         ),
         speed=SPEED,
-        status=_verdict,
-        horizon=2.0,
+        horizon=1.0,  # long enough for an election, even after a split vote
         preview=_write_and_read,
-        demonstration=_read_at_deposed_leader,
     ),
 )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge
+from labkit.authoring import Action, Attempt, Challenge, Goal
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
 
 from .ring import NEW_SERVER, OLD_SERVERS, Joined
@@ -15,6 +15,7 @@ SERVERS = (*OLD_SERVERS, NEW_SERVER)
 # These names go to the four servers in turn, so that the picture begins balanced.
 CLIENTS = ("kim", "dan", "ann", "eve", "max", "jan", "lea", "ali", "amy", "gus", "joe", "sue")
 FIRST_CLIENTS = 8  # who have a basket at the start
+MANY_MOVES = 8  # of the first clients' baskets, only six move
 NEW_CLIENT = "A new client"
 JOIN = "Add the fifth server"
 LATENCY = 0.02
@@ -96,15 +97,31 @@ def _can_join(cluster: Cluster) -> bool:
     return not any(cluster.trace.select("send", node=NEW_SERVER))
 
 
-def _count_moves(cluster: Cluster) -> str:
-    moved_count = sum(len(node.moved_here) for node in cluster.nodes.values())
-    if moved_count == 0:
-        return ""
+def _count_moves(cluster: Cluster) -> int:
+    return sum(len(node.moved_here) for node in cluster.nodes.values())
+
+
+def _has_rebalanced(cluster: Cluster) -> bool:
+    return cluster.is_idle and not _can_join(cluster)
+
+
+def _describe_moves(cluster: Cluster) -> str:
+    moved_count = _count_moves(cluster)
     needless_count = moved_count - len(cluster.nodes[NEW_SERVER].moved_here)
     return (
         f"{moved_count} of {_client_count(cluster)} baskets have moved, "
         f"{needless_count} of them from one old server to another."
     )
+
+
+def many_baskets_move(cluster: Cluster) -> str | None:
+    if _count_moves(cluster) < MANY_MOVES or not _has_rebalanced(cluster):
+        return None
+    return f"{_describe_moves(cluster)} A fair share for {NEW_SERVER} would be only a fifth."
+
+
+def _why_few_baskets_move(cluster: Cluster) -> str:
+    return f"{_describe_moves(cluster)} For {MANY_MOVES} to move, the shop needs more clients."
 
 
 def _welcome_clients(attempt: Attempt) -> None:
@@ -113,13 +130,13 @@ def _welcome_clients(attempt: Attempt) -> None:
         attempt.run(until=lambda cluster: cluster.is_idle)
 
 
-def _add_the_server(attempt: Attempt) -> tuple[str, str]:
-    attempt.say("Four servers have two baskets each, and n5 joins. The baskets that move are pink.")
+def _grow_and_add_the_server(attempt: Attempt) -> None:
+    attempt.say("Two more clients come, and then n5 joins. The baskets that move are pink.")
+    for _ in range(2):
+        attempt.press(NEW_CLIENT)
+        attempt.finish()
     attempt.press(JOIN)
-    attempt.run(until=lambda cluster: cluster.is_idle)
-    moved_count = sum(len(node.moved_here) for node in attempt.cluster.nodes.values())
-    assert moved_count > FIRST_CLIENTS / 2
-    return "Most of them move.", _count_moves(attempt.cluster)
+    attempt.finish()
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
@@ -146,6 +163,19 @@ def _tag(flight: SendRecord) -> Tag | None:
 OPENING = Challenge(
     name="a fifth server",
     cluster=four_servers,
+    goals=(
+        Goal(
+            f"Make at least {MANY_MOVES} baskets move, by adding just one server.",
+            reached=many_baskets_move,
+            hint="Most baskets move, but not all. Let the shop grow first.",
+            solution=_grow_and_add_the_server,
+            turn=lambda cluster: (
+                "Does another client come, or the fifth server?" if _can_join(cluster) else None
+            ),
+            is_lost=_has_rebalanced,
+            why_lost=_why_few_baskets_move,
+        ),
+    ),
     actions=(
         Action(NEW_CLIENT, _open_basket, enabled=_can_open_basket),
         Action(JOIN, _join, enabled=_can_join),
@@ -161,7 +191,5 @@ OPENING = Challenge(
         },
     ),
     speed=SPEED,
-    status=_count_moves,
     preview=_welcome_clients,
-    demonstration=_add_the_server,
 )

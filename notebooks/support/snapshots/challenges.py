@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge
+from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
 from labkit.view.director import Focus, NarratedStep, SendRecord, Tag
 
 from .animations import ALL_COINS, balance_label, draw_audit, report_times
@@ -62,34 +62,81 @@ def _begin_an_audit(attempt: Attempt) -> None:
     attempt.run(0.012)  # about half of the longest delay, so that no total is known yet
 
 
-def _count_once(attempt: Attempt) -> tuple[str, str]:
+def _total(cluster: Cluster) -> int | None:
+    return getattr(cluster.nodes["auditor"], "total", None)
+
+
+def _miscounted_coins(cluster: Cluster) -> tuple[int, int]:
+    """Return how many coins are in no report, and how many are in two."""
+    reported_at = report_times(cluster)
+    arrivals = {event.id: event.time for event in cluster.trace.select("deliver")}
+    missed = 0
+    doubled = 0
+    for send in cluster.trace.select("send"):
+        if "auditor" in (send.node, send.peer):
+            continue
+        has_left = send.time < reported_at[send.node]
+        has_arrived = arrivals.get(send.id, math.inf) < reported_at[send.peer]
+        if has_left and not has_arrived:
+            missed += send.data.amount
+        elif has_arrived and not has_left:
+            doubled += send.data.amount
+    return missed, doubled
+
+
+def total_is_wrong(cluster: Cluster) -> str | None:
+    if _total(cluster) in (None, ALL_COINS):
+        return None
+    missed, doubled = _miscounted_coins(cluster)
+    if not doubled:
+        cause = (
+            f"{missed} coins are in no report: they left one branch before its report, and had "
+            "not reached the next in time for its report."
+        )
+    elif not missed:
+        cause = (
+            f"{doubled} coins are in two reports: they left one branch after its report, and "
+            "reached the next before its report."
+        )
+    else:
+        cause = f"Coins moved between the reports, so {missed} are in none, and {doubled} in two."
+    return f"She counts {_total(cluster)}. {cause}"
+
+
+def _why_total_is_right(cluster: Cluster) -> Loss | str:
+    if _total(cluster) is None:
+        return "Nobody has asked the auditor to count."
+    missed, _ = _miscounted_coins(cluster)
+    if missed:
+        reason = f"By chance, she missed {missed} coins and counted {missed} others twice."
+    else:
+        reason = "By chance, every coin was in exactly one report."
+    return Loss(f"{reason} Count again.", is_bad_luck=True)
+
+
+def _count_once(attempt: Attempt) -> None:
     attempt.say("The auditor asks all four branches at once, and adds up their replies.")
     attempt.press(AUDIT)
-    auditor = attempt.cluster.nodes["auditor"]
-    attempt.run(until=lambda cluster: getattr(auditor, "total", None))
-
-    trace = attempt.cluster.trace
-    reported_at = report_times(attempt.cluster)
-    arrivals = {event.id: event.time for event in trace.select("deliver")}
-    (missed,) = (
-        send
-        for send in trace.select("send")
-        if "auditor" not in (send.node, send.peer)
-        and send.time < reported_at[send.node]
-        and arrivals.get(send.id, math.inf) > reported_at[send.peer]
-    )
-    assert auditor.total == ALL_COINS - missed.data.amount
-    detail = (
-        f"{missed.data.amount} coins are in no report: they left {missed.node} before its report, "
-        f"and reached {missed.peer} after its report."
-    )
-    return f"Not this time: she counts {auditor.total}.", detail
+    attempt.finish()
 
 
 CHALLENGES = (
     Challenge(
         name="count the coins",
         cluster=bank,
+        goals=(
+            Goal(
+                f"Make the auditor count anything but {ALL_COINS} coins.",
+                reached=total_is_wrong,
+                hint="Count while coins are on their way. Which branch reports those?",
+                solution=_count_once,
+                turn=lambda cluster: (
+                    "The auditor is ready to count." if _can_audit(cluster) else None
+                ),
+                is_lost=lambda cluster: _total(cluster) is not None,
+                why_lost=_why_total_is_right,
+            ),
+        ),
         actions=(Action(AUDIT, _audit, enabled=_can_audit),),
         focus=Focus(
             title=f"Will the auditor count {ALL_COINS} coins?",
@@ -99,8 +146,7 @@ CHALLENGES = (
             says={"Ask": "{node} reports {money} coins.", "total": _caption_total},
         ),
         speed=SPEED,
-        horizon=0.2,  # as long as several audits
+        horizon=0.1,  # longer than any audit
         preview=_begin_an_audit,
-        demonstration=_count_once,
     ),
 )

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge
+from labkit.authoring import Action, Attempt, Challenge, Goal
 from labkit.view.director import Element, Focus, Item, NarratedStep, Records, Tag
 
 MENU = ("coffee", "tea", "cake")
@@ -116,7 +116,35 @@ def _order_patiently(attempt: Attempt) -> None:
     attempt.run(LATENCY / 2)
 
 
-def _order_hastily(attempt: Attempt) -> tuple[str, str]:
+def unplaced_order_is_read(cluster: Cluster) -> str | None:
+    for order in cluster.nodes["cafe"].orders:
+        if order not in cluster.nodes["guest"].orders:
+            return (
+                f"The café reads “{_shorten(order)}”. TCP has neither lost nor swapped a byte, but "
+                "nothing in the stream says where an order ends."
+            )
+    return None
+
+
+def _prompt(cluster: Cluster) -> str | None:
+    if _can_read(cluster):
+        return "Bytes have arrived. The café can read them now, or wait for more."
+    return "What does the guest order?" if cluster.is_idle else None
+
+
+def _has_read_everything(cluster: Cluster) -> bool:
+    cafe = cluster.nodes["cafe"]
+    return bool(cafe.orders) and cafe.orders == cluster.nodes["guest"].orders
+
+
+def _why_orders_are_intact(cluster: Cluster) -> str:
+    if _can_read(cluster):
+        return "The café has left its bytes unread, so it has not had to tell the orders apart."
+    order = cluster.nodes["cafe"].orders[-1]
+    return f"When the café read, all of “{order}” had arrived, and nothing after it."
+
+
+def _order_hastily(attempt: Attempt) -> None:
     attempt.say("The guest places two orders, and the café reads when six bytes have arrived.")
     attempt.press("Order tea")
     attempt.run(SEGMENT_INTERVAL / 2)
@@ -126,17 +154,23 @@ def _order_hastily(attempt: Attempt) -> tuple[str, str]:
     attempt.run(SEGMENT_INTERVAL)
     attempt.press(READ)
     attempt.run(SEGMENT_INTERVAL / 2)
-    assert attempt.cluster.nodes["cafe"].orders == ["teacof", "fee"]
-    return (
-        "Yes: the café reads “teacof” and “fee”.",
-        "Every byte arrived, in order. But nothing in the stream says where an order ends.",
-    )
 
 
 CHALLENGES = (
     Challenge(
         name="a stream of bytes",
         cluster=connection,
+        goals=(
+            Goal(
+                "Make the café read an order that nobody placed.",
+                reached=unplaced_order_is_read,
+                hint="A read returns whatever has arrived. That may be half an order, or two.",
+                solution=_order_hastily,
+                turn=_prompt,
+                is_lost=_has_read_everything,
+                why_lost=_why_orders_are_intact,
+            ),
+        ),
         actions=(*map(_ordering, MENU), Action(READ, _read, enabled=_can_read)),
         focus=Focus(
             title="Can you make the café read an order that nobody placed?",
@@ -147,6 +181,5 @@ CHALLENGES = (
         ),
         speed=1.0,
         preview=_order_patiently,
-        demonstration=_order_hastily,
     ),
 )

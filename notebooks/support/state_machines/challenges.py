@@ -6,10 +6,10 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster, Node
-from labkit.authoring import Action, Attempt, Challenge
+from labkit.authoring import Action, Attempt, Challenge, Goal
 from labkit.view.director import Focus, SendRecord, Tag
 
-from .animations import TINTS, describe_agreement, draw_moves, label_place
+from .animations import TINTS, draw_moves, label_place
 
 ORDERS = {"ann": "go", "bob": "turn"}
 COMPUTERS = ("n1", "n2", "n3")
@@ -49,18 +49,34 @@ def _take_turns(attempt: Attempt) -> None:
         attempt.run(until=lambda cluster: cluster.is_idle)
 
 
-def _command_at_once(attempt: Attempt) -> tuple[str, str]:
+def computers_disagree(cluster: Cluster) -> str | None:
+    if not cluster.is_idle:
+        return None
+    first, *others = (cluster.nodes[id] for id in COMPUTERS)
+    for other in reversed(others):
+        if other.place != first.place:
+            return (
+                f"{first.id} puts the rover at {first.place} m, and {other.id} at {other.place} m. "
+                "Both have received the same commands, but in different orders."
+            )
+    return None
+
+
+def _have_both_commanded(cluster: Cluster) -> bool:
+    return cluster.is_idle and set(cluster.nodes["n1"].moves) == set(ORDERS.values())
+
+
+def _why_computers_agree(cluster: Cluster) -> str:
+    if len({tuple(cluster.nodes[id].moves) for id in COMPUTERS}) == 1:
+        return "All three computers received the commands in the same order, so they agree."
+    place = cluster.nodes["n1"].place
+    return f"The commands arrived in different orders, but each of those leads to {place} m."
+
+
+def _command_at_once(attempt: Attempt) -> None:
     attempt.say("Ann and Bob send their commands at the same moment.")
     attempt.press("Both at once")
-    attempt.run(until=lambda cluster: cluster.is_idle)
-
-    nodes = attempt.cluster.nodes
-    assert (nodes["n1"].moves, nodes["n1"].place) == (["go", "turn"], 1)
-    assert (nodes["n3"].moves, nodes["n3"].place) == (["turn", "go"], -1)
-    return (
-        "No: n1 puts the rover at 1 m, and n3 at -1 m.",
-        "Both have received both commands, but in opposite orders.",
-    )
+    attempt.finish()
 
 
 def _tag(flight: SendRecord) -> Tag:
@@ -72,6 +88,17 @@ CHALLENGES = (
     Challenge(
         name="where is the rover",
         cluster=mission_control,
+        goals=(
+            Goal(
+                "Make the computers disagree, even after every command has arrived.",
+                reached=computers_disagree,
+                hint="Ann's link to n3 is slow, and so is Bob's link to n1.",
+                solution=_command_at_once,
+                turn=lambda cluster: "Who sends the next command?",
+                is_lost=_have_both_commanded,
+                why_lost=_why_computers_agree,
+            ),
+        ),
         actions=(
             _button("Ann: go", "ann"),
             _button("Bob: turn", "bob"),
@@ -86,8 +113,6 @@ CHALLENGES = (
             says={"Drive": "{node} applies “{order}”, and puts the rover at {place} m."},
         ),
         speed=SPEED,
-        status=lambda cluster: describe_agreement(cluster) if cluster.is_idle else "",
         preview=_take_turns,
-        demonstration=_command_at_once,
     ),
 )
