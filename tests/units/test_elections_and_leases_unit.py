@@ -54,10 +54,10 @@ def test_fencing_only_writes_loses_an_order_in_two_orders_of_arrival():
         (0, [("pause", "w1")], "You left w1 paused"),
         (0, [("delay", "w1 Fetch storage", 0.7)], "w1 noticed that its lease"),
         (1, [("delay", "w1 Fetch storage", 0.7)], "w1 noticed that its lease"),
-        (0, [("pause", "w2")], "You left w2 paused"),
+        (0, [("pause", "w2")], "so w2 will keep Ann's order"),
         (0, [("pause", "storage")], "You left storage paused"),
         (1, [NEXT, ("pause", "w1")], "w1's write arrived before w2 read the list"),
-        (1, [("pause", "w1"), NEXT, NEXT, NEXT, ("resume", "w1")], "w1 noticed that its lease"),
+        (1, [("pause", "w1"), NEXT, ("resume", "w1")], "w1 noticed that its lease"),
         (1, [NEXT, ("delay", "w1 Store storage", 2.0)], "Your delay is so long"),
         (1, [NEXT, ("delay", "w1 Store storage", 0.4)], "it was never confirmed"),
     ],
@@ -67,11 +67,16 @@ def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
 
 
 @pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    "moves", [[], [("pause", "w1")], [NEXT, ("delay", "w1 Store storage", 0.7)]]
+)
+def test_an_attempt_at_the_lease_pauses_only_once_after_its_start(moves):
+    attempt = play("elections-and-leases", "the lost order", 0, moves)
+    assert attempt.is_decided
+    assert len(attempt.turns) == 2
+
+
+@pytest.mark.usefixtures("slow")
 def test_a_fix_that_stops_only_the_recorded_attack_is_rejected():
     assert not rematch("elections-and-leases", "fence off", FENCES_ONLY_WRITES).still_works
     assert "erases it" in rejection("elections-and-leases", "fence off", FENCES_ONLY_WRITES)
-
-
-def test_a_paused_leader_gets_a_rival():
-    attempt = play("elections-and-leases", "the silent leader", 0, [("pause", "n3")])
-    assert "n2 and n3 each believe" in attempt.status

@@ -104,17 +104,33 @@ def order_lost(cluster: Cluster, defence: str) -> str | None:
     return f"{lost[0]}'s order was confirmed, and is gone. {cause}"
 
 
+def _paused_nodes(cluster: Cluster) -> list[str]:
+    last_faults = {event.node: event.kind for event in cluster.trace.select("pause", "resume")}
+    return [str(node) for node, kind in last_faults.items() if kind == "pause"]
+
+
 def _prompt(cluster: Cluster) -> str | None:
-    """Describe the latest read, write or confirmation."""
+    """Describe w1's latest read or write, or a confirmation that a paused node is missing."""
     prompt = None
     for event in cluster.trace.select("send", "ok"):
         if event.kind == "ok":
-            prompt = f"{event.node}'s order has been confirmed."
-        elif isinstance(event.data, Fetch):
-            prompt = f"{event.node} has got lease {event.data.token}, and asks for the list."
-        elif isinstance(event.data, Store):
-            prompt = f"{event.node} has sent its new list: {join_names(event.data.value)}."
+            prompt = f"{event.node}'s order has been confirmed." if _paused_nodes(cluster) else None
+        elif event.node == "w1" and isinstance(event.data, Fetch):
+            prompt = f"w1 has got lease {event.data.token}, and asks for the list."
+        elif event.node == "w1" and isinstance(event.data, Store):
+            prompt = f"w1 has sent its new list: {join_names(event.data.value)}."
     return prompt
+
+
+def _has_w1_finished_first(cluster: Cluster) -> bool:
+    """Return whether w1 is done before w2 has begun, so that neither can overwrite the other."""
+    past = Past.of(cluster.trace)
+    has_write_in_flight = len(past.sent("w1", "Store")) > len(past.received("storage", "Store"))
+    return not (cluster.nodes["w1"].wish or has_write_in_flight or past.sent("w2", "Fetch"))
+
+
+def _is_hopeless(cluster: Cluster) -> bool:
+    return _has_w1_finished_first(cluster) or _is_settled(cluster)
 
 
 def _is_settled(cluster: Cluster) -> bool:
@@ -129,12 +145,18 @@ def _is_settled(cluster: Cluster) -> bool:
 
 
 def _explain_list(cluster: Cluster, moves: Sequence[Move]) -> str:
+    past = Past.of(cluster.trace)
+    if _has_w1_finished_first(cluster):
+        reason = "w1's write arrived before w2 read the list, so w2 will keep Ann's order on it."
+        if len(past.sent("w1", "Fetch")) > 1:
+            return f"w1 noticed that its lease was over, and began again under a new one. {reason}"
+        return reason
+
     delayed_ids = [move.args[0] for move in moves if move.verb == "delay"]
     for message in messages_in_flight(cluster):
         if message.id in delayed_ids and not _is_settled(cluster):
             return f"Your delay is so long that {message.sender}'s message has still not arrived."
 
-    past = Past.of(cluster.trace)
     orders = cluster.nodes["storage"].value
     missing = [customer for customer in WORKERS if customer not in orders]
     if not missing:
@@ -148,8 +170,7 @@ def _explain_list(cluster: Cluster, moves: Sequence[Move]) -> str:
         return f"{first}'s write arrived before {second} read the list, so both orders are on it."
 
     reason = f"{missing[0]}'s order is not on the list, but it was never confirmed."
-    last_faults = {event.node: event.kind for event in cluster.trace.select("pause", "resume")}
-    paused = [str(node) for node, kind in last_faults.items() if kind == "pause"]
+    paused = _paused_nodes(cluster)
     return f"{reason} You left {join_names(paused)} paused." if paused else reason
 
 
@@ -249,7 +270,7 @@ CHALLENGES = (
                 solution=_pause_the_holder,
                 settings={"defence": LEASE_ONLY},
                 turn=_prompt,
-                is_lost=_is_settled,
+                is_lost=_is_hopeless,
                 why_lost=_why_no_order_is_lost,
             ),
             Goal(
@@ -259,7 +280,7 @@ CHALLENGES = (
                 solution=_delay_the_write,
                 settings={"defence": CLOCK_CHECK},
                 turn=_prompt,
-                is_lost=_is_settled,
+                is_lost=_is_hopeless,
                 why_lost=_why_no_order_is_lost,
             ),
         ),
