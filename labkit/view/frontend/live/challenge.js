@@ -414,8 +414,8 @@ export class ChallengeSession extends Session {
     const { stop, reducedMotion } = this._player;
     const { is_idle: isIdle, has_new_prompt: hasNewPrompt } = this.attempt;
     if (stop) return false;
-    // An idle cluster with nothing to lose is a moment away from its stop, and needs no "Continue".
-    if (isIdle && (this._reading.prompt || !this.offer.goal_count)) return true;
+    // An idle cluster with a prompt is a moment away from its stop, and needs no "Continue".
+    if (isIdle && this._reading.prompt) return true;
     if (hasNewPrompt) return false;
     return request?.thenPlay ?? (this.offer.starts_by_itself && !reducedMotion);
   }

@@ -23,10 +23,6 @@ export class MoveRow {
     );
   }
 
-  get hasEnabledAction() {
-    return this.actionButtons.some((element) => element.matches("[aria-disabled=false]"));
-  }
-
   /**
    * @param {Reading} reading
    * @param {boolean} isLost Then only a parameter that restarts the cluster can be changed.

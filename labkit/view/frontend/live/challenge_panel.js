@@ -106,8 +106,7 @@ export class ChallengePanel {
     setText(this.goal, text);
     setChildren(this.hint, html("b", {}, "Hint. "), hint);
     this._showHint(false);
-    this.goalButtons.hidden = !goalCount || offer.is_rematch;
-    this.hintButton.hidden = !goalCount;
+    this.goalButtons.hidden = offer.is_rematch;
     setText(this.solutionButton.lastChild, offer.is_rematch ? "Replay my attack" : "Show me");
     this.player.root.classList.toggle("lk-rematch", offer.is_rematch);
 
@@ -211,9 +210,6 @@ export class ChallengePanel {
 
     const { goal, goal_count: goalCount } = this._offer;
     const again = () => session.startAgain();
-    if (stop.kind === "waiting" && player.offers("deliver")) return null;
-    // A cluster to touch may have run to its end while the learner was still reading.
-    if (!goalCount) return this.moves.hasEnabledAction ? null : { text: "Once more", take: again };
     if (stop.kind === "waiting") return null;
     if (this._offer.is_rematch) return { text: "Try another attack", take: again };
 
