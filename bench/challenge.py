@@ -51,9 +51,8 @@ def _photograph_goal(page: Page, view: ChallengePage, prefix: str) -> None:
     photograph()
     view.hurry()
     photograph_each_card()
-    if view.button("Show me").is_visible():
-        view.press("Show me")
-        photograph_each_card()
+    view.press("Show me")
+    photograph_each_card()
 
 
 def main() -> None:
@@ -74,7 +73,7 @@ def main() -> None:
         sys.exit("Chromium is not installed: `labkit doctor` says how to get it")
 
     unit, challenge = challenges[options.name]
-    goal_count = len(challenge.goals) or 1
+    goal_count = len(challenge.goals)
     options.out.mkdir(parents=True, exist_ok=True)
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=chromium, args=CHROMIUM_FLAGS)

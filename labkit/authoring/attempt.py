@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from labkit.authoring.challenge import Challenge, Goal, Loss, Parameter
+from labkit.authoring.challenge import Challenge, Loss, Parameter
 from labkit.cluster import Cluster
 from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, NODE_ACTIONS, controls_for
 from labkit.engine.data.tracebacks import program_stack
@@ -37,17 +37,6 @@ _OFFERED_OPTIONS = {
     "slow": ("seconds",),
     "delay": ("seconds",),
 }
-
-
-def _free_play(challenge: Challenge) -> Goal:
-    """Return what stands in for the goal of a cluster to touch. It is never reached."""
-    return Goal(
-        challenge.focus.title or "",
-        reached=lambda cluster: None,
-        hint="",
-        solution=lambda attempt: None,
-        turn=challenge.turn,
-    )
 
 
 class Turn(NamedTuple):
@@ -164,12 +153,11 @@ class Attempt:
         values: Mapping[str, Any] | None = None,
         find: Callable[[str], Any] | None = None,
     ):
-        goals = challenge.goals or (_free_play(challenge),)
-        if not 0 <= goal_index < len(goals):
+        if not 0 <= goal_index < len(challenge.goals):
             challenge.refuse(f"there is no goal {goal_index}; they are numbered from 0")
         self.challenge = challenge
         self.goal_index = goal_index
-        self.goal = goals[goal_index]
+        self.goal = challenge.goals[goal_index]
         self._find = find
 
         self.values = {parameter.name: parameter.default for parameter in challenge.parameters}
@@ -308,7 +296,7 @@ class Attempt:
 
         self._is_instant_unjudged = False
         is_hopeless = self.goal.is_lost is not None and self._ask("is_lost", self.goal.is_lost)
-        if is_hopeless or (self.challenge.goals and self.has_ended and not self.is_waiting):
+        if is_hopeless or (self.has_ended and not self.is_waiting):
             self._lose()
         elif not self.has_ended:
             self._update_prompt()
@@ -350,20 +338,6 @@ class Attempt:
                 "it has no preview to draw; add one, as in `preview=lambda attempt: attempt.run(2)`"
             )
         self._guarded("preview", self.challenge.preview, self)
-
-    def demonstrate(self) -> tuple[str, str]:
-        """Make the moves that answer the question of a cluster to touch, and return the answer.
-
-        Without a demonstration, make those of the preview, or else none.
-        """
-        if self.challenge.demonstration is not None:
-            headline, detail = self._guarded("demonstration", self.challenge.demonstration, self)
-            return headline, detail
-        if self.challenge.preview is not None:
-            self.preview()
-        else:
-            self.finish()
-        return "This is only one of the possible runs.", "In the notebook, you can make others."
 
     def solve(self) -> None:
         """Make the moves of the goal's solution."""
@@ -419,7 +393,7 @@ class Attempt:
         """Whether the cluster is idle, and the learner is asked for a move."""
         if not self.cluster.is_idle:
             return False
-        if self.goal.turn is None or not self.challenge.goals:
+        if self.goal.turn is None:
             return self.can_move  # Nothing tells whether a move could still help.
         return self.prompt is not None
 

@@ -155,8 +155,7 @@ class Challenge:
         cluster: Returns a new cluster, which may already have run a little. It gets a keyword
             argument for each parameter. If it has a parameter `find`, then `find("Server")` returns
             what the notebook calls so.
-        goals: The goals, in the order in which they are offered. Without any, this is a cluster to
-            touch, and the title of `focus` poses its question.
+        goals: The goals, in the order in which they are offered.
         controls: The faults that the learner may inject: any of "crash", "restart", "pause",
             "slow", "clock", "partition", "link" (cut and repair), and for single messages "drop",
             "delay", "duplicate" and "deliver".
@@ -171,10 +170,6 @@ class Challenge:
         delay: The virtual seconds that the control "delay" suggests.
         preview: Makes the short run that a unit's opening picture shows, given an `Attempt` at the
             first goal. It must not reach that goal.
-        turn: Pauses a cluster to touch, as `Goal.turn` pauses an attempt at a goal.
-        demonstration: Makes a run that answers the question of a cluster to touch, given an
-            `Attempt`, and returns that answer: a headline and a line of detail. The reading
-            edition draws it, since a reader cannot make moves.
 
     Raises:
         LabkitError: The attributes do not fit together.
@@ -192,7 +187,7 @@ class Challenge:
 
     name: str
     cluster: Callable[..., Cluster]
-    goals: Sequence[Goal] = ()
+    goals: Sequence[Goal]
     controls: Sequence[str] = ()
     actions: Sequence[Action] = ()
     parameters: Sequence[Parameter] = ()
@@ -203,8 +198,6 @@ class Challenge:
     horizon: float = 30.0
     delay: float = 1.0
     preview: Callable[[Any], object] | None = None
-    turn: Callable[..., str | None] | None = None
-    demonstration: Callable[[Any], tuple[str, str]] | None = None
 
     def __post_init__(self) -> None:
         self._check_types("goals", self.goals, Goal)
@@ -212,12 +205,8 @@ class Challenge:
         self._check_types("actions", self.actions, Action)
         self._check_types("parameters", self.parameters, Parameter)
         chosen(self.views)
-        if not self.goals and not self.focus.title:
-            self.refuse("it needs at least one goal, or a question as the title of its focus")
-        if self.goals and self.turn is not None:
-            self.refuse("only a cluster without goals has a `turn`; give it to each goal instead")
-        if self.goals and self.demonstration is not None:
-            self.refuse("only a cluster without goals has a `demonstration`; a goal has a solution")
+        if not self.goals:
+            self.refuse("it needs at least one goal")
         for control in self.controls:
             if control not in CONTROLS:
                 self.refuse(f"there is no control {control!r}; they are {', '.join(CONTROLS)}")

@@ -41,18 +41,12 @@ _PREDICTION = """
 """
 _CHALLENGE = """
 {% for goal in goals %}
-  {% if goal.text %}
-    <div class="challenge">
-      <p><strong>Challenge.</strong> {{ goal.text }}</p>
-      {% if goal.impossible %}<p><em>This is impossible.</em> {{ goal.impossible }}</p>{% endif %}
-    </div>
-    {% set run = "The closest attempt." if goal.impossible else "A solution." %}
-    <div data-caption="{{ run }} {{ goal.remarks|join(' ') }}">{{ goal.still|safe }}</div>
-  {% elif goal.remarks %}
-    <div data-caption="{{ goal.remarks|join(' ') }}">{{ goal.still|safe }}</div>
-  {% else %}
-    {{ goal.still|safe }}
-  {% endif %}
+  <div class="challenge">
+    <p><strong>Challenge.</strong> {{ goal.text }}</p>
+    {% if goal.impossible %}<p><em>This is impossible.</em> {{ goal.impossible }}</p>{% endif %}
+  </div>
+  {% set run = "The closest attempt." if goal.impossible else "A solution." %}
+  <div data-caption="{{ run }} {{ goal.remarks|join(' ') }}">{{ goal.still|safe }}</div>
 {% endfor %}
 """
 _VERDICT = '<p class="verdict"><strong>Result.</strong> {{ verdict|safe }}</p>{{ still|safe }}'

@@ -14,7 +14,6 @@ from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.program.unit_code import finder
 from labkit.engine.stdlib.quiet import quietly
 from labkit.view import Replay
-from labkit.view.director.focus import Outcome
 
 MIME_TYPE = "application/vnd.labkit.solved-challenge+json"
 
@@ -23,7 +22,7 @@ class SolvedGoal(msgspec.Struct, kw_only=True):
     """A goal, and the run that "Show me" plays for it.
 
     Attributes:
-        text: The goal, or "" for a cluster that is only there to be touched.
+        text: The goal.
         remarks: What the solution says while it makes its moves.
         impossible: Why the goal cannot be reached, or "" if it can.
         still: The picture of the run, as HTML.
@@ -42,25 +41,21 @@ def show(name: str, notebook: dict[str, Any]) -> None:
     unit, challenge = locate_challenge(name)
     find = finder(unit, notebook)
     with quietly():
-        goals = [_solve(challenge, index, find) for index in range(len(challenge.goals) or 1)]
+        goals = [_solve(challenge, index, find) for index in range(len(challenge.goals))]
     display({MIME_TYPE: {"goals": msgspec.to_builtins(goals)}}, raw=True)  # type: ignore[no-untyped-call]
 
 
 def _solve(challenge: Challenge, goal_index: int, find: Callable[[str], Any]) -> SolvedGoal:
     attempt = Attempt(challenge, goal_index, find=find)
-    outcome: Outcome | None
-    if challenge.goals:
-        attempt.solve()
-        if attempt.goal.impossible:
-            attempt.finish()  # An attempt has a reason for its loss only once it is decided.
-        outcome = attempt.loss.reason if attempt.loss else attempt.achievement
-    else:
-        outcome = attempt.demonstrate()
+    attempt.solve()
+    if attempt.goal.impossible:
+        attempt.finish()  # An attempt has a reason for its loss only once it is decided.
+    outcome = attempt.loss.reason if attempt.loss else attempt.achievement
 
     focus = replace(challenge.focus, start=attempt.start_time, outcome=outcome)
     replay = Replay(attempt.cluster, views=challenge.views, **vars(focus))
     return SolvedGoal(
-        text=attempt.goal.text if challenge.goals else "",
+        text=attempt.goal.text,
         remarks=[move.args[0] for move in attempt.moves if move.verb == "say"],
         impossible=attempt.goal.impossible or "",
         still=str(replay.still().html()),

@@ -76,7 +76,6 @@ def test_an_attempt_refuses_what_a_mouse_cannot_do(move, problem):
     [
         ({"goals": ()}, "at least one goal"),
         ({"controls": "crash"}, "a single one needs a comma"),
-        ({"turn": print}, "give it to each goal"),
         ({"goals": [replace(COUNTING.goals[0], budget={"partition": 1})]}, "limit 'partition'"),
         ({"goals": [replace(COUNTING.goals[0], budget={"drop": 0})]}, "must be 1 or more, not 0"),
         ({"controls": ("kill",)}, "no control 'kill'"),

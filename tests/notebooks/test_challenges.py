@@ -56,23 +56,6 @@ def test_the_solution_reaches_the_goal_and_replays(unit: Unit, name: str, index:
     assert (replay.achievement, replay.achieved_at) == (attempt.achievement, attempt.achieved_at)
 
 
-@pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(
-    ("unit", "name"),
-    [
-        pytest.param(unit, challenge.name, id=f"{unit.number:02} {challenge.name}")
-        for unit, challenge in CHALLENGES
-        if not challenge.goals
-    ],
-)
-def test_a_cluster_to_touch_demonstrates_its_answer_to_a_reader(unit: Unit, name: str):
-    challenge = find_challenge(name)
-    assert challenge.demonstration is not None
-    attempt = Attempt(challenge, find=finder(unit))
-    assert all(attempt.demonstrate())  # Each demonstration asserts what it claims.
-    assert not any(attempt.cluster.trace.select("error"))
-
-
 def assert_is_answered(attempt: Attempt) -> None:
     """Run to the end, which must be a win, a loss that can be rewound, or a prompt."""
     attempt.finish()

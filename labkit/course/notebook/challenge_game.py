@@ -155,14 +155,12 @@ class Game:
 
     def rehearse(self) -> Rehearsal:
         """Try out the current goal, unseen."""
-        challenge = self.challenge
-        typical_play = Attempt.solve if challenge.goals else challenge.preview or Attempt.finish
-        typical = self._rehearse(typical_play)
-        traces = [typical.cluster.trace]
-        if typical.actions:
+        solved = self._rehearse(Attempt.solve)
+        traces = [solved.cluster.trace]
+        if solved.actions:
             # This run comes first, so that the clients are drawn in the order of their buttons.
             traces.insert(0, self._rehearse(_press_every_button).cluster.trace)
-        return Rehearsal(traces=traces, starts_by_itself=_is_safe_to_start(typical))
+        return Rehearsal(traces=traces, starts_by_itself=_is_safe_to_start(solved))
 
     def _rehearse(self, play: Callable[[Attempt], object]) -> Attempt:
         challenge = with_budget(self.challenge, MAX_REHEARSED_STEPS)
@@ -381,7 +379,7 @@ class Game:
     @property
     def has_solution(self) -> bool:
         """Whether `show_solution` has anything to show."""
-        return bool(self.challenge.goals)
+        return True
 
     @property
     def reached_goals(self) -> list[bool]:
@@ -437,9 +435,7 @@ def _press_every_button(attempt: Attempt) -> None:
 
 
 def _is_safe_to_start(solved: Attempt) -> bool:
-    """Return whether there is nothing to lose, or the solution does nothing before a pause."""
-    if not solved.challenge.goals:
-        return True
+    """Return whether the solution does nothing before a pause."""
     if not solved.turns:
         return False
     pause = solved.turns[0].time

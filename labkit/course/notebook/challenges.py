@@ -95,8 +95,6 @@ def _static_card(attempt: Attempt, find: Callable[[str], Any], notice: str) -> C
     goals = attempt.challenge.goals
     picture = _static_picture(attempt, find).html()
     html = markup(_STATIC_HTML, style=STYLE, goals=goals, picture=picture, notice=notice)
-    if not goals:
-        return Card(str(html), attempt.goal.text)
     return Card(str(html), "Challenge: " + " ".join(goal.text for goal in goals))
 
 

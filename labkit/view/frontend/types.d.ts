@@ -823,7 +823,7 @@ export interface ChallengeOffer {
   /** The virtual seconds that the control "delay" suggests. */
   delay: number;
   parameters: ChallengeParameter[];
-  /** The goal, or the question of a cluster without goals. */
+  /** The goal, in one sentence. */
   text: string;
   hint: string;
   /** The position of the goal among the challenge's goals, from 0, and their number. */

@@ -5,13 +5,12 @@ from dataclasses import replace
 
 import pytest
 
-from labkit.authoring import Challenge, Loss
+from labkit.authoring import Loss
 from labkit.catalog import CourseError
 from labkit.course import challenge, overview, reset_progress
 from labkit.course.notebook import progress
 from labkit.course.notebook.challenge_game import MOVES_BEFORE_EXPLANATION, Game
 from labkit.errors import LabkitError
-from labkit.view.director import Focus
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import (
     COUNTING,
@@ -184,24 +183,6 @@ def test_a_parameter_that_restarts_the_cluster_says_so_and_survives_starting_aga
     browser.send("solution")
     browser.send("again")
     assert len(browser.cluster.ids) == 5
-
-
-def test_a_cluster_to_touch_is_never_lost_and_runs_on_when_somebody_acts():
-    browser = Browser(replace(COUNTING, goals=(), focus=Focus(title="Who counts?")))
-    assert browser.offer["text"] == "Who counts?" and browser.offer["starts_by_itself"]
-    browser.run_to(100.0)
-    assert (browser.cluster.now, browser.stop["kind"]) == (6.1, "waiting")
-    browser.move("crash", "n1")
-    browser.run_to(100.0)
-    assert browser.stop["kind"] == "waiting" and 6.1 < browser.cluster.now < 8.0
-
-
-def test_a_cluster_to_touch_asks_for_no_move_when_there_is_none():
-    silenced = COUNTING.cluster(size=3, step=1)
-    silenced.crash("n1")
-    game = Game(Challenge("silent", lambda: silenced, controls=("drop",), focus=Focus(title="?")))
-    game.attempt.finish()
-    assert game.next_stop().kind == "over"
 
 
 @pytest.mark.usefixtures("slow")
