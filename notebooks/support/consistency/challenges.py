@@ -109,12 +109,11 @@ def _read_between_two_writes(attempt: Attempt) -> None:
 
 
 def _read_before_the_copy_arrives(attempt: Attempt) -> None:
-    attempt.say("Bob reads while Ann's change is on its way, and again after it has arrived.")
+    attempt.say("Bob reads while Ann's change is still on its way.")
     attempt.press(WRITE)
     attempt.run(LATENCY / 2)
     attempt.press(READ)
     attempt.run(LATENCY)
-    attempt.press(READ)
 
 
 CHALLENGES = (
