@@ -15,7 +15,7 @@ def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_n
     path = Replay(cluster.trace, at=0.1, views=["cluster", "logs"]).save(tmp_path / "run.html")
     page.goto(path.as_uri())
     node = page.locator(".lk-node[data-node=n1]")
-    expect(node.locator(".lk-status")).to_contain_text("epoch 3")
+    expect(node.locator(".lk-doing")).to_contain_text("epoch 3")
     expect(node).to_have_attribute("data-colour", "blue")
     expect(page.locator("[data-view=logs] .lk-is-entry")).to_have_count(6)
     # The latest step is the start of n3, which sets its journal.
@@ -33,10 +33,10 @@ def test_text_inside_a_node_does_not_overflow(page: Page, tmp_path):
     cluster = Cluster(Caller, size=3)
     cluster.run(0.1)
     page.goto(Replay(cluster.trace, at=0.1, views=["cluster"]).save(tmp_path / "run.html").as_uri())
-    words = page.locator(".lk-node .lk-status")
+    words = page.locator(".lk-node .lk-doing")
     expect(words).to_have_text(["next step calls", "", "next step go"])
     widths = page.evaluate(
-        "() => ['.lk-status', '.lk-sheet'].map(part => "
+        "() => ['.lk-doing', '.lk-sheet'].map(part => "
         "document.querySelector(`.lk-node[data-node=n1] ${part}`).getBoundingClientRect().width)"
     )
     assert widths[0] < widths[1]

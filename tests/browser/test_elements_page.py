@@ -70,7 +70,7 @@ def test_a_film_opens_with_its_nodes_running_and_an_empty_label_stays_empty(page
     page.keyboard.press("Home")
     page.evaluate("new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))")
     expect(page.locator(".lk-node.lk-leader")).to_have_count(2)
-    expect(page.locator(".lk-node .lk-status")).to_have_text(["", "leader"])
+    expect(page.locator(".lk-node .lk-doing")).to_have_text(["", "leader"])
 
 
 def test_a_tag_shows_its_pictogram_and_a_leader_without_one_a_crown(page: Page, tmp_path):

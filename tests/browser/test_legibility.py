@@ -48,9 +48,9 @@ def test_long_names_and_a_crashed_node_can_be_read(projector: Projector):
     [
         (".lk-name { font-size: 9px }", "(.lk-name) is too small"),
         (".lk-words { height: 10px; overflow: hidden }", "is clipped by .lk-words"),
-        (".lk-status { translate: 0 -19px }", "(.lk-name) overlaps .lk-status"),
+        (".lk-doing { translate: 0 -19px }", "(.lk-name) overlaps .lk-doing"),
         (".lk-emblem { r: 70px }", "is crossed by .lk-emblem"),
-        (".lk-status { translate: 0 40px }", "is outside its card"),
+        (".lk-doing { translate: 0 40px }", "is outside its card"),
         (".lk-story { height: 600px !important }", "a laptop has room for"),
     ],
 )

@@ -65,7 +65,7 @@ export class Card {
     this.timer = svg("circle", { class: "lk-timer", pathLength: 100, transform: "rotate(-90)" });
     this.pictogram = svg("path", { class: "lk-pictogram" });
     this.name = svg("text", { class: "lk-name", dy: "0.35em" });
-    this.status = svg("text", { class: "lk-status", dy: "0.35em" });
+    this.status = svg("text", { class: "lk-doing", dy: "0.35em" });
     this.contents = svg("g", { class: "lk-contents" });
     this.letters = svg("text", { class: "lk-side", dy: "0.35em" });
     this.bubble = svg("g", { class: "lk-bubble" }, svg("rect"), svg("text", { dy: "0.35em" }));
