@@ -37,12 +37,12 @@ def _photograph_goal(page: Page, view: ChallengePage, prefix: str) -> None:
         shown_cards = {""}
         while not view.box.locator(".lk-alert").is_visible():
             page.wait_for_timeout(POLL_MILLISECONDS)
-            is_paused = view.button("Play").is_visible()
-            card = view.card.inner_text()
+            is_paused = view.box.locator(".lk-play").inner_text() != "Pause"
+            card = view.card.inner_text().strip()
             if card not in shown_cards:
                 shown_cards.add(card)
                 photograph()
-            if is_paused and not view.button("Continue").is_visible():
+            if is_paused and not view.continue_button.is_visible():
                 return
             if is_paused:
                 view.play()
@@ -51,9 +51,8 @@ def _photograph_goal(page: Page, view: ChallengePage, prefix: str) -> None:
     photograph()
     view.hurry()
     photograph_each_card()
-    if view.button("Show me").is_visible():
-        view.press("Show me")
-        photograph_each_card()
+    view.press("Show me")
+    photograph_each_card()
 
 
 def main() -> None:

@@ -166,7 +166,7 @@ class Challenge:
         views: The names of the views to show.
         speed: A constant rate of playback, in virtual seconds per real second. By default,
             playback slows down where something happens.
-        status: Returns a line to show beside the picture. It is called like `Goal.reached`.
+        status: Returns a line to show in the caption. It is called like `Goal.reached`.
         horizon: For how many virtual seconds the view runs on after the learner's last move.
         delay: The virtual seconds that the control "delay" suggests.
         preview: Makes the short run that a unit's opening picture shows, given an `Attempt` at the

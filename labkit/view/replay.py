@@ -23,7 +23,7 @@ from labkit.view.views import CHARTS, COMPACT, DEBUGGER_HEIGHT, chosen, chosen_l
 # A page in a sandboxed frame cannot see its host's theme, but it knows its own height: the last
 # digit of the height tells it the theme (0: light, 4: dark, 8: whatever the system prefers).
 # The script host.js sets the `--measured` height. Until then, and where the host runs no scripts,
-# the estimate `--high` applies, plus `--more` in a narrow container, where the controls wrap.
+# the estimate `--high` applies, plus `--more` in a narrow container, where the caption wraps.
 # Without that script a shared player never arrives, so the still beneath it must scroll.
 # The still shows the outcome, so it is hidden wherever the player is sure to come, and waits a
 # moment wherever it may. A report's list of evidence is hidden too, since the debugger has it.
@@ -37,11 +37,7 @@ _FRAME_STYLE = """
 .labkit-hold:not([style*=measured]):has(iframe[data-player]){overflow:auto}
 .labkit-replay iframe{position:absolute;inset:0;width:100%;height:100%;border:0;
   background:transparent;color-scheme:light}
-@container (max-width:880px){.labkit-replay .labkit-hold{--more:30px}}
-@container (max-width:760px){.labkit-replay .labkit-hold{--more:60px}}
-@container (max-width:480px){.labkit-replay .labkit-hold{--more:120px}}
-.labkit-replay .labkit-hold.labkit-small{--more:0px}
-@container (max-width:580px){.labkit-replay .labkit-hold.labkit-small{--more:130px}}
+@container (max-width:580px){.labkit-replay .labkit-hold{--more:130px}}
 body[data-jp-theme-light="true"] .labkit-hold,body.vscode-light .labkit-hold{--theme:0px}
 body[data-jp-theme-light="false"] .labkit-hold,body.vscode-dark .labkit-hold{--theme:4px}
 .jp-OutputArea-child:not(:has(.labkit-live)):has(+ .jp-OutputArea-child
@@ -69,7 +65,7 @@ _FRAGMENT = """
   <style>{{ style|safe }}</style>
   {{ script|safe }}
   {% if live %}{{ notice|safe }}{% endif %}
-  <div class="labkit-hold{% if small %} labkit-small{% endif %}" style="--high:{{ height }}px">
+  <div class="labkit-hold" style="--high:{{ height }}px">
     {{ still|safe }}
     <iframe sandbox="allow-scripts" allowfullscreen loading="lazy" \
 title="{{ title }}: a recording of the run" \
@@ -127,7 +123,7 @@ class Replay:
         verdict: A checker's verdict on this trace's history. From it, the view "history" shows
             the linearization points, or the operation that cannot be linearized.
         layout: "full", "compact" (a small picture, for a report that states the verdict itself) or
-            "minimal" (no controls but Play and Full screen).
+            "minimal" (as small, and never with a debugger).
         **focus: The options of `labkit.view.director.Focus`, such as `title`, `watch` and `draw`.
 
     Attributes:
@@ -238,7 +234,6 @@ class Replay:
             style=STYLE + " ".join(_FRAME_STYLE.split()),
             script=assets.script_element("host.js"),
             notice=NOTICE,
-            small=self.layout != "full",
             height=self._height(),
             still=still,
             title=self._title(),

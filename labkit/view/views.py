@@ -31,7 +31,7 @@ class ViewHeight:
 # One entry for each view in frontend/player/views.js. A replay's iframe has this estimated height
 # until it has loaded, and keeps it in a host that runs no scripts.
 VIEW_HEIGHTS = {
-    "cluster": ViewHeight(base=360),
+    "cluster": ViewHeight(base=340),
     "history": ViewHeight(base=120, per_client=40, maximum=600),
     "load": ViewHeight(base=100, per_node=29, maximum=570),
     "logs": ViewHeight(base=110, per_node=33, maximum=540),
@@ -44,8 +44,7 @@ DEFAULT_VIEWS = ("cluster",)
 
 # Heights of the rest of the page, in pixels.
 GAP_HEIGHT = 8  # between two views
-CONTROLS_HEIGHT = 120  # the header, the timeline and the row of buttons together
-CAPTION_HEIGHT = 115  # the caption, when there is no cluster picture for it to stand beside
+CONTROLS_HEIGHT = 140  # the title, the timeline and the caption together
 LEGEND_HEIGHT = 26  # the legend of message symbols, which only these views use:
 VIEWS_WITH_LEGEND = frozenset({"spacetime", "table"})
 
@@ -54,7 +53,7 @@ VIEWS_WITH_LEGEND = frozenset({"spacetime", "table"})
 CHARTS = frozenset({"load", "rates", "ring"})
 
 # The height of the whole page, in pixels, for each of the small layouts.
-COMPACT = {"compact": 400, "minimal": 320}
+COMPACT = {"compact": 400, "minimal": 400}
 # The height of a debugger, in pixels. In JupyterLab it follows the window instead (host.js).
 DEBUGGER_HEIGHT = 480
 
@@ -103,8 +102,6 @@ def height(views: list[str], document: dict[str, Any]) -> int:
     node_count = len(document["nodes"])
 
     heights = [VIEW_HEIGHTS[name].pixels(node_count, len(clients)) for name in views]
-    if "cluster" not in views:
-        heights.append(CAPTION_HEIGHT)
     if VIEWS_WITH_LEGEND.intersection(views):
         heights.append(LEGEND_HEIGHT)
     return CONTROLS_HEIGHT + sum(heights) + GAP_HEIGHT * (len(heights) - 1)

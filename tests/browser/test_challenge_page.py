@@ -24,7 +24,7 @@ def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
     view.expect_stop("Goal missed")
     expect(view.box.locator(".lk-status")).to_contain_text("10 in all")
 
-    view.box.locator(".lk-timeline").press("Home")
+    view.box.locator(".lk-challenge").press("Home")
     expect(view.box.locator(".lk-status")).to_contain_text("0 in all")
     view.on_message("Ping: n1 → n2", "Drop")
     assert [move.time for move in game.attempt.moves] == [1.1]
@@ -33,13 +33,27 @@ def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
     expect(view.box.locator(".lk-clock")).to_have_text("1.500 s")
 
 
+@pytest.mark.parametrize(("challenge", "has_timeline"), [(COUNTING, True), (ONE_CHANCE, False)])
+def test_the_frame_has_few_controls_and_a_game_of_turns_no_timeline(page, challenge, has_timeline):
+    view = show_without_jupyter(page, Game(challenge))
+    timeline = view.box.get_by_role("slider")
+    expect(timeline).to_be_visible(visible=has_timeline)
+    expect(view.box.locator(".lk-tools button:visible")).to_have_count(4)
+    expect(view.box.locator(".lk-pace")).to_be_hidden()
+
+    view.button("Inspect").click()
+    view.press("Start again")
+    expect(timeline).to_be_visible()
+    expect(view.box.locator(".lk-pace")).to_be_visible()
+
+
 def test_a_spent_control_is_not_offered_until_the_cursor_goes_back(page: Page):
     challenge = replace(with_goal(budget={"crash": 1}), controls=("crash", "pause"), actions=())
     view = show_without_jupyter(page, Game(challenge))
     instructions = view.box.locator(".lk-instructions")
     view.on_node("n3", "Pause")
     expect(instructions).to_contain_text("Click n3 to resume it, a node to crash or pause it.")
-    view.box.locator(".lk-timeline").press("ArrowRight")
+    view.box.locator(".lk-challenge").press("ArrowRight")
     expect(view.box.locator(".lk-clock")).not_to_have_text("1.100 s")
     view.on_node("n2", "Crash")
     expect(instructions).to_contain_text("a node to pause it. You may not crash another node.")
@@ -47,7 +61,7 @@ def test_a_spent_control_is_not_offered_until_the_cursor_goes_back(page: Page):
     view.node("n1").click()
     expect(view.button("Pause")).to_be_visible()
     expect(view.button("Crash")).to_have_count(0)
-    view.box.locator(".lk-timeline").press("Home")
+    view.box.locator(".lk-challenge").press("Home")
     expect(view.button("Crash")).to_be_visible()
 
 
@@ -71,7 +85,7 @@ def test_show_me_waits_at_a_remark_before_it_makes_the_move(page: Page):
     page.wait_for_function("window.hasWaited")
     view.hurry()
     view.expect_stop("Shown to you")
-    expect(view.button("Try it yourself")).to_be_visible()
+    expect(view.box.locator(".lk-play")).to_have_text("Start again")
     assert not any(game.reached_goals)
 
 
@@ -103,13 +117,13 @@ def test_a_fix_that_stops_the_replayed_attack_is_broken_by_hand(page: Page):
     view.expect_stop("Your attack no longer works")
     expect(rematch).to_have_attribute("data-situation", "reached")
 
-    view.press("Try another attack")
+    view.press("Start again")
     view.on_message("ann → shop", "Delay by")
     view.play_to_verdict()
     view.expect_stop("You broke your fix")
     expect(rematch).to_have_attribute("data-situation", "lost")
 
-    view.press("Replay my attack")
+    view.press("Show me")
     view.expect_stop("Your attack still works")
 
 

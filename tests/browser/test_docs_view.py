@@ -8,6 +8,7 @@ from playwright.sync_api import Page, expect
 
 from labkit.view import Replay, assets
 from tests.browser.conftest import SOURCES_URL, serve_module, serve_sources
+from tests.harness.browser import inspect
 from tests.view.runs import eventful_run
 
 DOCS = Path(__file__).parents[2] / "docs" / "views.md"
@@ -28,6 +29,7 @@ def test_the_documented_example_view_works(page: Page, tmp_path, monkeypatch):
     monkeypatch.setattr(assets, "packed_player", lambda: player)
     Replay(eventful_run(), at=0.8).save(tmp_path / "run.html")
     page.goto((tmp_path / "run.html").as_uri())
+    inspect(page)
     page.click(".lk-menu-holder > button")
     page.locator(".lk-menu label", has_text="Messages sent").click()
     view = page.locator("[data-view=sent]")

@@ -6,6 +6,7 @@ from playwright.sync_api import Page, expect
 from labkit import Cluster, Fault
 from labkit.view import Replay
 from tests.engine.faults.broken_nodes import Keeper
+from tests.harness.browser import inspect
 
 FAULTS = [
     Fault(0.0, "disk", "n2", survive="none", torn=1.0),
@@ -49,6 +50,7 @@ def test_the_player_describes_every_kind_of_fault(page: Page, tmp_path, run: Clu
 
 def test_a_paused_node_is_marked_and_messages_wait_beside_it(page: Page, tmp_path, run: Cluster):
     page.goto(Replay(run.trace.document(), at=1.19).save(tmp_path / "replay.html").as_uri())
+    inspect(page)
     expect(page.locator(".lk-pill", has_text="n1 paused")).to_be_visible()
     expect(page.locator("[data-node=n1]")).to_contain_text("paused")
     assert len(list(run.trace.select("wait", node="n1"))) > 2

@@ -91,5 +91,5 @@ def test_a_live_run_stops_at_its_outcome(page: Page):
     )
     page.click(".lk-play")
     expect(page.locator(".lk-words")).to_have_text("The end.")
-    expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(page.locator(".lk-play")).to_have_attribute("aria-label", "Start again")
     expect(page.locator(".lk-clock")).to_have_text("0.500 s")

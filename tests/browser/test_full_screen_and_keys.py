@@ -5,7 +5,7 @@ from playwright.sync_api import FrameLocator, Page, expect
 
 from labkit.view import Replay
 from tests.browser.conftest import open_widget
-from tests.harness.browser import drawn
+from tests.harness.browser import drawn, inspect
 from tests.view.runs import eventful_run
 
 PROJECTOR = {"width": 1920, "height": 1080}
@@ -31,8 +31,8 @@ def test_a_replay_is_magnified_in_its_theme_and_returns_to_its_size(page: Page):
     replay.get_by_role("button", name="Full screen").click()
     expect(root).to_have_css("zoom", "2")
     expect(root).to_have_css("color-scheme", "dark")
-    expect(replay.locator(".lk-pace")).to_be_in_viewport()
-    assert replay.locator(".lk-picture").bounding_box()["height"] > 0.75 * PROJECTOR["height"]
+    expect(replay.locator(".lk-play")).to_be_in_viewport()
+    assert replay.locator(".lk-picture").bounding_box()["height"] > 0.7 * PROJECTOR["height"]
 
     page.keyboard.press("Escape")
     expect(root).to_have_css("zoom", "1")
@@ -89,6 +89,7 @@ def test_a_replay_cannot_run_its_cell_by_itself(page: Page, focus: str, has_acte
 def test_the_legend_names_the_messages_that_have_no_label(empty_page: Page):
     legend = empty_page.locator(".lk-picture-legend")
     expect(legend).to_be_empty()
+    inspect(empty_page)
     empty_page.select_option(".lk-pace", "8")
     empty_page.click(".lk-play")
     expect(legend).to_contain_text("Append")

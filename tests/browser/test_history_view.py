@@ -6,6 +6,7 @@ from playwright.sync_api import Page, expect
 
 from labkit.check import History, linearizable
 from labkit.view import Replay
+from tests.harness.browser import inspect
 from tests.view.protocol_runs import copies
 from tests.view.runs import eventful_run
 
@@ -58,7 +59,7 @@ def test_choosing_an_operation_moves_the_cursor_to_it(page: Page, tmp_path):
     view = page.locator("[data-view=history]")
     expect(view.locator(".lk-note")).to_contain_text("verdict=verdict")
     view.locator(".lk-op", has_text="alice: Write 2").first.click()
-    page.click("text=Single events")
+    inspect(page)
     expect(page.locator(".lk-inspector")).to_contain_text("alice asks n1 for")
     expect(view.locator(".lk-note")).to_contain_text(
         re.compile(r"alice asks n1: Write 2.*answered after 0\.0\d+ s")

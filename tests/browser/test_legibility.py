@@ -3,12 +3,13 @@
 import json
 
 import pytest
-from playwright.sync_api import Page
+from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Message, Node, on
 from labkit.protocols.raft import Raft
 from labkit.view import Replay
 from labkit.view.director import Records
+from tests.harness.browser import inspect
 from tests.harness.projector import Animation, Projector
 
 
@@ -47,10 +48,10 @@ def test_long_names_and_a_crashed_node_can_be_read(projector: Projector):
     ("style", "expected"),
     [
         (".lk-name { font-size: 9px }", "(.lk-name) is too small"),
-        (".lk-words { height: 10px; overflow: hidden }", "is clipped by .lk-words"),
+        (".lk-headline { height: 10px; overflow: hidden }", "is clipped by .lk-headline"),
         (".lk-sub { translate: 0 -14px }", "(.lk-name) overlaps .lk-sub"),
         (".lk-cross { d: path('M-30 -30L30 30') }", "is crossed by .lk-cross"),
-        (".lk-story { height: 600px !important }", "a laptop has room for"),
+        (".lk-story { min-height: 600px !important }", "a laptop has room for"),
     ],
 )
 def test_a_fault_of_the_picture_is_noticed(projector: Projector, style: str, expected: str):
@@ -174,12 +175,13 @@ def test_timers_are_drawn_unless_they_would_run_into_each_other(page: Page, size
     assert bool(page.locator(".lk-arc-track:not([hidden])").count()) == has_timers
 
 
-def test_the_header_says_that_a_partition_is_one_way(page: Page):
+def test_inspect_says_that_a_partition_is_one_way(page: Page):
     cluster = Cluster(Shop, size=3, seed=1)
     cluster.partition(["n1"], one_way=True)
     cluster.run(0.1)
     assert problems(Projector(page), Replay(cluster).player_data()) == ""
-    assert page.get_by_text("1 cut off one way").is_visible()
+    inspect(page)
+    expect(page.get_by_text("1 cut off one way")).to_be_visible()
 
 
 @pytest.mark.parametrize(("size", "min_timers"), [(10, 10), (12, 0), (14, 14), (15, 0)])

@@ -11,7 +11,7 @@ from labkit.view import Replay
 from labkit.view.layout import positions
 from labkit.view.views import names
 from tests.browser.conftest import import_sources, open_widget
-from tests.harness.browser import drawn
+from tests.harness.browser import drawn, inspect
 from tests.view.runs import eventful_run
 
 FRAME_MILLISECONDS = 16  # of Playwright's clock
@@ -26,7 +26,7 @@ def clock(page: Page) -> float:
 
 
 def test_an_empty_view_says_what_to_do(empty_page: Page):
-    expect(empty_page.locator(".lk-caption")).to_contain_text("Press play")
+    expect(empty_page.locator(".lk-caption")).to_contain_text("Press Continue")
     expect(empty_page.locator(".lk-node").first).to_have_attribute("aria-label", "n1, not started")
 
 
@@ -205,7 +205,7 @@ def test_keys_control_the_player_and_do_not_reach_the_host_page(live_page: Page)
     live_page.keyboard.press("n")
     expect(live_page.locator(".lk-clock")).not_to_have_text("0.000 s")
     expect(live_page.locator(".lk-aloud")).not_to_be_empty()
-    live_page.click("text=Single events")
+    inspect(live_page)
     step = live_page.locator(".lk-inspector header").text_content()
     live_page.keyboard.press("ArrowRight")
     expect(live_page.locator(".lk-inspector header")).not_to_have_text(step)
@@ -232,7 +232,7 @@ def test_space_plays_and_pauses(live_page: Page):
     live_page.keyboard.press("Space")
     expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
     live_page.keyboard.press("Space")
-    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
     assert sent_messages(live_page, "settled"), "a pause is told, so that a recording can be kept"
 
 
@@ -252,7 +252,7 @@ def test_events_from_a_notebook_cell_play_on_from_the_cursor(page: Page):
         }"""
     )
     assert any(0.85 < time < 0.95 for time in times)
-    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
     assert clock(live_page) == pytest.approx(0.95)
     assert sent_messages(live_page, "advance") == [], (
         "what was recorded is played, and no more is asked for"
@@ -269,6 +269,7 @@ def test_with_reduced_motion_messages_do_not_glide(browser, guard):
     page.keyboard.press("Home")
     page.keyboard.press("n")
     page.wait_for_function("view.find('.lk-flights').spots.length")
+    inspect(page)
     page.select_option(".lk-pace", "4")
     frames = """() => new Promise(done => {
       const frames = [];
@@ -298,7 +299,7 @@ def test_stepping_past_the_end_advances_the_cluster(live_page: Page):
     expect(live_page.locator(".lk-clock")).not_to_have_text(f"{before:.3f} s")
     assert clock(live_page) > before
     assert len(sent_messages(live_page, "advance")) < 25
-    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
 
 
 def test_a_fault_that_changes_nothing_does_not_stay_pending(live_page: Page):
@@ -314,7 +315,7 @@ def test_a_cluster_error_pauses_playback_and_is_shown(live_page: Page):
         "one instant.'})"
     )
     expect(live_page.locator(".lk-alert")).to_have_text("n1 sent 20000 messages at one instant.")
-    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
 
 
 def test_two_views_on_a_page_are_independent(live_page: Page):
@@ -437,7 +438,7 @@ def test_every_view_keeps_working_while_nodes_join_and_leave(page: Page):
         widget.wait_for_function(
             "now => parseFloat(view.find('.lk-clock').textContent) >= now", arg=now
         )
-        expect(widget.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+        expect(widget.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
         drawn(widget)
         assert shown(widget) == there
     assert errors == []

@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
+from tests.harness.browser import inspect
 from tests.view.protocol_runs import divergent_logs, long_log
 from tests.view.runs import eventful_run
 
@@ -58,7 +59,7 @@ def test_clicking_an_entry_seeks_to_its_origin(page: Page, tmp_path):
     document = divergent_logs()
     show(page, tmp_path, document, document["now"])
     cell(page, "n1", 1).click()
-    page.click("text=Single events")
+    inspect(page)
     expect(page.locator(".lk-inspector")).to_contain_text("AppendEntries")
     expect(page.locator("[data-view=logs] tr:has(th[data-row=n1]) td .lk-is-entry")).to_have_count(
         1

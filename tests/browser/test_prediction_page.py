@@ -1,10 +1,13 @@
 """A prediction's run plays before its answer appears, even without a kernel."""
 
+import re
+
 import pytest
 from playwright.sync_api import expect
 
 from labkit.course.notebook.predictions import Prediction
 from labkit.view.question import STYLE
+from tests.harness.browser import inspect
 from tests.harness.challenges import counters
 
 # Every frame has the same time until the test says otherwise, so the run cannot end too early.
@@ -31,7 +34,7 @@ def test_the_answer_waits_for_the_end_of_the_run_or_a_click(page, tmp_path, skip
     page.locator(".answers summary").first.click()
     player = page.frame_locator("iframe")
     expect(player.locator(".lk-play")).to_have_attribute("aria-label", "Pause")
-    expect(player.locator(".lk-chapter").last).to_have_text("what comes next")
+    expect(player.locator(".lk-chapter").last).to_have_attribute("title", "what comes next")
     expect(player.locator(".lk-chapter-fault")).to_have_count(0)
     expect(player.locator(".lk-banner")).to_be_hidden()
     expect(page.get_by_text("The answer is 2.")).to_be_hidden()
@@ -41,10 +44,11 @@ def test_the_answer_waits_for_the_end_of_the_run_or_a_click(page, tmp_path, skip
     if skips:
         page.get_by_role("button", name="Skip to the answer").click()
     else:
+        inspect(player)
         player.locator(".lk-pace").select_option("8")
         player.locator("body").evaluate("() => { window.timePasses = true; }")
     expect(page.get_by_text("The answer is 2.")).to_be_visible()
     expect(page.get_by_text("One each.")).to_be_visible()
-    expect(player.locator(".lk-chapter-fault")).to_contain_text("n3")
+    expect(player.locator(".lk-chapter-fault")).to_have_attribute("title", re.compile("n3"))
     expect(player.locator(".lk-chapter-open")).to_have_count(0)
     expect(player.locator(".lk-banner")).to_be_visible()

@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
-from tests.harness.browser import drawn
+from tests.harness.browser import drawn, inspect
 from tests.view.runs import big_run, eventful_run
 
 
@@ -15,7 +15,7 @@ def test_a_message_on_the_diagram_shows_its_type_and_fields(page: Page, tmp_path
         Replay(eventful_run(), at=0.5, views=["spacetime"]).save(tmp_path / "replay.html").as_uri()
     )
     page.wait_for_selector(".lk-spacetime canvas")
-    page.click("text=Single events")
+    inspect(page)
     page.locator(".lk-chip").first.click()
     expect(page.locator(".lk-inspector header span")).to_have_text(re.compile(r"n\d → n\d"))
     expect(page.locator(".lk-inspector")).to_contain_text("term")

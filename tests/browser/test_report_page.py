@@ -7,6 +7,7 @@ from labkit import Node
 from labkit.explore import explore
 from labkit.explore.counterexamples.counterexample_view import counterexample_html
 from labkit.view import Replay
+from tests.harness.browser import inspect
 from tests.view.runs import eventful_run
 
 # As much of JupyterLab as a report looks at. The cell begins at the lower edge of the window.
@@ -47,6 +48,7 @@ def test_the_frame_grows_and_shrinks_with_the_views_and_keeps_the_theme(page: Pa
     frame = page.locator("iframe")
     player = page.frame_locator("iframe")
     fits = "() => Math.abs(innerHeight - document.querySelector('.labkit-view').scrollHeight) < 15"
+    inspect(player)
     heights = []
     for _ in range(3):
         player.locator(".lk-node").first.wait_for()

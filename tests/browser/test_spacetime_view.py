@@ -5,7 +5,7 @@ from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
 from tests.browser.conftest import import_sources, open_widget
-from tests.harness.browser import drawn
+from tests.harness.browser import drawn, inspect
 from tests.view.protocol_runs import rival_ballots
 from tests.view.runs import big_run, eventful_run
 
@@ -102,7 +102,7 @@ def test_key_c_highlights_the_causes_of_the_event_at_the_cursor(page: Page, tmp_
     before = words.inner_text()
     page.keyboard.press("ArrowRight")
     expect(words).not_to_have_text(before)
-    page.click("text=Single events")
+    inspect(page)
     page.locator(".lk-chip").first.click()
     expect(page.locator(".lk-inspector header span")).to_contain_text("→")
     expect(words).to_contain_text("in its future")

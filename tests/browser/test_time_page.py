@@ -8,7 +8,7 @@ from playwright.sync_api import Page, expect
 from labkit import Cluster
 from labkit.view import Replay
 from tests.browser.conftest import open_widget
-from tests.harness.browser import click_flight
+from tests.harness.browser import click_flight, inspect
 from tests.view.election import Raft
 from tests.view.runs import eventful_run
 
@@ -109,7 +109,7 @@ def test_a_fork_replaces_the_run_and_shares_its_earlier_events(forked: Page):
 
 def test_a_fork_keeps_the_keys_and_takes_faults_at_its_end(forked: Page):
     forked.keyboard.press("End")
-    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
     forked.click(".lk-node[data-node=n2] .lk-ring")
     forked.click(".lk-inspector .lk-danger")
     assert sent_messages(forked, "fault")[-1]["run"] == 1
@@ -117,7 +117,7 @@ def test_a_fork_keeps_the_keys_and_takes_faults_at_its_end(forked: Page):
 
 def test_late_messages_about_a_replaced_run_change_nothing(forked: Page):
     forked.keyboard.press("End")
-    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
     end = clock(forked)
     picture = forked.locator(".lk-story").element_handle()
     forked.evaluate(
@@ -202,6 +202,7 @@ def test_a_link_is_cut_one_way_and_made_lossy(live_page: Page):
 def test_clicking_a_link_selects_it(live_page: Page):
     live_page.locator(".lk-link-hit").first.dispatch_event("click")
     expect(live_page.locator(".lk-inspector header b")).to_have_text("n1 – n2")
+    inspect(live_page)
     live_page.click("[data-name=links]")
     live_page.click(".lk-inspector >> text=Clog")
     assert (
@@ -224,6 +225,7 @@ def test_a_message_in_flight_can_be_dropped_delayed_delivered_or_duplicated(live
 
 
 def test_injected_faults_are_shown_as_python(live_page: Page):
+    inspect(live_page)
     live_page.click("[data-name=copy]")
     expect(live_page.locator(".lk-code")).to_have_text("faults = Faults([])")
 

@@ -8,6 +8,7 @@ from playwright.sync_api import Page, expect
 from labkit.view import Replay, views
 from tests.browser import tour
 from tests.browser.conftest import open_widget
+from tests.harness.browser import inspect
 from tests.view.runs import eventful_run
 
 
@@ -32,6 +33,7 @@ def test_the_menu_adds_and_removes_views_by_keys_alone(live_page: Page):
         "() => { window.leaked = []; document.addEventListener('keydown', event => "
         "leaked.push(event.key)); }"
     )
+    inspect(live_page)
     live_page.focus(".lk-menu-holder > button")
     live_page.keyboard.press("Enter")
     expect(live_page.locator(".lk-menu input").first).to_be_focused()
@@ -53,6 +55,7 @@ def test_the_menu_adds_and_removes_views_by_keys_alone(live_page: Page):
 
 
 def test_the_chosen_views_are_sent_to_the_kernel(live_page: Page):
+    inspect(live_page)
     live_page.click(".lk-menu-holder > button")
     live_page.locator(".lk-menu label", has_text="spacetime").click()
     assert live_page.evaluate("view.model.saved.views") == ["cluster", "table"]
@@ -62,6 +65,7 @@ def test_the_chosen_views_are_sent_to_the_kernel(live_page: Page):
 
 
 def test_the_menu_lists_the_same_views_as_python(empty_page: Page):
+    inspect(empty_page)
     empty_page.click(".lk-menu-holder > button")
     assert empty_page.locator(".lk-menu code").all_inner_texts() == list(views.names())
 

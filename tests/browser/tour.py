@@ -13,6 +13,7 @@ from labkit.check import History, linearizable
 from labkit.view import Replay
 from labkit.view.views import names
 from tests.browser.conftest import open_widget
+from tests.harness.browser import inspect
 from tests.view import data_runs, protocol_runs
 from tests.view.runs import eventful_run
 
@@ -102,7 +103,7 @@ def controls(page: Page, **options: Any) -> Iterator[str]:
     )
     press(page, "End")
     yield "now"
-    page.locator(".lk-doors > .lk-plain").click()
+    inspect(page)
     settle(page)
     yield "step by step"
     for key in ("c", "ArrowLeft", "ArrowLeft", "Home"):
@@ -146,7 +147,7 @@ def controls(page: Page, **options: Any) -> Iterator[str]:
 def steps(page: Page, **options: Any) -> Iterator[str]:
     """Step backward and forward."""
     open_widget(page, eventful_run(), known=0.1, openAt=0.1, **options)
-    page.locator(".lk-doors > .lk-plain").click()
+    inspect(page)
     for key in ("ArrowLeft", "n", "ArrowRight"):
         press(page, key)
         yield f"after {key}"

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
 
-from playwright.sync_api import BrowserContext, ConsoleMessage, Locator, Page
+from playwright.sync_api import BrowserContext, ConsoleMessage, FrameLocator, Locator, Page
 
 # The resolver rule is the lock; PageGuard.outside is the alarm. Together nothing leaves the machine
 # unseen.
@@ -84,6 +84,11 @@ def drawn(page: Page) -> None:
         "async () => { for (let left = 4; left; left -= 1) await new "
         "Promise(requestAnimationFrame); }"
     )
+
+
+def inspect(view: Page | Locator | FrameLocator) -> None:
+    """Open "Inspect", which has the other views, the speed and the details of each step."""
+    view.get_by_role("button", name="Inspect", exact=True).click()
 
 
 def click_flight(view: Page | Locator) -> None:

@@ -69,12 +69,14 @@ class ChallengePage:
     Attributes:
         box: The whole widget.
         card: The verdict, the prompt, or a remark of "Show me".
+        continue_button: The main button, while it lets the run go on.
     """
 
     def __init__(self, page: Page, position: int = 0):
         self.page = page
         self.box = page.locator(".labkit-widget:has(.lk-challenge)").nth(position)
         self.card = self.box.locator(".lk-situation")
+        self.continue_button = self.box.get_by_role("button", name="Continue", disabled=False)
         expect(self.button("Start again")).to_be_visible(timeout=PATIENCE_MILLISECONDS)
         self.box.evaluate("box => box.scrollIntoView()")  # A view off the screen does not play.
 
@@ -98,6 +100,8 @@ class ChallengePage:
 
     def press(self, label: str) -> None:
         """Click an action, "Show me", "Start again", "Rewind", "Goal 2" or "Heal"."""
+        if label == "Show me" and not self.button(label).is_visible():
+            self.button("Hint").click()
         self.move(self.button(label))
 
     def on_node(self, id: str, label: str) -> None:
@@ -107,7 +111,7 @@ class ChallengePage:
 
     def on_message(self, text: str, label: str) -> None:
         """Choose a message such as "Vote: n1 → n2" while paused, and then a button of its menu."""
-        self.box.locator(".lk-flying button", has_text=text).first.click()
+        self.box.locator(".lk-flying button", has_text=text).first.press("Enter")
         self._use_menu(label)
 
     def on_first_message(self, label: str) -> None:
@@ -138,15 +142,13 @@ class ChallengePage:
 
     def play(self) -> None:
         """Go on from a pause."""
-        self.button("Continue").click()
+        self.continue_button.click()
 
     def play_to_verdict(self) -> None:
         """Go on at every turn, until the attempt is won or lost."""
         verdict = self.box.locator("[data-situation=reached], [data-situation=lost]")
         while True:
-            expect(verdict.or_(self.button("Continue"))).to_be_visible(
-                timeout=PATIENCE_MILLISECONDS
-            )
+            expect(verdict.or_(self.continue_button)).to_be_visible(timeout=PATIENCE_MILLISECONDS)
             if verdict.count():
                 return
             self.play()

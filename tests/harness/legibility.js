@@ -186,8 +186,7 @@ function framesAround(element, root) {
     const isBox = element instanceof HTMLElement ? display !== "inline" : !element.ownerSVGElement;
     const frames = element === root ? [] : [...framesAround(element.parentElement, root)];
     if (element === root || (isBox && overflowX !== "visible")) {
-      // Nobody scrolls a caption while it plays.
-      const scrolls = ["auto", "scroll"].includes(overflowX) && !element.matches(".lk-beside");
+      const scrolls = ["auto", "scroll"].includes(overflowX);
       const hasScrollBar = scrolls && scrollbarWidth !== "none";
       frames.unshift({ element, box: boxOf(element), scrolls, hasScrollBar });
     }

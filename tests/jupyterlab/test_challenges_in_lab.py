@@ -95,10 +95,10 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     view.expect_stop("Goal reached")
     assert not violations(page, of=".labkit-host")
     expect(view.button("Next goal")).to_be_focused()
-    view.move(tab_to(page, view.button("Heal")), "Enter")
+    view.move(tab_to(page, view.button("Heal"), backwards=True), "Enter")
     expect(view.button("Heal")).to_be_disabled()
 
-    view.move(view.button("Next goal"), "Enter")
+    view.move(view.button("Goal 2"), "Enter")
     expect(view.box.get_by_role("group", name="Votes needed")).to_have_count(0)
     explanation = view.box.locator(".lk-note-impossible")
     for _ in range(3):
@@ -108,7 +108,7 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     expect(explanation).to_contain_text("vote twice")
     expect(view.box).to_be_in_viewport(ratio=1)
     view.button("Hint").press("Enter")
-    expect(view.box.locator(".lk-notes p:visible")).to_contain_text("Count the votes")
+    expect(explanation).to_be_hidden()
     view.button("Hint").press("Enter")
     expect(explanation).to_be_visible()
 

@@ -9,6 +9,7 @@ from playwright.sync_api import expect
 
 from labkit import Cluster
 from labkit.view import Replay
+from tests.harness.browser import inspect
 from tests.view.election import Raft
 
 CELLS = [
@@ -31,6 +32,7 @@ def test_run_all_shows_the_live_view_and_its_keys_do_not_reach_the_notebook(lab,
     # the host's own tables stand to the right
     expect(states.locator("td").last).to_have_css("text-align", "left")
 
+    inspect(view)
     view.get_by_role("button", name="Every variable").click()
     for place in (".lk-timeline", ".lk-node", ".lk-table", ".lk-play"):
         view.locator(place).first.focus()

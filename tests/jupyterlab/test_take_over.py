@@ -2,6 +2,8 @@
 
 from playwright.sync_api import Locator, Page, expect
 
+from tests.harness.browser import inspect
+
 CELLS = [
     "from tests.debugger.programs import failure",
     "failure('timetable')",
@@ -127,6 +129,7 @@ def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(l
     film = page.frame_locator(".labkit-replay iframe:visible")
     verdict = page.locator(".labkit-widget").get_by_text("Correct: yes.")
     expect(verdict).to_be_in_viewport(ratio=1)  # once the short film has played by itself
+    inspect(film)
     film.get_by_text("Take over from here").click()
 
     live = page.locator(".labkit-live")
@@ -136,6 +139,7 @@ def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(l
     live.locator(".lk-leader .lk-ring").click()
     live.locator(".lk-inspector .lk-danger").click()
     expect(live.locator(".lk-node.lk-down")).to_have_count(1)
+    inspect(live)
     live.locator(".lk-pace").select_option("4")
     live.locator(".lk-play").click()
     expect(live.locator(".lk-node.lk-leader")).to_have_count(1)

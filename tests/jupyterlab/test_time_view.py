@@ -3,7 +3,7 @@
 from playwright.sync_api import expect
 
 from labkit import Cluster, Fault, Faults
-from tests.harness.browser import click_flight
+from tests.harness.browser import click_flight, inspect
 from tests.view.election import Raft
 
 CELLS = [
@@ -39,9 +39,10 @@ def test_a_fault_in_the_past_shows_a_copy_until_a_cell_changes_the_cluster(lab):
     view.locator(".lk-inspector .lk-danger").click()
     expect(view.locator(".lk-copy-notice")).to_be_visible()
     expect(view.locator(f".lk-node.lk-down[data-node={first}]")).to_have_count(1)
+    inspect(view)
     view.locator(".lk-pace").select_option("4")
     # The new run plays until the caption of its fault has been read, and then pauses.
-    expect(view.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(view.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
     view.locator(".lk-play").click()
     expect(view.locator(f".lk-node.lk-leader:not([data-node={first}])")).to_have_count(1)
 

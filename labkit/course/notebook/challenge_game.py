@@ -309,7 +309,7 @@ class Game:
         if attempt.achievement is None or attempt.achieved_at is None:
             return self._end(end_time) if has_ended else None
 
-        heading = "Shown to you" if self.is_helped else "✓ Goal reached"
+        heading = "Shown to you" if self.is_helped else "Goal reached"
         if self._is_achievement_seen and has_ended and end_time > attempt.achieved_at:
             # The sentence about the goal may no longer describe the picture, but the goal counts.
             return Stop(
@@ -338,7 +338,7 @@ class Game:
             reason = attempt.loss.reason if attempt.loss else ""
             return Stop(kind="impossible", time=time, heading="The closest attempt", text=reason)
         if attempt.loss is not None:
-            heading = "✗ Bad luck" if attempt.loss.is_bad_luck else "✗ Goal missed"
+            heading = "Bad luck" if attempt.loss.is_bad_luck else "Goal missed"
             return Stop(kind="lost", time=time, heading=heading, text=attempt.loss.reason)
         if attempt.is_waiting:
             return Stop(kind="waiting", time=time, heading="Your move", text=attempt.prompt or "")

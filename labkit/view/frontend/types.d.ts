@@ -854,6 +854,12 @@ export interface ChallengeOffer {
   rehearsals: Rehearsal[];
 }
 
+/** What the frame's main button says and does. */
+export interface NextStep {
+  text: string;
+  take: () => void;
+}
+
 export interface ChallengeParameter {
   name: string;
   label: string;

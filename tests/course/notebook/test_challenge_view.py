@@ -141,7 +141,7 @@ def test_a_goal_stays_reached_if_the_learner_plays_on():
     browser.run_to(2.0)
     browser.send("arrived")
     browser.run_to(10.0)
-    assert (browser.stop["kind"], browser.stop["heading"]) == ("over", "✓ Goal reached earlier")
+    assert (browser.stop["kind"], browser.stop["heading"]) == ("over", "Goal reached earlier")
 
 
 def test_what_a_program_prints_in_a_rehearsal_is_not_shown(capsys):

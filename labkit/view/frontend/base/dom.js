@@ -111,8 +111,6 @@ export function focusedElement(neighbour) {
 
 /** SVG paths in a square of 16 by 16. */
 const ICON_PATHS = {
-  play: "M4 2.5v11l9-5.5z",
-  pause: "M4 2.5h3v11H4zM9.5 2.5h3v11h-3z",
   back: "M10.5 3v10L4.5 8z M3 3h1.4v10H3z",
   forward: "M5.5 3v10l6-5z M11.6 3H13v10h-1.4z",
   previous: "M8 3v10L2.5 8z M13.5 3v10L8 8z",
@@ -123,14 +121,19 @@ const ICON_PATHS = {
   heal: "M8 2.5v11 M2.5 8h11",
   close: "M3.5 3.5l9 9 M12.5 3.5l-9 9",
   expand: "M2 6V2h4 M10 2h4v4 M14 10v4h-4 M6 14H2v-4",
+  hint: "M6 10.2C6 8.6 4 8.2 4 5.5a4 4 0 0 1 8 0c0 2.7-2 3.1-2 4.7 M6 12.3h4 M6.8 14.6h2.4",
+  again: "M2 8a6 6 0 1 0 1.9-4.4L2 5.4 M2 2v3.4h3.4",
+  inspect: "M7 2a5 5 0 1 0 0 10A5 5 0 0 0 7 2z M10.6 10.6L14 14",
+  won: "M8 1a7 7 0 1 0 0 14A7 7 0 0 0 8 1z M5.2 8.2l2 2 3.7-4",
+  lost: "M8 1a7 7 0 1 0 0 14A7 7 0 0 0 8 1z M5.7 5.7l4.6 4.6 M10.3 5.7l-4.6 4.6",
 };
-const OUTLINE_ICONS = new Set(["copy", "split", "heal", "close", "expand"]);
+const FILLED_ICONS = new Set(["back", "forward", "previous", "next", "live"]);
 
 /** @typedef {keyof typeof ICON_PATHS} IconName */
 
 /** @param {IconName} name */
 export function icon(name) {
-  const isOutline = OUTLINE_ICONS.has(name);
+  const isOutline = !FILLED_ICONS.has(name);
   return svg(
     "svg",
     { class: "lk-icon", viewBox: "0 0 16 16", width: 14, height: 14, "aria-hidden": "true" },

@@ -18,7 +18,7 @@ export function fullScreenButton(element) {
     icon: "expand",
     title: "Full screen (F)",
     label: "Full screen",
-    kind: "lk-full-screen",
+    kind: "lk-tool lk-full-screen",
     onclick: () => toggleFullScreen(element),
   });
   toggleButton.hidden = !document.fullscreenEnabled;

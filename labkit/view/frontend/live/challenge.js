@@ -35,6 +35,7 @@ const MAX_FAST_FORWARD = 16;
  * @typedef {object} Request
  * @property {object} message What is sent to the kernel, apart from the moment on screen.
  * @property {boolean} [thenPlay] Whether the new run plays on. By default, it does if that is safe.
+ * @property {boolean} [isAfterWin] Then the learner wants to see what follows, and the run plays on.
  */
 
 export class ChallengePlayer extends Player {
@@ -75,6 +76,12 @@ export class ChallengePlayer extends Player {
   /** The stop at the cursor, or null. */
   get stop() {
     return this.film.outcomeAt(this.time);
+  }
+
+  /** @override */
+  get nextStep() {
+    if (this.playing || !this.stop) return super.nextStep;
+    return this.challenge.panel.stepAtStop();
   }
 
   get isLost() {
@@ -349,7 +356,8 @@ export class ChallengeSession extends Session {
    * @param {Request["thenPlay"]} thenPlay
    */
   move({ verb, args, options = {} }, thenPlay) {
-    this._request({ message: { type: "move", verb, args, options }, thenPlay });
+    const isAfterWin = this._player.stop?.kind === "reached";
+    this._request({ message: { type: "move", verb, args, options }, thenPlay, isAfterWin });
   }
 
   /**
@@ -384,6 +392,7 @@ export class ChallengeSession extends Session {
 
   /** @param {Request} request */
   _request(request) {
+    this.panel.showHint(false);
     this._requests.push(request);
     if (this._requests.length === 1) this._sendRequest();
   }
@@ -415,7 +424,7 @@ export class ChallengeSession extends Session {
   _playsAfter(request) {
     const { stop, reducedMotion } = this._player;
     const { is_idle: isIdle, has_new_prompt: hasNewPrompt } = this.attempt;
-    if (stop) return false;
+    if (stop) return stop.kind === "reached" && Boolean(request?.isAfterWin);
     // An idle cluster with nothing to lose is a moment away from its stop, and needs no "Continue".
     if (isIdle && (this._reading.prompt || !this.offer.goal_count)) return true;
     if (hasNewPrompt) return false;

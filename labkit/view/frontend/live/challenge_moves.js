@@ -19,12 +19,9 @@ export class MoveRow {
       { class: "lk-moves", role: "group", "aria-label": "Moves" },
       this.actionButtons,
       this.faults,
-      this.parameters.map(({ element }) => element),
     );
-  }
-
-  get hasEnabledAction() {
-    return this.actionButtons.some((element) => element.matches("[aria-disabled=false]"));
+    const groups = this.parameters.map(({ element }) => element);
+    this.settings = html("div", { class: "lk-settings" }, groups);
   }
 
   /**

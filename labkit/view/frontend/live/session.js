@@ -87,12 +87,12 @@ export class Session {
   /** Give the next run a player with the settings of the present one, and return that player. */
   _replacePlayer() {
     const { run, trace, message } = this._next;
-    const { speed, paceFactor, port } = this.player;
+    const { speed, paceFactor, isInspecting, port } = this.player;
     port.disconnect();
     this.player.dispose();
     this.run = run;
     this._next = null;
-    this._openPlayer(trace, { speed, paceFactor, isCopy: message.is_copy });
+    this._openPlayer(trace, { speed, paceFactor, isInspecting, isCopy: message.is_copy });
     return this.player;
   }
 

@@ -174,7 +174,7 @@ export class SteeredSession extends Session {
       "div",
       { class: "lk-live-notice" },
       html("b", {}, "This cluster is live."),
-      html("span", {}, "Click a node or a message to inject a fault, and press Play."),
+      html("span", {}, "Click a node or a message to inject a fault, and press Continue."),
       button({ text: "Back to the recording", kind: "lk-plain", onclick: leave }),
     );
     const ontoggle = () => {

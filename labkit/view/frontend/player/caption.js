@@ -1,4 +1,4 @@
-/* The caption beside the picture: what happens, why, and a button that lists the causes. */
+/* The caption below the picture: what happens, why, and a button that lists the causes. */
 import { causesOf, eventOfCaption, timeInFilm } from "../data/causes.js";
 import { button, html, setChildren, setText } from "../base/dom.js";
 import { eventTime, isGap } from "../data/film.js";
@@ -6,9 +6,6 @@ import { describeStep, formatPhrase, formatSeconds } from "../base/words.js";
 
 /** @import { Player } from "./player.js" */
 /** @import { Caption, Cause } from "../types.d.ts" */
-
-/** A headline with more characters than this is set in smaller type. */
-const LONG_HEADLINE_LENGTH = 70;
 
 export class CaptionPanel {
   /** @type {Caption | undefined} */
@@ -21,12 +18,12 @@ export class CaptionPanel {
   /** @param {Player} player */
   constructor(player) {
     this.player = player;
-    /** The small line above the headline. */
-    this.overline = html("div", { class: "lk-when" });
+    /** Says that the caption is about an earlier moment. */
+    this.when = html("span", { class: "lk-when" });
     this.timeSign = html("span", { class: "lk-time-passes" }, "time passes ▸▸");
     /** Shrinks while the picture stands still, so that the animation does not seem to be stuck. */
     this.readingBar = html("div", { class: "lk-reading-time" });
-    this.headline = html("p", { class: "lk-words" });
+    this.headline = html("span", { class: "lk-words" });
     this.explanation = html("p", { class: "lk-why" });
     this.whyButton = button({
       text: "Why now?",
@@ -39,14 +36,12 @@ export class CaptionPanel {
     this.element = html(
       "div",
       { class: "lk-caption" },
-      html("div", { class: "lk-overline" }, this.overline, this.timeSign),
-      this.headline,
+      html("p", { class: "lk-headline" }, this.when, this.headline, this.timeSign),
       this.explanation,
-      this.readingBar,
-      html("div", { class: "lk-asks" }, this.whyButton),
-      this.causeList,
       this.problems,
+      this.readingBar,
     );
+    this.causesElement = html("div", { class: "lk-asks" }, this.whyButton, this.causeList);
   }
 
   draw() {
@@ -70,14 +65,15 @@ export class CaptionPanel {
     this.element.classList.toggle("lk-outcome", Boolean(outcome));
     this.element.classList.toggle("lk-outdated", isOutdated);
     if (outcome) {
-      this._drawText("Outcome", outcome.phrases.map(formatPhrase));
+      this._drawText("", outcome.phrases.map(formatPhrase));
     } else if (isViolation && trace.layout === "compact") {
       // This layout is for reports, which have the verdict above the player.
       this._drawText("", ["Violated here", describeStep(trace, trace.stepAt(this.player.count))]);
     } else if (isOutdated) {
-      this._drawText(`Earlier, at ${formatSeconds(eventTime(caption))}`, this._sentences(caption));
+      const when = `Earlier, at ${formatSeconds(eventTime(caption))}:`;
+      this._drawText(when, this._sentences(caption));
     } else {
-      this._drawText(this._chapterName(caption), this._sentences(caption));
+      this._drawText("", this._sentences(caption));
     }
 
     this.whyButton.hidden = !caption || Boolean(outcome) || eventOfCaption(trace, caption) < 0;
@@ -170,12 +166,11 @@ export class CaptionPanel {
   }
 
   /**
-   * @param {string} overline
+   * @param {string} when
    * @param {string[]} sentences The headline, followed by its explanation.
    */
-  _drawText(overline, [headline, ...explanation]) {
-    setText(this.overline, overline);
-    this.headline.classList.toggle("lk-long", headline.length > LONG_HEADLINE_LENGTH);
+  _drawText(when, [headline, ...explanation]) {
+    setText(this.when, when);
     // No-break spaces keep "x = 7" on one line.
     setChildren(this.headline, this._withLeadingName(headline.replaceAll(" = ", "\u00a0=\u00a0")));
     if (this.player.isLagging && this.player.isNarrated) {
@@ -205,25 +200,10 @@ export class CaptionPanel {
     if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
     if (!this.player.isNarrated) return [""];
     if (!film.captions.length) {
-      const hint = port ? "Press play to run the cluster." : "This trace is empty.";
+      const hint = port ? "Press Continue to run the cluster." : "This trace is empty.";
       // A recording that is taken over at its first frame has skipped the run's beginning.
-      return [port && trace.now > 0 ? trace.title : "Nothing has happened yet", hint];
+      return [port && trace.now > 0 ? "The run is under way." : "Nothing has happened yet", hint];
     }
-    // The title sets the scene if it asks a question, or if the film skips the run's beginning.
-    return [trace.title.endsWith("?") || film.start ? trace.title : "The run begins."];
-  }
-
-  /**
-   * Return the name of a caption's chapter, unless that would only repeat the headline.
-   * @param {Caption | undefined} caption
-   */
-  _chapterName(caption) {
-    if (!caption || caption.kind === "violation" || caption === this._markCaption) return "";
-    const { film } = this.player;
-    const chapter = film.chapters(eventTime(caption)).findLast(({ from }) => from <= caption.from);
-    if (!chapter || isGap(film.captions[chapter.first])) return "";
-    const name = formatPhrase(chapter.name);
-    const sentence = formatPhrase(caption.words);
-    return sentence === name || sentence === `${name}.` ? "" : name;
+    return [film.start ? "The run is under way." : "The run begins."];
   }
 }

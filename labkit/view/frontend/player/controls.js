@@ -1,5 +1,5 @@
-/* The player's buttons: play, pace, the stepping toolbar, and the faults of the whole network. */
-import { button, html, icon, setAttribute, setChildren } from "../base/dom.js";
+/* The player's buttons: the main one, those behind "Inspect", and the faults of the network. */
+import { button, html, setAttribute, setChildren, setText } from "../base/dom.js";
 import { pastNotice } from "./faults.js";
 import { KEY_SUMMARY, showKeyHelp } from "./keys.js";
 import { clamp } from "../base/numbers.js";
@@ -14,8 +14,6 @@ import { formatGroups, plural } from "../base/words.js";
 const PACE_FACTORS = [0.25, 0.5, 1, 2, 4, 8];
 
 export class Controls {
-  /** What the play button was last drawn to do. */
-  _drawnAction = "";
   /** Identifies what the row of faults was last drawn for. */
   _faultRowKey = "";
 
@@ -25,10 +23,18 @@ export class Controls {
     const isLive = Boolean(player.port);
 
     this.playButton = button({
-      icon: "play",
-      title: "Play (Space)",
+      text: "Continue",
       kind: "lk-play",
-      onclick: () => player.togglePlay(),
+      onclick: () => {
+        player.nextStep?.take();
+        player.draw(true); // A second click must not find the old button.
+      },
+    });
+    this.inspectButton = button({
+      icon: "inspect",
+      title: "Inspect",
+      kind: "lk-tool lk-inspect",
+      onclick: () => player.setInspecting(!player.isInspecting),
     });
     /** @type {HTMLInputElement} */
     this.clickCheckbox = html("input", {
@@ -37,7 +43,7 @@ export class Controls {
     });
     this.clickSwitch = html(
       "label",
-      { class: "lk-by-click", title: "Wait at each caption until you press Next (A)" },
+      { class: "lk-by-click", title: "Wait at each caption until you press Continue (A)" },
       this.clickCheckbox,
       "Click to advance",
     );
@@ -58,7 +64,6 @@ export class Controls {
         role: "toolbar",
         "aria-label": "Single events",
         title: KEY_SUMMARY,
-        hidden: true,
       },
       button({ icon: "back", title: "Step back (←)", onclick: () => player.step(-1) }),
       button({ icon: "forward", title: "Step forward (→)", onclick: () => player.step(1) }),
@@ -70,12 +75,6 @@ export class Controls {
         onclick: () => showKeyHelp(player),
       }),
     );
-    this.stepToggle = button({
-      text: "Single events",
-      kind: "lk-plain",
-      onclick: () => this.setStepping(!this.isStepping),
-    });
-    setAttribute(this.stepToggle, "aria-expanded", false);
 
     this.faultRow = html("div", {
       class: "lk-fault-row",
@@ -83,18 +82,6 @@ export class Controls {
       "aria-label": "Faults",
       hidden: !isLive,
     });
-  }
-
-  /** Whether the stepping toolbar is open. */
-  get isStepping() {
-    return !this.stepToolbar.hidden;
-  }
-
-  /** @param {boolean} isStepping */
-  setStepping(isStepping) {
-    this.stepToolbar.hidden = !isStepping;
-    setAttribute(this.stepToggle, "aria-expanded", isStepping);
-    this.player.refresh();
   }
 
   /**
@@ -135,17 +122,21 @@ export class Controls {
   }
 
   _drawPlayButton() {
-    const action = playAction(this.player);
-    if (action === this._drawnAction) return;
-    this._drawnAction = action;
-    const content = action === "Next" ? "Next" : icon(action === "Pause" ? "pause" : "play");
-    setChildren(this.playButton, content);
-    setAttribute(this.playButton, "title", `${action} (Space)`);
-    setAttribute(this.playButton, "aria-label", action);
+    const { playButton } = this;
+    const step = this.player.nextStep;
+    const text = step?.text ?? "Continue";
+    setText(playButton.firstChild, text);
+    setAttribute(playButton, "aria-label", text);
+    // Unlike a disabled or hidden button, this one keeps the focus, so that Enter always leads on.
+    setAttribute(playButton, "aria-disabled", !step);
   }
 
   _applyPace() {
     this.player.setPace(Number(this.paceMenu.value));
+  }
+
+  get _showsAdvancedFaults() {
+    return this.player.isInspecting && this.player.offers("advanced");
   }
 
   _drawFaultRow() {
@@ -159,6 +150,7 @@ export class Controls {
       isPast,
       canHeal,
       faultCount,
+      player.isInspecting,
       player.isChoosingPartition,
       [...player.partitionSide],
       player.pendingFaults.has("partition"),
@@ -171,7 +163,7 @@ export class Controls {
       faultRow,
       pastNotice(player),
       player.isChoosingPartition ? this._partitionControls() : this._networkButtons(canHeal),
-      faultCount > 0 && player.offers("advanced") && this._exportButton(),
+      faultCount > 0 && this._showsAdvancedFaults && this._exportButton(),
     );
     if (focusedName) {
       /** @type {HTMLElement | null} */
@@ -203,7 +195,7 @@ export class Controls {
     healButton.disabled = !canHeal; // If it came and went, the buttons beside it would jump.
     return [
       player.offers("partition") && partitionButton,
-      player.offers("advanced") && allLinksButton,
+      this._showsAdvancedFaults && allLinksButton,
       (player.offers("partition") || player.offers("link")) && healButton,
     ];
   }
@@ -256,15 +248,6 @@ export class Controls {
       },
     });
   }
-}
-
-/**
- * Return what a click on the play button does.
- * @param {Player} player
- */
-function playAction({ playing, advancesByClick, isOver }) {
-  if (playing) return "Pause";
-  return advancesByClick && !isOver ? "Next" : "Play";
 }
 
 /** @param {Player} player */

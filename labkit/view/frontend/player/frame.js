@@ -227,7 +227,7 @@ export class Frame {
     const otherBoxes = boxes.filter((box) => box !== picture);
     this.stage.classList.toggle("lk-no-stage", !picture);
     for (const box of otherBoxes) this._heightKeeper.observe(box.element);
-    setChildren(this.stage, this.sidebar, picture?.element);
+    setChildren(this.stage, picture?.element, this.sidebar);
     setChildren(this.element, otherBoxes.map((box) => box.element));
 
     this.resize();

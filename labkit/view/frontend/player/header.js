@@ -1,4 +1,4 @@
-/* The player's top line: the title, facts about the run, pills that sum up its state, the clock. */
+/* The frame's top line with the title, and what "Inspect" says about the run as a whole. */
 import { html, setChildren, setText, svg } from "../base/dom.js";
 import { CROWN_PATH } from "../base/glyphs.js";
 import { formatGroups, formatSeconds, plural } from "../base/words.js";
@@ -9,8 +9,6 @@ import { formatGroups, formatSeconds, plural } from "../base/words.js";
 // A pill names at most this many nodes.
 const MAX_CANDIDATES_NAMED = 3;
 const MAX_NODES_NAMED = 4;
-/** A title with more characters than this takes over half of a notebook's width. */
-const LONG_TITLE_LENGTH = 50;
 
 /**
  * A short statement about the cluster, such as "n1 leads term 3".
@@ -26,9 +24,11 @@ export class Header {
     this.facts = html("span", { class: "lk-facts" });
     this.pills = html("span", { class: "lk-pills" });
     this.clock = html("span", { class: "lk-clock" });
-    const title = html("b", { class: "lk-title" }, trace.title || "Cluster");
-    title.classList.toggle("lk-long", title.textContent.length > LONG_TITLE_LENGTH);
-    this.element = html("div", { class: "lk-header" }, title, this.facts, this.pills, this.clock);
+    this.title = html("b", { class: "lk-title" }, trace.title || "Cluster");
+    /** Holds the quiet buttons. */
+    this.tools = html("div", { class: "lk-tools" });
+    this.element = html("div", { class: "lk-header" }, this.title, this.tools);
+    this.summary = html("div", { class: "lk-summary" }, this.facts, this.pills);
     this.pillsKey = "";
   }
 

@@ -1,6 +1,6 @@
 /*
- * The panel beside the picture. It shows the selected node, message or link, with its fault
- * controls. While the reader steps and nothing is selected, it shows the latest step.
+ * The panel of details. It shows the selected node, message or link, with its fault
+ * controls. While "Inspect" is open and nothing is selected, it shows the latest step.
  */
 import {
   button,
@@ -78,10 +78,10 @@ export class Inspector {
   /**
    * @param {Scene} scene
    * @param {Selection | null} selected
-   * @param {boolean} isStepping Whether the stepping toolbar is open.
+   * @param {boolean} isInspecting Whether "Inspect" is open.
    */
-  draw(scene, selected, isStepping) {
-    this.element.hidden = !selected && !isStepping;
+  draw(scene, selected, isInspecting) {
+    this.element.hidden = !selected && !isInspecting;
     if (this.element.hidden) return;
 
     const node = selected?.type === "node"

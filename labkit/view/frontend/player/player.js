@@ -13,6 +13,7 @@ import { Inspector } from "./inspector.js";
 import { handleKey, KEY_SUMMARY } from "./keys.js";
 import { MESSAGE_ACTIONS } from "../base/kinds.js";
 import { Legend, PictureLegend } from "./legend.js";
+import { placeMenu } from "./menu_place.js";
 import { upperBound } from "../base/numbers.js";
 import { watchSize, watchTheme, watchVisibility } from "../base/page.js";
 import { Playback } from "./playback.js";
@@ -27,7 +28,7 @@ import { formatPhrase } from "../base/words.js";
 /** @import { Session } from "../live/session.js" */
 /** @import { Trace } from "../data/trace.js" */
 /** @import { Cause, Direction, Emphasis, EventColumns, Glyph } from "../types.d.ts" */
-/** @import { Handlers, Scene, Selection, Value, Values } from "../types.d.ts" */
+/** @import { Handlers, NextStep, Scene, Selection, Value, Values } from "../types.d.ts" */
 
 /** The delay that the "Delay by" button suggests, in virtual seconds. */
 const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
@@ -44,6 +45,7 @@ const COPY_NOTICE =
  * @property {Session | null} [session] The live view to which the player belongs.
  * @property {boolean} [isCopy] Whether it shows a copy in place of the notebook's own cluster.
  * @property {boolean} [isSteered] Whether it is the view of a debugging session.
+ * @property {boolean} [isInspecting] Whether "Inspect" is open.
  * @property {number | null} [speed] As for `Playback`.
  * @property {number} [paceFactor] As for `Playback`.
  * @property {string[] | null} [views] The names of the views to open.
@@ -61,6 +63,8 @@ export class Player extends Playback {
   partitionSide = new Set();
   /** @type {Cause[]} The steps that led to the caption, if the reader has asked for them. */
   causes = [];
+  /** Whether the tools for studying a run are shown. */
+  isInspecting = false;
   /** Whether a prediction waits for the run's end, which nothing may give away until then. */
   isEndAwaited = false;
 
@@ -106,16 +110,19 @@ export class Player extends Playback {
     this.frame = new Frame(trace, this._viewHandlers(), {
       names: options.views,
       sidebar: hasDebugger ? [this.inspector.element] : [
-        this.captionPanel.element,
+        this.header.summary,
+        this.captionPanel.causesElement,
         this.inspector.element,
         this.pictureLegend.element,
-        this.controls.faultRow,
       ],
       onchange: options.onviews,
     });
     /** @type {Debugger | null} It replaces the caption, the timeline and the stepping toolbar. */
     this.debugger = hasDebugger ? new Debugger(this, record) : null;
+    /** The frame's bottom line. */
+    this.footer = html("div", { class: "lk-footer" });
     this._assemblePage();
+    this.setInspecting(options.isInspecting ?? false);
 
     this._theme = watchTheme(root, () => this.refresh());
     const preference = watchPreference((isOn) => this.setAdvancesByClick(isOn));
@@ -140,8 +147,14 @@ export class Player extends Playback {
     return !this.playing && (this.isSteered || Boolean(this.debugger));
   }
 
-  /** Whether it has the switches for single events and for waiting at each caption. */
-  get _hasStudyTools() {
+  /** @returns {NextStep | null} What the main button does. */
+  get nextStep() {
+    if (this.playing) return { text: "Pause", take: () => this.pause() };
+    return { text: this.isOver ? "Start again" : "Continue", take: () => this.play() };
+  }
+
+  /** Whether it has the switch for waiting at each caption. */
+  get _hasClickSwitch() {
     return !this.debugger && this.trace.layout !== "minimal" && this.offers("advanced");
   }
 
@@ -167,7 +180,6 @@ export class Player extends Playback {
     const { root, trace } = this;
     setChildren(
       root,
-      !this.debugger && this.header.element,
       this.alert,
       this.banner.element,
       this.debugger?.element ?? this._animationParts(),
@@ -186,25 +198,26 @@ export class Player extends Playback {
   }
 
   _animationParts() {
-    const { root, frame, controls } = this;
-    return [
-      frame.stage,
-      html(
-        "div",
-        { class: "lk-bar" },
-        controls.playButton,
-        this.timeline.element,
-        fullScreenButton(root),
-      ),
-      html(
-        "div",
-        { class: "lk-doors" },
-        frame.menu.element,
-        this._hasStudyTools && [controls.stepToggle, controls.clickSwitch],
-        controls.paceMenu,
-      ),
-      this.isCopy && html("p", { class: "lk-copy-notice" }, COPY_NOTICE),
+    const { root, frame, controls, header, footer } = this;
+    header.tools.append(controls.inspectButton, fullScreenButton(root));
+    footer.append(this.captionPanel.element, controls.playButton);
+    const doors = html(
+      "div",
+      { class: "lk-doors" },
       controls.stepToolbar,
+      frame.menu.element,
+      this._hasClickSwitch && controls.clickSwitch,
+      controls.paceMenu,
+    );
+    const bar = html("div", { class: "lk-bar" }, this.timeline.element, header.clock);
+    const body = html(
+      "div",
+      { class: "lk-frame-body" },
+      [header.element, doors, frame.stage, controls.faultRow, bar],
+    );
+    return [
+      html("div", { class: "lk-frame" }, body, footer),
+      this.isCopy && html("p", { class: "lk-copy-notice" }, COPY_NOTICE),
       frame.element,
       this.legend.element,
     ];
@@ -323,10 +336,19 @@ export class Player extends Playback {
 
   /* --- The reader's requests --- */
 
-  /** @param {boolean} isOn Whether playback waits at each caption until Next is pressed. */
+  /** @param {boolean} isOn Whether playback waits at each caption until Continue is pressed. */
   setAdvancesByClick(isOn) {
     // Without the switch, the reader could not turn this off again.
-    this.advancesByClick = isOn && this._hasStudyTools;
+    this.advancesByClick = isOn && this._hasClickSwitch;
+    this.refresh();
+  }
+
+  /** @param {boolean} isInspecting */
+  setInspecting(isInspecting) {
+    this.isInspecting = isInspecting;
+    this.root.classList.toggle("lk-inspecting", isInspecting);
+    setAttribute(this.controls.inspectButton, "aria-expanded", isInspecting);
+    if (!isInspecting) this._showCauses([]);
     this.refresh();
   }
 
@@ -442,7 +464,6 @@ export class Player extends Playback {
 
   _resize() {
     this.frame.resize();
-    this.timeline.replaceCutNames();
     this.refresh();
   }
 
@@ -459,7 +480,7 @@ export class Player extends Playback {
     }
     if (this.playing) this.refresh();
 
-    // The first and last frames of playback draw everything, which includes the Play button.
+    // The first and last frames of playback draw everything, which includes the main button.
     this.draw(isFirstFrame || !this.playing, timestamp);
   }
 
@@ -504,9 +525,10 @@ export class Player extends Playback {
     });
     if (!drewAll) return;
 
-    this.inspector.draw(this.scene, this.selected, this.controls.isStepping);
+    this.inspector.draw(this.scene, this.selected, this.isInspecting);
     this.controls.draw();
     this.session?.onDrawn();
+    if (this.selected && !this.debugger) placeMenu(this);
     this.header.drawSummary(this.scene);
 
     const needsLegend = this.frame.names.some((name) => VIEWS.get(name).usesLegend);

@@ -1,44 +1,30 @@
 /*
- * The timeline: one block per chapter, with a width in proportion to its playing time. A click goes
- * to the start of a chapter, and a drag moves the cursor.
+ * The timeline: a thin line with one segment per chapter, whose width is in proportion to its
+ * playing time. A click or a drag moves the cursor.
  */
 import { SAME_INSTANT_SECONDS } from "../data/causes.js";
-import { html, setAttribute, setText } from "../base/dom.js";
-import { isGap } from "../data/film.js";
+import { html, setAttribute } from "../base/dom.js";
 import { clamp, TIME_EPSILON } from "../base/numbers.js";
 import { formatPhrase, formatSeconds } from "../base/words.js";
 
 /** @import { Trace } from "../data/trace.js" */
 /** @import { Chapter } from "../types.d.ts" */
 
-/** The pixels that the pointer must move before a click becomes a drag. */
-const DRAG_THRESHOLD_PIXELS = 5;
-/** A timeline that scrolls shows the current chapter at this fraction of its width. */
-const SCROLL_ANCHOR = 0.4;
-
-/** A chapter's name takes two lines if it has more characters than this. */
-const MAX_ONE_LINE_LENGTH = 16;
-/** A longer description of a violation would take up much of the timeline. */
-const MAX_VIOLATION_LENGTH = 60;
-/** If fewer pixels of a chapter are in sight, there is room for an arrow but not for a word. */
-const MIN_WIDTH_FOR_WORD = 68;
+/** The unknown future is as wide as a chapter that plays for this many seconds. */
+const FUTURE_SECONDS = 5;
 
 export class Timeline {
   /** @type {Chapter[]} The chapters that are shown. */
   _chapters = [];
-  _currentIndex = -1;
-  // These identify what the blocks and their names were last drawn for.
-  _namesKey = "";
+  /** Identifies what the blocks were last drawn for. */
   _blocksKey = "";
 
   /**
    * @param {Trace} trace
    * @param {(time: number) => void} seek
    */
-  constructor({ film, layout }, seek) {
+  constructor({ film }, seek) {
     this.film = film;
-    /** The compact layout is for reports, which have the verdict above the player. */
-    this._namesViolation = layout !== "compact";
     this.seek = seek;
     this.track = html("div", { class: "lk-chapters" });
     this.element = html(
@@ -49,7 +35,6 @@ export class Timeline {
         role: "slider",
         "aria-label": "Time",
         "aria-valuemin": 0,
-        onscroll: () => this.replaceCutNames(),
       },
       this.track,
     );
@@ -82,16 +67,6 @@ export class Timeline {
       block.classList.toggle("lk-current", index === currentIndex);
       block.style.setProperty("--lk-part", `${(100 * playedFraction).toFixed(1)}%`);
     }
-    if (currentIndex !== this._currentIndex) {
-      this._currentIndex = currentIndex;
-      this._scrollTo(this._block(currentIndex));
-    }
-    // Measuring the names is slow, so it is done only when they may have moved.
-    const namesKey = `${currentIndex} ${this.track.textContent}`;
-    if (namesKey !== this._namesKey) {
-      this._namesKey = namesKey;
-      this.replaceCutNames();
-    }
 
     const chapter = this._chapters[currentIndex];
     const clockText = `${formatSeconds(time)} of ${formatSeconds(now)}`;
@@ -117,96 +92,33 @@ export class Timeline {
     return this._chapters.findLastIndex(({ start }) => start <= position + TIME_EPSILON);
   }
 
-  /** @param {HTMLElement | undefined} block */
-  _scrollTo(block) {
-    if (!block || this.element.scrollWidth <= this.element.clientWidth) return;
-    const left = block.offsetLeft - this.element.clientWidth * SCROLL_ANCHOR;
-    this.element.scrollTo({ left, behavior: "instant" });
-  }
-
-  /** Where an edge of the timeline would cut a chapter's name, show that the timeline goes on. */
-  replaceCutNames() {
-    const edges = this.element.getBoundingClientRect();
-    const blocks = [...this.track.children];
-    // All blocks are measured before any changes, so that the browser lays them out only once.
-    const cuts = blocks.map((block) => findCut(block, edges));
-    for (const [index, cut] of cuts.entries()) {
-      const block = blocks[index];
-      if (cut) {
-        setAttribute(block, "data-cut", cut.side);
-        setAttribute(block, "data-sign", cut.sign);
-      } else {
-        block.removeAttribute("data-cut");
-      }
-    }
-  }
-
   /** @param {boolean} isOpenEnded Whether to add a block for the future. */
   _drawBlocks(isOpenEnded) {
     const { track } = this;
     const blockCount = this._chapters.length + (isOpenEnded ? 1 : 0);
     while (track.children.length > blockCount) track.lastChild.remove();
-    while (track.children.length < blockCount) {
-      track.append(html("div", {}, html("b")));
-    }
+    while (track.children.length < blockCount) track.append(html("div"));
 
-    for (const [index, chapter] of this._chapters.entries()) {
-      this._drawChapter(this._block(index), chapter);
+    for (const [index, { first, name, at, seconds }] of this._chapters.entries()) {
+      const { kind } = this.film.captions[first];
+      const title = `${formatPhrase(name).replace(/\.$/, "")} · ${formatSeconds(at)}`;
+      fillBlock(this._block(index), { kind, weight: seconds, title });
     }
     if (isOpenEnded) {
-      fillBlock(this._block(blockCount - 1), {
-        kind: "open",
-        weight: 1,
-        heading: "what comes next",
-      });
+      const future = { kind: "open", weight: FUTURE_SECONDS, title: "what comes next" };
+      fillBlock(this._block(blockCount - 1), future);
     }
-  }
-
-  /**
-   * @param {HTMLElement} block
-   * @param {Chapter} chapter
-   */
-  _drawChapter(block, chapter) {
-    const firstCaption = this.film.captions[chapter.first];
-    const name = formatPhrase(chapter.name).replace(/\.$/, "");
-    let heading = name;
-    const fitsViolation = this._namesViolation && name.length <= MAX_VIOLATION_LENGTH;
-    if (firstCaption.kind === "violation" && !fitsViolation) heading = "Violation";
-    if (isGap(firstCaption)) heading = "time\npasses";
-    fillBlock(block, { kind: firstCaption.kind, weight: chapter.seconds, heading });
-    setAttribute(block, "title", `${name} · ${formatSeconds(chapter.at)}`);
   }
 
   _listenToPointer() {
     const { element } = this;
-    /** @type {number | null} */
-    let pressedAtX = null;
-    let isDragging = false;
-
     element.addEventListener("pointerdown", (event) => {
       if (event.button) return;
-      pressedAtX = event.clientX;
-      isDragging = false;
-    });
-    element.addEventListener("pointermove", (event) => {
-      // On a touch screen, a drag scrolls the timeline instead of moving the cursor.
-      if (pressedAtX === null || event.pointerType === "touch") return;
-      if (!isDragging) {
-        if (Math.abs(event.clientX - pressedAtX) < DRAG_THRESHOLD_PIXELS) return;
-        element.setPointerCapture(event.pointerId);
-        isDragging = true;
-      }
+      element.setPointerCapture(event.pointerId);
       this.seek(this._timeAtX(event.clientX));
     });
-    element.addEventListener("pointerup", (event) => {
-      if (pressedAtX !== null && !isDragging) {
-        const chapter = this._chapters[this._indexAtX(event.clientX)];
-        this.seek(chapter?.from ?? 0);
-      }
-      pressedAtX = null;
-    });
-    element.addEventListener("pointercancel", () => {
-      pressedAtX = null;
+    element.addEventListener("pointermove", (event) => {
+      if (element.hasPointerCapture(event.pointerId)) this.seek(this._timeAtX(event.clientX));
     });
   }
 
@@ -232,48 +144,12 @@ export class Timeline {
 }
 
 /**
- * Return the side on which a block's text would be cut, if any, and the sign to show instead.
- * @param {Element} block
- * @param {DOMRect} edges Those of the timeline.
- */
-function findCut(block, edges) {
-  // The minimal layout leaves out the name, which then has no rectangle.
-  const lines = [...block.firstElementChild.getClientRects()];
-  const box = block.getBoundingClientRect();
-  const widthInSight = Math.min(box.right, edges.right) - Math.max(box.left, edges.left);
-  const fitsWord = widthInSight >= MIN_WIDTH_FOR_WORD;
-  if (lines.some(({ left }) => left < edges.left)) {
-    return { side: "left", sign: fitsWord ? "‹ earlier" : "‹" };
-  }
-  if (lines.some(({ right }) => right > edges.right)) {
-    return { side: "right", sign: fitsWord ? "later ›" : "›" };
-  }
-  return null;
-}
-
-/**
  * @param {HTMLElement} block
- * @param {{kind: string, weight: number, heading: string}} content `weight` is the block's
- *   share of the track's width.
+ * @param {{kind: string, weight: number, title: string}} content `weight` is the block's share
+ *   of the track's width.
  */
-function fillBlock(block, { kind, weight, heading }) {
+function fillBlock(block, { kind, weight, title }) {
   setAttribute(block, "class", `lk-chapter lk-chapter-${kind}`);
   block.style.flexGrow = weight.toFixed(2);
-  setText(block.firstChild, inTwoLines(heading));
-}
-
-/**
- * Break a chapter's name into at most two lines of similar length. Its block is then made wide
- * enough for them, so that no word is cut.
- * @param {string} name
- */
-function inTwoLines(name) {
-  if (name.length <= MAX_ONE_LINE_LENGTH) return name;
-  const words = name.split(" ");
-  const halfLength = name.length / 2;
-  let firstLine = words.shift();
-  while (words.length > 1 && firstLine.length + words[0].length / 2 < halfLength) {
-    firstLine += ` ${words.shift()}`;
-  }
-  return `${firstLine}\n${words.join(" ")}`;
+  setAttribute(block, "title", title);
 }
