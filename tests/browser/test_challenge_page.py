@@ -230,6 +230,38 @@ def test_starting_again_plays_to_the_first_turn_as_the_first_attempt_did(page: P
     view.expect_stop("The second pings are sent.")
 
 
+class Walker(Node):
+    def start(self):
+        self.steps = 0
+        self.is_walking = False
+
+    def walk(self):
+        self.is_walking = True
+        self.after(1.0, self.arrive)
+
+    def arrive(self):
+        self.steps += 1
+        self.is_walking = False
+
+
+def test_presses_during_an_animation_finish_it_and_are_carried_out(page: Page):
+    def stands(cluster):
+        return not cluster.nodes["n1"].is_walking
+
+    goal = Goal(
+        "Walk.",
+        reached=lambda cluster: "Arrived." if cluster.nodes["n1"].steps == 4 else None,
+        hint="",
+        solution=lambda _: 0,
+        turn=lambda cluster: "Take a step." if stands(cluster) else None,
+    )
+    step = Action("Step", lambda cluster: cluster.nodes["n1"].walk(), enabled=stands)
+    game = Game(Challenge("walk", lambda: Cluster(Walker, size=1), (goal,), actions=(step,)))
+    view = show_without_jupyter(page, game)
+    view.button("Step").evaluate("button => { for (let i = 0; i < 4; i += 1) button.click(); }")
+    view.expect_stop("Arrived.")
+
+
 class Sleeper(Node):
     async def start(self):
         await self.sleep(0.5)

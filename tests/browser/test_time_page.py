@@ -146,6 +146,22 @@ def test_a_view_that_has_missed_a_run_keeps_none_of_its_events(forked: Page):
     assert pulls[0]["have"] == 0
 
 
+def test_a_fault_that_is_injected_while_a_fork_is_on_its_way_goes_to_the_fork(page: Page):
+    open_widget(page, known=0.85, openAt=0.85, fork=eventful_run() | {"now": 0.5})
+    go_to_start(page)
+    page.keyboard.press("n")
+    page.evaluate("() => { view.model.answering = false; }")
+    for node in ("n1", "n2"):
+        page.locator(f".lk-node[data-node={node}]").press("Enter")
+        page.click(".lk-inspector .lk-danger")
+
+    (fork,) = sent_messages(page, "fork")
+    page.evaluate("fork => { view.model.answering = true; view.model.answerFork(fork); }", fork)
+    expect(page.locator(".lk-copy-notice")).to_be_visible()
+    (fault,) = sent_messages(page, "fault")
+    assert (fault["run"], fault["action"], fault["args"]) == (1, "crash", ["n2"])
+
+
 def test_a_failed_fork_shows_its_error(live_page: Page):
     go_to_start(live_page)
     live_page.keyboard.press("n")

@@ -35,6 +35,7 @@ const MAX_FAST_FORWARD = 16;
  * @typedef {object} Request
  * @property {object} message What is sent to the kernel, apart from the moment on screen.
  * @property {boolean} [thenPlay] Whether the new run plays on. By default, it does if that is safe.
+ * @property {number} [action] The position of the action that it presses.
  * @property {boolean} [isAfterWin] Then the learner wants to see what follows, and the run plays on.
  */
 
@@ -69,6 +70,7 @@ export class ChallengePlayer extends Player {
    */
   get fastForward() {
     if (!this.challenge.offer?.has_turns) return 1;
+    if (this.challenge.isPressWaiting) return MAX_FAST_FORWARD;
     const doublings = (this._uneventfulSeconds - SECONDS_BEFORE_FAST_FORWARD) / DOUBLING_SECONDS;
     return clamp(2 ** doublings, 1, MAX_FAST_FORWARD);
   }
@@ -182,6 +184,10 @@ export class ChallengePlayer extends Player {
    * @override
    */
   advanceCursor(elapsedSeconds) {
+    if (this.challenge.isPressWaiting) {
+      this._readingSeconds = 0;
+      this._readingSecondsLeft = 0;
+    }
     if (this._readingSeconds > 0) {
       this._readingSeconds -= elapsedSeconds * this.paceFactor;
       return;
@@ -308,6 +314,10 @@ export class ChallengeSession extends Session {
   _reportedStop = "";
   /** @type {Request[]} The first is with the kernel, and the others wait for its new run. */
   _requests = [];
+  /** Whether the first is not yet sent, because its action awaits the end of an animation. */
+  isPressWaiting = false;
+  /** @type {Selection | null} What was selected when the first was sent. */
+  _usedSelection = null;
   /** @type {Trace["placements"]} A goal's runs share them, so that the nodes stay in place. */
   _placements = new Map();
 
@@ -354,10 +364,16 @@ export class ChallengeSession extends Session {
    * Make a move at the moment on screen.
    * @param {{verb: string, args: Value[], options?: Values}} move
    * @param {Request["thenPlay"]} thenPlay
+   * @param {Request["action"]} [action]
    */
-  move({ verb, args, options = {} }, thenPlay) {
+  move({ verb, args, options = {} }, thenPlay, action) {
     const isAfterWin = this._player.stop?.kind === "reached";
-    this._request({ message: { type: "move", verb, args, options }, thenPlay, isAfterWin });
+    this._request({ message: { type: "move", verb, args, options }, thenPlay, action, isAfterWin });
+  }
+
+  /** @param {number} action Its position among the goal's actions. */
+  press(action) {
+    this.move({ verb: "press", args: [this.offer.actions[action]] }, true, action);
   }
 
   /**
@@ -394,13 +410,33 @@ export class ChallengeSession extends Session {
   _request(request) {
     this.panel.showHint(false);
     this._requests.push(request);
-    if (this._requests.length === 1) this._sendRequest();
+    if (this._requests.length === 1) this._takeUpRequests();
+  }
+
+  /**
+   * Send the first request that is possible. In a game of turns, a press that comes too early
+   * hurries the animation on, and is dropped only if the next pause does not allow it either.
+   */
+  _takeUpRequests() {
+    const player = this._player;
+    this.isPressWaiting = false;
+    while (this._requests.length) {
+      const { action } = this._requests[0];
+      if (action === undefined || (this._reading.enabled[action] && !player.isLost)) {
+        this._sendRequest();
+        return;
+      }
+      this.isPressWaiting = player.playing && this.offer.has_turns;
+      if (this.isPressWaiting) return;
+      this._requests.shift();
+    }
   }
 
   _sendRequest() {
     const { playing, speed, trace, time, count } = this.player;
     const isHeavy = trace.length > MAX_EVENTS_REPLAYED_AT_ONCE;
     const isClose = speed !== null && trace.now - time <= UNNOTICED_LEAD_SECONDS * speed;
+    this._usedSelection = this.player.selected;
     this.player.pause();
     this.player.port.request({
       ...this._requests[0].message,
@@ -412,12 +448,9 @@ export class ChallengeSession extends Session {
 
   _finishRequest() {
     const request = this._requests.shift();
-    if (this._requests.length) {
-      this._requests[0].thenPlay ||= request.thenPlay;
-      this._sendRequest();
-    } else if (this._playsAfter(request)) {
-      this.player.play();
-    }
+    if (this._requests.length) this._requests[0].thenPlay ||= request.thenPlay;
+    if (this._playsAfter(request)) this.player.play();
+    this._takeUpRequests();
   }
 
   /** @param {Request | undefined} request There is none for the first run. */
@@ -450,6 +483,7 @@ export class ChallengeSession extends Session {
       this.player.refresh();
     } else if (message.type === "refused") {
       this._requests = [];
+      this.isPressWaiting = false;
       this._pull(); // The port waits for events, or takes the kernel to be gone.
     }
     super._receive(message);
@@ -476,6 +510,8 @@ export class ChallengeSession extends Session {
   /** @override */
   _showNextRun() {
     const { selected } = this.player;
+    // The learner has opened it while the run was on its way. A message may be another one now.
+    const keepsMenu = selected && selected !== this._usedSelection && selected.type !== "message";
     const oldFocus = focusedElement(this.root);
     const hadFocus = this.root.contains(oldFocus);
     this.attempt = /** @type {AttemptMessage} */ (this._next.message);
@@ -487,6 +523,7 @@ export class ChallengeSession extends Session {
     this.panel.mount(this._player);
     this.panel.setNotes(this.attempt.notes);
     this._finishRequest();
+    if (keepsMenu) player.select(selected);
     player.draw(true);
     if (hadFocus) this.panel.restoreFocus(oldFocus, selected);
   }
@@ -509,6 +546,7 @@ export class ChallengeSession extends Session {
 
   /** @override */
   onDrawn() {
+    if (this.isPressWaiting) this._takeUpRequests();
     // While a request is under way the picture is paused, which the panel need not show.
     if (!this.attempt || this._next || this._requests.length) return;
     this.panel.draw(this._reading);

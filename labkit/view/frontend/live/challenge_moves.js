@@ -8,8 +8,9 @@ export class MoveRow {
   /** @param {ChallengeSession} session */
   constructor(session) {
     const { actions, parameters } = session.offer;
-    this.actionButtons = actions.map((label) =>
-      moveButton(label, "lk-action", () => session.move({ verb: "press", args: [label] }, true))
+    // The session decides whether an action is possible, since it may be so after an animation.
+    this.actionButtons = actions.map((text, index) =>
+      button({ text, kind: "lk-action", onclick: () => session.press(index) })
     );
     this.parameters = parameters.map((parameter) => parameterGroup(parameter, session));
     /** The player's own buttons for the network go here. */
@@ -48,7 +49,7 @@ export class MoveRow {
  */
 function parameterGroup({ name, label, texts, restarts }, session) {
   const buttons = texts.map((text, position) =>
-    moveButton(text, "lk-segment", () => session.setParameter(name, position, restarts))
+    segmentButton(text, () => session.setParameter(name, position, restarts))
   );
   const element = html(
     "div",
@@ -62,13 +63,12 @@ function parameterGroup({ name, label, texts, restarts }, session) {
 /**
  * Create a button that does nothing while it is disabled or chosen, but keeps the focus.
  * @param {string} text
- * @param {string} kind
  * @param {() => void} makeMove
  */
-function moveButton(text, kind, makeMove) {
+function segmentButton(text, makeMove) {
   const onclick = () => {
     if (!element.matches("[aria-disabled=true], [aria-pressed=true]")) makeMove();
   };
-  const element = button({ text, kind, onclick });
+  const element = button({ text, kind: "lk-segment", onclick });
   return element;
 }

@@ -19,6 +19,10 @@ export class Session {
   player = null;
   /** @type {{run: number, trace: Trace, message: ReplacedMessage} | null} The run to show next. */
   _next = null;
+  /** Whether a fork has been requested, and is neither on screen nor refused yet. */
+  isForking = false;
+  /** @type {Parameters<Player["fault"]>[]} The faults that were injected in the meantime. */
+  waitingFaults = [];
 
   /**
    * @param {LiveModel} model
@@ -44,7 +48,18 @@ export class Session {
    * @param {{time: number, count: number, action: Action, args: Value[], options: Values}} request
    */
   fork(request) {
+    this.isForking = true;
     this.model.send({ type: "fork", run: this.run, ...request });
+  }
+
+  /** Inject the faults that have waited for a fork, at the end of what it has to show. */
+  _finishFork() {
+    this.isForking = false;
+    for (const fault of this.waitingFaults.splice(0)) {
+      this.player.pause();
+      this.player.goNow();
+      this.player.fault(...fault);
+    }
   }
 
   /** Called when the player has drawn its whole page. */
@@ -117,6 +132,7 @@ export class Session {
       this._appendToNextRun(message);
     } else if (message.type === "refused") {
       this.player.showAlert(message.error);
+      this._finishFork();
     }
   }
 
@@ -163,6 +179,7 @@ export class Session {
     if (selected?.type !== "message" || selected.id < shared) player.select(selected);
     player.seek(time, count);
     if (!player.atNow) player.catchUp();
+    this._finishFork();
     if (hadFocus) this.root.focus({ preventScroll: true });
   }
 }

@@ -310,6 +310,9 @@ export class Player extends Playback {
     const reason = this.whyNoFaults();
     if (reason) {
       this.showAlert(`No action was taken: ${reason}.`);
+    } else if (this.session.isForking) {
+      this.stopChoosingPartition();
+      this.session.waitingFaults.push([action, args, options]);
     } else if (this._needsFork(action, args)) {
       this.pause();
       this.stopChoosingPartition();
