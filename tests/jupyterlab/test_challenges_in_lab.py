@@ -117,6 +117,34 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     expect(view.box).to_be_hidden()
 
 
+def test_a_challenge_and_a_replay_fit_a_zoomed_window_and_escape_leaves_them(lab):
+    cells = (
+        "from labkit.course import challenge\nchallenge('split the vote')",
+        "from labkit.view import Replay\nfrom tests.view.runs import eventful_run\n"
+        "Replay(eventful_run(), marks=[])",
+        "pass",
+    )
+    page = lab.open(lab.write("zoom.ipynb", *cells), width=1366, height=650)
+    page.evaluate("() => jupyterapp.shell.collapseLeft()")  # as `labkit start` does
+    lab.run_all(page)
+    lab.wait_idle(page)
+    view = ChallengePage(page)
+    replay = page.locator(".labkit-replay iframe:visible")
+    for zoom in (1.25, 1.5):
+        page.set_viewport_size({"width": round(1366 / zoom), "height": round(650 / zoom)})
+        for output in (view.box, replay):
+            output.evaluate("output => output.scrollIntoView()")
+            expect(output).to_be_in_viewport(ratio=0.99)
+
+    active_cell = "jupyterapp.shell.currentWidget.content.activeCellIndex"
+    for index, player in enumerate((view.box, replay.content_frame)):
+        player.locator(".lk-title").click()
+        page.keyboard.press("Escape")
+        expect(page.locator(".jp-Cell").nth(index)).to_be_focused()
+        page.keyboard.press("ArrowDown")
+        page.wait_for_function(f"{active_cell} === {index + 1}")
+
+
 def test_a_challenge_whose_player_cannot_load_shows_its_static_version(lab):
     lab.server.disable_extensions(["anywidget"])
     lab.guard.allow("anywidget")

@@ -3,7 +3,7 @@
  *
  * JupyterLab takes either all of its shortcuts from an element or none, and sees no key in an
  * iframe. A view needs the single letters for itself, so it refuses all of them, and these few are
- * pressed again on its cell.
+ * pressed again on its cell. Esc gives the focus back to the cell, and with it all the other keys.
  */
 
 /**
@@ -72,6 +72,17 @@ export function passNotebookKeys() {
     event.stopPropagation();
     pressOnCell(cell, event);
   }, { capture: true });
+  globalThis.addEventListener("keydown", (event) => {
+    if (isLeavingKey(event)) cellOfOutput(event)?.focus({ preventScroll: true });
+  });
+}
+
+/**
+ * Return whether a key press is an Esc for which the output itself has had no use.
+ * @param {KeyboardEvent} event
+ */
+export function isLeavingKey({ key, defaultPrevented }) {
+  return key === "Escape" && !defaultPrevented && !document.fullscreenElement;
 }
 
 /**

@@ -3,7 +3,7 @@
  * and the player that a notebook's replays share. Its Python sides are labkit/view/replay.py and
  * shared_player.py. Where the page runs no scripts, an estimated height and the still remain.
  * It also keeps the reader's preference for the iframes, which may not store anything, and passes
- * their Shift+Enter and Ctrl+S on to the notebook.
+ * their Shift+Enter, Ctrl+S and Esc on to the notebook.
  */
 import { isNotebookKey, pressOnCell } from "../base/notebook_keys.js";
 import { clamp } from "../base/numbers.js";
@@ -17,8 +17,8 @@ const MAX_HEIGHT = 4000;
 // A debugger is as high as the notebook's window allows, within these bounds in pixels.
 const MIN_DEBUGGER_HEIGHT = 330;
 const MAX_DEBUGGER_HEIGHT = 760;
-/** What that leaves free: the margins of scrolling.js, and one line of what follows the debugger. */
-const DEBUGGER_MARGIN = 40;
+/** What a replay leaves free: the margins of scrolling.js, and one line of what follows it. */
+const REPLAY_MARGIN = 40;
 
 /** Every replay brings this script along. This attribute says that the page has run it. */
 const INSTALLED = "data-labkit-host";
@@ -37,8 +37,19 @@ function fitFrame({ data, source }) {
     holder.toggleAttribute("data-fills", data.fillsFrame === true);
     if (data.fillsFrame === true) fitDebugger(holder);
     else setHeight(holder, data.pixels);
+    tellRoom(iframe);
     holder.scrollTo(0, 0); // The reader may have scrolled the still before the player arrived.
   }
+}
+
+/**
+ * Tell a replay how high the notebook's window is, which it cannot see from its iframe.
+ * @param {HTMLIFrameElement} iframe
+ */
+function tellRoom(iframe) {
+  const windowHeight = iframe.closest(".jp-WindowedPanel-outer")?.clientHeight;
+  if (!windowHeight) return;
+  iframe.contentWindow?.postMessage({ labkit: "room", pixels: windowHeight - REPLAY_MARGIN }, "*");
 }
 
 function fitDebuggers() {
@@ -70,7 +81,7 @@ function fitDebugger(holder) {
   }
   const verdict = holder.closest(".labkit-result") ?? holder;
   const above = holder.getBoundingClientRect().top - verdict.getBoundingClientRect().top;
-  const room = windowHeight - above - DEBUGGER_MARGIN;
+  const room = windowHeight - above - REPLAY_MARGIN;
   setHeight(holder, clamp(room, MIN_DEBUGGER_HEIGHT, MAX_DEBUGGER_HEIGHT));
 }
 
@@ -97,6 +108,15 @@ function passKey({ data, source }) {
   /** @type {HTMLElement | undefined} */
   const cell = iframe.closest(".labkit-replay")?.closest(".jp-Cell");
   if (cell) pressOnCell(cell, data);
+}
+
+/** @param {MessageEvent} event */
+function leaveReplay({ data, source }) {
+  const iframe = /** @type {HTMLIFrameElement} */ (document.activeElement);
+  if (data?.labkit !== "leave" || iframe.contentWindow !== source) return;
+  /** @type {HTMLElement | undefined} */
+  const cell = iframe.closest(".labkit-replay")?.closest(".jp-Cell");
+  cell?.focus({ preventScroll: true });
 }
 
 /**
@@ -144,6 +164,7 @@ if (!document.documentElement.hasAttribute(INSTALLED)) {
   globalThis.addEventListener("message", keepPreference);
   globalThis.addEventListener("message", noteRequest);
   globalThis.addEventListener("message", passKey);
+  globalThis.addEventListener("message", leaveReplay);
   globalThis.addEventListener("click", playStaticPrediction);
   // A replay may have asked before anyone listened.
   for (const iframe of document.querySelectorAll("iframe[data-player]")) {

@@ -4,7 +4,7 @@
  */
 import { html } from "../base/dom.js";
 import { isFullScreen } from "../base/full_screen.js";
-import { isNotebookKey, keystrokeOf } from "../base/notebook_keys.js";
+import { isLeavingKey, isNotebookKey, keystrokeOf } from "../base/notebook_keys.js";
 import { offerTakeOver } from "../player/offer.js";
 import { watchSize } from "../base/page.js";
 import { Player } from "../player/player.js";
@@ -65,7 +65,7 @@ function reportHeight(root, { fillsFrame }) {
   }
 }
 
-/** Send the keys that run a cell or save to the host, which cannot see them (host.js). */
+/** Send the keys that run a cell, save or leave to the host, which cannot see them (host.js). */
 function reportNotebookKeys() {
   window.addEventListener("keydown", (event) => {
     if (!event.isTrusted || !isNotebookKey(event)) return;
@@ -73,6 +73,9 @@ function reportNotebookKeys() {
     event.stopPropagation();
     window.parent.postMessage({ labkit: "key", ...keystrokeOf(event) }, "*");
   }, { capture: true });
+  window.addEventListener("keydown", (event) => {
+    if (isLeavingKey(event)) window.parent.postMessage({ labkit: "leave" }, "*");
+  });
 }
 
 class RecordingPlayer extends Player {
@@ -147,6 +150,7 @@ async function main() {
   window.addEventListener("message", ({ source, data }) => {
     if (source !== window.parent) return;
     if (data?.labkit === "show-step") player.debugger?.jumpToStep(data.step);
+    if (data?.labkit === "room") root.style.setProperty("--lk-room", `${data.pixels}px`);
     if (data?.labkit === "play") player.playForHost();
     if (data?.labkit === "skip") player.skipToEnd();
   });

@@ -143,7 +143,7 @@ const SHORTCUTS = [
   {
     keys: ["Escape"],
     label: "Esc",
-    description: "leave the full screen, close, or clear the selection",
+    description: "leave the full screen, close, clear the selection, or return to the notebook",
     run: (player) => {
       if (isFullScreen(player.root)) toggleFullScreen(player.root);
       else if (!closePopover(player.root)) player.dismiss();
@@ -167,12 +167,19 @@ export function showKeyHelp(player) {
   togglePopover(player.root, { name: "keys", title: "Keys", content });
 }
 
+/** @param {Player} player */
+function hasSomethingToClose({ root, selected, isChoosingPartition, causes }) {
+  if (isFullScreen(root) || root.querySelector(".lk-popover")) return true;
+  return Boolean(selected) || isChoosingPartition || causes.length > 0;
+}
+
 /**
  * @param {Player} player
  * @param {KeyboardEvent} event
  */
 export function handleKey(player, event) {
   if (event.ctrlKey || event.metaKey || event.altKey || isNotebookKey(event)) return;
+  if (event.key === "Escape" && !hasSomethingToClose(player)) return; // See notebook_keys.js.
   // The notebook must not see the key, because it has single-letter shortcuts of its own.
   event.stopPropagation();
 
