@@ -104,8 +104,7 @@ SCRUB = """async count => {
     await new Promise(done => setTimeout(done, 30));
     const start = performance.now();
     line.parentElement.setPointerCapture = () => {};
-    line.dispatchEvent(new PointerEvent('pointerdown', {...how, clientX: x - 9}));
-    line.dispatchEvent(new PointerEvent('pointermove', how));
+    line.dispatchEvent(new PointerEvent('pointerdown', how));
     // Wait until the frame is drawn.
     await new Promise(done => requestAnimationFrame(() => setTimeout(done, 0)));
     taken.push(performance.now() - start);

@@ -1,6 +1,6 @@
 """An IPython extension that shows a preview for a live view that nobody has played.
 
-Its recording ends where its story begins, and nobody can press Play in a committed notebook. The
+Its recording ends where its story begins, and nobody can play it in a committed notebook. The
 site shows the same previews (see `labkit.site.execution`). A learner's kernel makes none.
 """
 

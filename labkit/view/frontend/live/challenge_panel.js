@@ -179,7 +179,7 @@ export class ChallengePanel {
     if (stop) {
       const isShown = stop.kind === "reached" && this.session.attempt.is_helped;
       const words = { heading: stop.heading, text: formatPhrase(stop.phrases[0]) };
-      if (stop.kind === "waiting") return { kind: "turn", text: words.text };
+      if (stop.kind === "waiting") return { kind: "turn", ...words };
       // Against the learner's own fix, the colours of a win and a loss change places.
       if (stop.kind === "held") return { kind: "reached", ...words };
       if (stop.kind === "reached" && this._offer.is_rematch) return { kind: "lost", ...words };

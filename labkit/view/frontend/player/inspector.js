@@ -303,7 +303,7 @@ export class Inspector {
     let paragraphs = ["This trace is empty."];
     if (this.isLive) {
       paragraphs = [
-        "Press play to run the cluster.",
+        "Press Continue to run the cluster.",
         "Click a node to inspect or crash it. Click a link or a message in flight to inject a " +
         "fault. Draw a line between nodes to partition the network.",
       ];
