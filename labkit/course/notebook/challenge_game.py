@@ -127,6 +127,12 @@ class Game:
         self._move_count = 0
         self._luck = 0
 
+    def skip_reached_goals(self) -> None:
+        """Go to the first goal that the learner has not reached, if there is one."""
+        reached = self.reached_goals
+        if any(reached) and not all(reached):
+            self.choose_goal(reached.index(False))
+
     def start_again(self) -> None:
         """Begin a new attempt, with the parameters with which the learner's last one began."""
         self._begin_own(self._own_values)

@@ -62,6 +62,7 @@ def challenge(name: str) -> None:
 
         display(_static_card(game.attempt, find, _SOLVED_NOTICE))  # type: ignore[no-untyped-call]
     else:
+        game.skip_reached_goals()
         Fallback(ChallengeView(game, loop), _static_card(game.attempt, find, NOTICE))
 
 

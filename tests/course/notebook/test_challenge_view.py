@@ -365,6 +365,13 @@ def test_outside_a_notebook_a_challenge_prints_its_goals(capsys):
         challenge("stop")
 
 
+def test_a_challenge_that_is_opened_again_offers_a_goal_that_is_not_won():
+    progress.save(progress.ReachedGoal(name=COUNTING.name, key=COUNTING.goals[0].text))
+    game = Game(COUNTING)
+    game.skip_reached_goals()
+    assert game.attempt.goal_index == 1
+
+
 def reading_at_the_stop(game):
     """Run at a constant speed in long strides, and return what the player shows when it pauses."""
     while game.step(limit=100.0):
