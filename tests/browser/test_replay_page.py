@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit.view import Replay
-from tests.harness.browser import drawn
+from tests.harness.browser import drawn, inspect
 from tests.view.runs import big_run, eventful_run
 
 
@@ -15,7 +15,7 @@ def test_a_message_on_the_diagram_shows_its_type_and_fields(page: Page, tmp_path
         Replay(eventful_run(), at=0.5, views=["spacetime"]).save(tmp_path / "replay.html").as_uri()
     )
     page.wait_for_selector(".lk-spacetime canvas")
-    page.click("text=Single events")
+    inspect(page)
     page.locator(".lk-chip").first.click()
     expect(page.locator(".lk-inspector header span")).to_have_text(re.compile(r"n\d → n\d"))
     expect(page.locator(".lk-inspector")).to_contain_text("term")
@@ -61,7 +61,7 @@ def test_fifty_nodes_do_not_overlap(page: Page, tmp_path):
     page.wait_for_selector(".lk-node")
     drawn(page)
     overlaps = """() => {
-      const nodes = [...document.querySelectorAll('.lk-ring')]
+      const nodes = [...document.querySelectorAll('.lk-emblem')]
         .map(ring => ring.getBoundingClientRect());
       let count = 0;
       nodes.forEach((a, i) => nodes.slice(i + 1).forEach(b => {
@@ -93,7 +93,7 @@ def test_message_labels_cover_no_node_and_no_other_label(page: Page, tmp_path):
       const labels = boxes('.lk-label rect');  // without the line that leads to the message
       const covering = labels.filter(label =>
         labels.some(other => other !== label && overlap(label, other))
-        || boxes('.lk-ring').some(node => covers(label, node)));
+        || boxes('.lk-emblem').some(node => covers(label, node)));
       return [labels.length, covering.length];
     }"""
     shown = 0

@@ -8,7 +8,7 @@ from playwright.sync_api import Page, expect
 from labkit import Cluster
 from labkit.view import Replay
 from tests.browser.conftest import open_widget
-from tests.harness.browser import click_flight
+from tests.harness.browser import click_flight, inspect
 from tests.view.election import Raft
 from tests.view.runs import eventful_run
 
@@ -93,7 +93,7 @@ def forked(page: Page) -> Page:
     open_widget(page, known=0.85, openAt=0.85, fork=forked_from(count))
     go_to_start(page)
     page.keyboard.press("n")
-    page.click(".lk-node[data-node=n1] .lk-ring")
+    page.click(".lk-node[data-node=n1] .lk-emblem")
     page.click(".lk-inspector .lk-danger")
     expect(page.locator(".lk-copy-notice")).to_contain_text("a copy of your cluster")
     return page
@@ -109,15 +109,15 @@ def test_a_fork_replaces_the_run_and_shares_its_earlier_events(forked: Page):
 
 def test_a_fork_keeps_the_keys_and_takes_faults_at_its_end(forked: Page):
     forked.keyboard.press("End")
-    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Play")
-    forked.click(".lk-node[data-node=n2] .lk-ring")
+    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
+    forked.click(".lk-node[data-node=n2] .lk-emblem")
     forked.click(".lk-inspector .lk-danger")
     assert sent_messages(forked, "fault")[-1]["run"] == 1
 
 
 def test_late_messages_about_a_replaced_run_change_nothing(forked: Page):
     forked.keyboard.press("End")
-    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Play")
+    expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
     end = clock(forked)
     picture = forked.locator(".lk-story").element_handle()
     forked.evaluate(
@@ -146,10 +146,26 @@ def test_a_view_that_has_missed_a_run_keeps_none_of_its_events(forked: Page):
     assert pulls[0]["have"] == 0
 
 
+def test_a_fault_that_is_injected_while_a_fork_is_on_its_way_goes_to_the_fork(page: Page):
+    open_widget(page, known=0.85, openAt=0.85, fork=eventful_run() | {"now": 0.5})
+    go_to_start(page)
+    page.keyboard.press("n")
+    page.evaluate("() => { view.model.answering = false; }")
+    for node in ("n1", "n2"):
+        page.locator(f".lk-node[data-node={node}]").press("Enter")
+        page.click(".lk-inspector .lk-danger")
+
+    (fork,) = sent_messages(page, "fork")
+    page.evaluate("fork => { view.model.answering = true; view.model.answerFork(fork); }", fork)
+    expect(page.locator(".lk-copy-notice")).to_be_visible()
+    (fault,) = sent_messages(page, "fault")
+    assert (fault["run"], fault["action"], fault["args"]) == (1, "crash", ["n2"])
+
+
 def test_a_failed_fork_shows_its_error(live_page: Page):
     go_to_start(live_page)
     live_page.keyboard.press("n")
-    live_page.click(".lk-node[data-node=n1] .lk-ring")
+    live_page.click(".lk-node[data-node=n1] .lk-emblem")
     live_page.click(".lk-inspector .lk-danger")
     expect(live_page.locator(".lk-alert")).to_have_text("this run cannot be forked")
 
@@ -169,7 +185,7 @@ FORMS = [
 def test_node_fault_forms_send_their_settings(
     live_page: Page, fold: str, fields: dict[str, str], deed: tuple
 ):
-    live_page.click(".lk-node[data-node=n2] .lk-ring")
+    live_page.click(".lk-node[data-node=n2] .lk-emblem")
     form = live_page.locator(f'[data-fold="{fold}"]')
     expect(form).to_be_hidden()
     live_page.get_by_text("More faults").click()
@@ -182,7 +198,7 @@ def test_node_fault_forms_send_their_settings(
 
 
 def test_a_link_is_cut_one_way_and_made_lossy(live_page: Page):
-    live_page.click(".lk-node[data-node=n2] .lk-ring")
+    live_page.click(".lk-node[data-node=n2] .lk-emblem")
     live_page.select_option("[aria-label='A link of n2']", "n2>n4")
     live_page.select_option("[aria-label=Direction]", "there")
     live_page.click(".lk-inspector .lk-danger")
@@ -202,6 +218,7 @@ def test_a_link_is_cut_one_way_and_made_lossy(live_page: Page):
 def test_clicking_a_link_selects_it(live_page: Page):
     live_page.locator(".lk-link-hit").first.dispatch_event("click")
     expect(live_page.locator(".lk-inspector header b")).to_have_text("n1 – n2")
+    inspect(live_page)
     live_page.click("[data-name=links]")
     live_page.click(".lk-inspector >> text=Clog")
     assert (
@@ -224,6 +241,7 @@ def test_a_message_in_flight_can_be_dropped_delayed_delivered_or_duplicated(live
 
 
 def test_injected_faults_are_shown_as_python(live_page: Page):
+    inspect(live_page)
     live_page.click("[data-name=copy]")
     expect(live_page.locator(".lk-code")).to_have_text("faults = Faults([])")
 

@@ -52,7 +52,7 @@ def test_two_challenges_are_won_with_the_mouse_and_counted_on_the_start_page(lab
 
     run_instead(page, "challenge('two leaders')")
     election = ChallengePage(page)
-    election.node(leader(election)).locator(".lk-ring").click()
+    election.node(leader(election)).locator(".lk-emblem").click()
     menu = election.box.locator(".lk-inspector :is(.lk-row button, summary)")
     expect(menu).to_have_text(["Crash", "Restart", "Cut off"])
     election.press("Cut off")
@@ -95,10 +95,10 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     view.expect_stop("Goal reached")
     assert not violations(page, of=".labkit-host")
     expect(view.button("Next goal")).to_be_focused()
-    view.move(tab_to(page, view.button("Heal")), "Enter")
+    view.move(tab_to(page, view.button("Heal"), backwards=True), "Enter")
     expect(view.button("Heal")).to_be_disabled()
 
-    view.move(view.button("Next goal"), "Enter")
+    view.move(view.button("Goal 2"), "Enter")
     expect(view.box.get_by_role("group", name="Votes needed")).to_have_count(0)
     explanation = view.box.locator(".lk-note-impossible")
     for _ in range(3):
@@ -108,13 +108,41 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     expect(explanation).to_contain_text("vote twice")
     expect(view.box).to_be_in_viewport(ratio=1)
     view.button("Hint").press("Enter")
-    expect(view.box.locator(".lk-notes p:visible")).to_contain_text("Count the votes")
+    expect(explanation).to_be_hidden()
     view.button("Hint").press("Enter")
     expect(explanation).to_be_visible()
 
     page.evaluate("() => jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
     expect(page.get_by_text("This is a saved copy.")).to_be_visible()
     expect(view.box).to_be_hidden()
+
+
+def test_a_challenge_and_a_replay_fit_a_zoomed_window_and_escape_leaves_them(lab):
+    cells = (
+        "from labkit.course import challenge\nchallenge('split the vote')",
+        "from labkit.view import Replay\nfrom tests.view.runs import eventful_run\n"
+        "Replay(eventful_run(), marks=[])",
+        "pass",
+    )
+    page = lab.open(lab.write("zoom.ipynb", *cells), width=1366, height=650)
+    page.evaluate("() => jupyterapp.shell.collapseLeft()")  # as `labkit start` does
+    lab.run_all(page)
+    lab.wait_idle(page)
+    view = ChallengePage(page)
+    replay = page.locator(".labkit-replay iframe:visible")
+    for zoom in (1.25, 1.5):
+        page.set_viewport_size({"width": round(1366 / zoom), "height": round(650 / zoom)})
+        for output in (view.box, replay):
+            output.evaluate("output => output.scrollIntoView()")
+            expect(output).to_be_in_viewport(ratio=0.99)
+
+    active_cell = "jupyterapp.shell.currentWidget.content.activeCellIndex"
+    for index, player in enumerate((view.box, replay.content_frame)):
+        player.locator(".lk-title").click()
+        page.keyboard.press("Escape")
+        expect(page.locator(".jp-Cell").nth(index)).to_be_focused()
+        page.keyboard.press("ArrowDown")
+        page.wait_for_function(f"{active_cell} === {index + 1}")
 
 
 def test_a_challenge_whose_player_cannot_load_shows_its_static_version(lab):

@@ -2,6 +2,8 @@
 
 from playwright.sync_api import Locator, Page, expect
 
+from tests.harness.browser import inspect
+
 CELLS = [
     "from tests.debugger.programs import failure",
     "failure('timetable')",
@@ -50,7 +52,7 @@ def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
     expect(violation).to_be_hidden()
     panel.get_by_role("button", name="n2 receives Sold() from n1").click()
     expect(panel).to_contain_text("after 1 change of yours")
-    page.locator(".labkit-live .lk-node[data-node=n3] .lk-ring").click()
+    page.locator(".labkit-live .lk-node[data-node=n3] .lk-emblem").click()
     page.click(".labkit-live .lk-inspector .lk-danger")
     expect(panel).to_contain_text("after 2 changes of yours")
 
@@ -127,15 +129,17 @@ def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(l
     film = page.frame_locator(".labkit-replay iframe:visible")
     verdict = page.locator(".labkit-widget").get_by_text("Correct: yes.")
     expect(verdict).to_be_in_viewport(ratio=1)  # once the short film has played by itself
+    inspect(film)
     film.get_by_text("Take over from here").click()
 
     live = page.locator(".labkit-live")
     expect(live.locator(".lk-live-notice")).to_be_in_viewport(ratio=1)
     expect(live.locator(".lk-play")).to_be_in_viewport(ratio=1)
     expect(live.locator(".lk-steering")).to_be_hidden()
-    live.locator(".lk-leader .lk-ring").click()
+    live.locator(".lk-leader .lk-emblem").click()
     live.locator(".lk-inspector .lk-danger").click()
     expect(live.locator(".lk-node.lk-down")).to_have_count(1)
+    inspect(live)
     live.locator(".lk-pace").select_option("4")
     live.locator(".lk-play").click()
     expect(live.locator(".lk-node.lk-leader")).to_have_count(1)

@@ -127,6 +127,12 @@ class Game:
         self._move_count = 0
         self._luck = 0
 
+    def skip_reached_goals(self) -> None:
+        """Go to the first goal that the learner has not reached, if there is one."""
+        reached = self.reached_goals
+        if any(reached) and not all(reached):
+            self.choose_goal(reached.index(False))
+
     def start_again(self) -> None:
         """Begin a new attempt, with the parameters with which the learner's last one began."""
         self._begin_own(self._own_values)
@@ -307,7 +313,7 @@ class Game:
         if attempt.achievement is None or attempt.achieved_at is None:
             return self._end(end_time) if has_ended else None
 
-        heading = "Shown to you" if self.is_helped else "✓ Goal reached"
+        heading = "Shown to you" if self.is_helped else "Goal reached"
         if self._is_achievement_seen and has_ended and end_time > attempt.achieved_at:
             # The sentence about the goal may no longer describe the picture, but the goal counts.
             return Stop(
@@ -336,7 +342,7 @@ class Game:
             reason = attempt.loss.reason if attempt.loss else ""
             return Stop(kind="impossible", time=time, heading="The closest attempt", text=reason)
         if attempt.loss is not None:
-            heading = "✗ Bad luck" if attempt.loss.is_bad_luck else "✗ Goal missed"
+            heading = "Bad luck" if attempt.loss.is_bad_luck else "Goal missed"
             return Stop(kind="lost", time=time, heading=heading, text=attempt.loss.reason)
         if attempt.is_waiting:
             return Stop(kind="waiting", time=time, heading="Your move", text=attempt.prompt or "")

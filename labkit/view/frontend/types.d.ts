@@ -836,6 +836,12 @@ export interface ChallengeOffer {
   is_rematch: boolean;
 }
 
+/** What the frame's main button says and does. */
+export interface NextStep {
+  text: string;
+  take: () => void;
+}
+
 export interface ChallengeParameter {
   name: string;
   label: string;

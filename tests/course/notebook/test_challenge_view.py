@@ -140,7 +140,7 @@ def test_a_goal_stays_reached_if_the_learner_plays_on():
     browser.run_to(2.0)
     browser.send("arrived")
     browser.run_to(10.0)
-    assert (browser.stop["kind"], browser.stop["heading"]) == ("over", "✓ Goal reached earlier")
+    assert (browser.stop["kind"], browser.stop["heading"]) == ("over", "Goal reached earlier")
 
 
 def test_what_a_program_prints_in_a_rehearsal_is_not_shown(capsys):
@@ -344,6 +344,13 @@ def test_outside_a_notebook_a_challenge_prints_its_goals(capsys):
     assert capsys.readouterr().out.startswith("Challenge: ")
     with pytest.raises(CourseError, match=r"no challenge 'stop'\. Its challenges are: "):
         challenge("stop")
+
+
+def test_a_challenge_that_is_opened_again_offers_a_goal_that_is_not_won():
+    progress.save(progress.ReachedGoal(name=COUNTING.name, key=COUNTING.goals[0].text))
+    game = Game(COUNTING)
+    game.skip_reached_goals()
+    assert game.attempt.goal_index == 1
 
 
 def reading_at_the_stop(game):

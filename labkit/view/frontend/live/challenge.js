@@ -35,6 +35,8 @@ const MAX_FAST_FORWARD = 16;
  * @typedef {object} Request
  * @property {object} message What is sent to the kernel, apart from the moment on screen.
  * @property {boolean} [thenPlay] Whether the new run plays on. By default, it does if that is safe.
+ * @property {number} [action] The position of the action that it presses.
+ * @property {boolean} [isAfterWin] Then the learner wants to see what follows, and the run plays on.
  */
 
 export class ChallengePlayer extends Player {
@@ -68,6 +70,7 @@ export class ChallengePlayer extends Player {
    */
   get fastForward() {
     if (!this.challenge.offer?.has_turns) return 1;
+    if (this.challenge.isPressWaiting) return MAX_FAST_FORWARD;
     const doublings = (this._uneventfulSeconds - SECONDS_BEFORE_FAST_FORWARD) / DOUBLING_SECONDS;
     return clamp(2 ** doublings, 1, MAX_FAST_FORWARD);
   }
@@ -75,6 +78,12 @@ export class ChallengePlayer extends Player {
   /** The stop at the cursor, or null. */
   get stop() {
     return this.film.outcomeAt(this.time);
+  }
+
+  /** @override */
+  get nextStep() {
+    if (this.playing || !this.stop) return super.nextStep;
+    return this.challenge.panel.stepAtStop();
   }
 
   get isLost() {
@@ -175,6 +184,10 @@ export class ChallengePlayer extends Player {
    * @override
    */
   advanceCursor(elapsedSeconds) {
+    if (this.challenge.isPressWaiting) {
+      this._readingSeconds = 0;
+      this._readingSecondsLeft = 0;
+    }
     if (this._readingSeconds > 0) {
       this._readingSeconds -= elapsedSeconds * this.paceFactor;
       return;
@@ -301,6 +314,10 @@ export class ChallengeSession extends Session {
   _reportedStop = "";
   /** @type {Request[]} The first is with the kernel, and the others wait for its new run. */
   _requests = [];
+  /** Whether the first is not yet sent, because its action awaits the end of an animation. */
+  isPressWaiting = false;
+  /** @type {Selection | null} What was selected when the first was sent. */
+  _usedSelection = null;
 
   /**
    * @param {LiveModel} model
@@ -345,9 +362,16 @@ export class ChallengeSession extends Session {
    * Make a move at the moment on screen.
    * @param {{verb: string, args: Value[], options?: Values}} move
    * @param {Request["thenPlay"]} thenPlay
+   * @param {Request["action"]} [action]
    */
-  move({ verb, args, options = {} }, thenPlay) {
-    this._request({ message: { type: "move", verb, args, options }, thenPlay });
+  move({ verb, args, options = {} }, thenPlay, action) {
+    const isAfterWin = this._player.stop?.kind === "reached";
+    this._request({ message: { type: "move", verb, args, options }, thenPlay, action, isAfterWin });
+  }
+
+  /** @param {number} action Its position among the goal's actions. */
+  press(action) {
+    this.move({ verb: "press", args: [this.offer.actions[action]] }, true, action);
   }
 
   /**
@@ -382,14 +406,35 @@ export class ChallengeSession extends Session {
 
   /** @param {Request} request */
   _request(request) {
+    this.panel.showHint(false);
     this._requests.push(request);
-    if (this._requests.length === 1) this._sendRequest();
+    if (this._requests.length === 1) this._takeUpRequests();
+  }
+
+  /**
+   * Send the first request that is possible. In a game of turns, a press that comes too early
+   * hurries the animation on, and is dropped only if the next pause does not allow it either.
+   */
+  _takeUpRequests() {
+    const player = this._player;
+    this.isPressWaiting = false;
+    while (this._requests.length) {
+      const { action } = this._requests[0];
+      if (action === undefined || (this._reading.enabled[action] && !player.isLost)) {
+        this._sendRequest();
+        return;
+      }
+      this.isPressWaiting = player.playing && this.offer.has_turns;
+      if (this.isPressWaiting) return;
+      this._requests.shift();
+    }
   }
 
   _sendRequest() {
     const { playing, speed, trace, time, count } = this.player;
     const isHeavy = trace.length > MAX_EVENTS_REPLAYED_AT_ONCE;
     const isClose = speed !== null && trace.now - time <= UNNOTICED_LEAD_SECONDS * speed;
+    this._usedSelection = this.player.selected;
     this.player.pause();
     this.player.port.request({
       ...this._requests[0].message,
@@ -401,19 +446,16 @@ export class ChallengeSession extends Session {
 
   _finishRequest() {
     const request = this._requests.shift();
-    if (this._requests.length) {
-      this._requests[0].thenPlay ||= request.thenPlay;
-      this._sendRequest();
-    } else if (this._playsAfter(request)) {
-      this.player.play();
-    }
+    if (this._requests.length) this._requests[0].thenPlay ||= request.thenPlay;
+    if (this._playsAfter(request)) this.player.play();
+    this._takeUpRequests();
   }
 
   /** @param {Request | undefined} request There is none for the first run. */
   _playsAfter(request) {
     const { stop, reducedMotion } = this._player;
     const { is_idle: isIdle, has_new_prompt: hasNewPrompt } = this.attempt;
-    if (stop) return false;
+    if (stop) return stop.kind === "reached" && Boolean(request?.isAfterWin);
     // An idle cluster with a prompt is a moment away from its stop, and needs no "Continue".
     if (isIdle && this._reading.prompt) return true;
     if (hasNewPrompt) return false;
@@ -438,6 +480,7 @@ export class ChallengeSession extends Session {
       this.player.refresh();
     } else if (message.type === "refused") {
       this._requests = [];
+      this.isPressWaiting = false;
       this._pull(); // The port waits for events, or takes the kernel to be gone.
     }
     super._receive(message);
@@ -455,6 +498,8 @@ export class ChallengeSession extends Session {
   /** @override */
   _showNextRun() {
     const { selected } = this.player;
+    // The learner has opened it while the run was on its way. A message may be another one now.
+    const keepsMenu = selected && selected !== this._usedSelection && selected.type !== "message";
     const oldFocus = focusedElement(this.root);
     const hadFocus = this.root.contains(oldFocus);
     this.attempt = /** @type {AttemptMessage} */ (this._next.message);
@@ -466,6 +511,7 @@ export class ChallengeSession extends Session {
     this.panel.mount(this._player);
     this.panel.setNotes(this.attempt.notes);
     this._finishRequest();
+    if (keepsMenu) player.select(selected);
     player.draw(true);
     if (hadFocus) this.panel.restoreFocus(oldFocus, selected);
   }
@@ -488,6 +534,7 @@ export class ChallengeSession extends Session {
 
   /** @override */
   onDrawn() {
+    if (this.isPressWaiting) this._takeUpRequests();
     // While a request is under way the picture is paused, which the panel need not show.
     if (!this.attempt || this._next || this._requests.length) return;
     this.panel.draw(this._reading);

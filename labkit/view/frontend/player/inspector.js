@@ -1,6 +1,6 @@
 /*
- * The panel beside the picture. It shows the selected node, message or link, with its fault
- * controls. While the reader steps and nothing is selected, it shows the latest step.
+ * The panel of details. It shows the selected node, message or link, with its fault
+ * controls. While "Inspect" is open and nothing is selected, it shows the latest step.
  */
 import {
   button,
@@ -78,10 +78,10 @@ export class Inspector {
   /**
    * @param {Scene} scene
    * @param {Selection | null} selected
-   * @param {boolean} isStepping Whether the stepping toolbar is open.
+   * @param {boolean} isInspecting Whether "Inspect" is open.
    */
-  draw(scene, selected, isStepping) {
-    this.element.hidden = !selected && !isStepping;
+  draw(scene, selected, isInspecting) {
+    this.element.hidden = !selected && !isInspecting;
     if (this.element.hidden) return;
 
     const node = selected?.type === "node"
@@ -303,7 +303,7 @@ export class Inspector {
     let paragraphs = ["This trace is empty."];
     if (this.isLive) {
       paragraphs = [
-        "Press play to run the cluster.",
+        "Press Continue to run the cluster.",
         "Click a node to inspect or crash it. Click a link or a message in flight to inject a " +
         "fault. Draw a line between nodes to partition the network.",
       ];
