@@ -5,7 +5,7 @@ described in docs/write-a-unit.md.
 """
 
 from labkit.authoring.attempt import Attempt, Move, messages_in_flight
-from labkit.authoring.challenge import Action, Challenge, Goal, Loss, Parameter
+from labkit.authoring.challenge import Action, Challenge, Goal, Highlight, Loss, Parameter
 from labkit.authoring.common_rules import (
     cite_traffic,
     disk_limit,
@@ -85,6 +85,7 @@ __all__ = [
     "Exercise",
     "Fields",
     "Goal",
+    "Highlight",
     "Loss",
     "Measure",
     "MessageLoss",

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from labkit.authoring.challenge import Challenge, Loss, Parameter
+from labkit.authoring.challenge import Challenge, Highlight, Loss, Parameter
 from labkit.cluster import Cluster
 from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, NODE_ACTIONS, controls_for
 from labkit.engine.data.tracebacks import program_stack
@@ -118,6 +118,7 @@ class Attempt:
         achievement: The sentence that `Goal.reached` returned first, or None.
         achieved_at: The virtual time at which it did, or None.
         achieved_after: The number of events that had happened by then.
+        highlights: What was wrong by then.
         loss: Why the attempt is lost, or None. It cannot be both won and lost.
         lost_at: The virtual time at which it was lost, or None.
         prompt: What `Goal.turn` returns at present.
@@ -188,6 +189,7 @@ class Attempt:
         self.achievement: str | None = None
         self.achieved_at: float | None = None
         self.achieved_after = 0
+        self.highlights: list[Highlight] = []
         self.loss: Loss | None = None
         self.lost_at: float | None = None
         self.prompt: str | None = None
@@ -280,6 +282,8 @@ class Attempt:
             self.achieved_at = self.cluster.now
             self.achieved_after = len(self.cluster.trace)
             self.prompt = None
+            if self.goal.highlights is not None:
+                self.highlights = list(self._ask("highlights", self.goal.highlights))
 
     def _judge_instant(self) -> None:
         cluster = self.cluster

@@ -43,6 +43,24 @@ class Loss:
 
 
 @dataclass(frozen=True)
+class Highlight:
+    """Something that the picture marks in red once a goal is reached.
+
+    Attributes:
+        node: The id of a node or client. Its card is outlined.
+        item: The text of one of its records, which is marked too. Of equal ones, the last is.
+        is_lost: Whether that record should be there but is not. It is drawn struck out.
+
+    Example:
+        >>> missing_order = Highlight("n2", "Ann's order", is_lost=True)
+    """
+
+    node: str
+    item: str | None = None
+    is_lost: bool = False
+
+
+@dataclass(frozen=True)
 class Goal:
     """Something that the learner should make happen.
 
@@ -54,6 +72,8 @@ class Goal:
             one named `moves` gets the moves so far.
         hint: A nudge towards the solution.
         solution: Reaches the goal, given an `Attempt`. "Show me" plays it.
+        highlights: Returns a `Highlight` for each thing that is wrong. It is called like `reached`,
+            but only once, when the goal has been reached.
         impossible: Why the goal cannot be reached, if it cannot. The view says so after a few
             attempts, and `solution` is then the closest attempt.
         settings: The parameters that this goal fixes, with their values.
@@ -83,6 +103,7 @@ class Goal:
     reached: Callable[..., str | None]
     hint: str
     solution: Callable[[Any], object]
+    highlights: Callable[..., Iterable[Highlight]] | None = None
     impossible: str = ""
     settings: Mapping[str, Any] = field(default_factory=dict)
     forbids: Sequence[str] = ()
@@ -102,6 +123,9 @@ class Action:
         do: Called with the cluster, and again whenever the run is replayed. It must not run the
             cluster. Like `Goal.reached`, it may ask for the values of parameters.
         enabled: Returns whether the button can be pressed now. It is called like `Goal.reached`.
+        at: The id of the node or client in whose card the button stands. Without it, the button
+            belongs to the whole run, and stands below the picture.
+        text: What the button says in that card, if the card makes a part of the label needless.
 
     Example:
         >>> from labkit import Message
@@ -111,6 +135,8 @@ class Action:
     label: str
     do: Callable[..., object]
     enabled: Callable[..., bool] | None = None
+    at: str | None = None
+    text: str | None = None
 
 
 @dataclass(frozen=True)
@@ -125,6 +151,8 @@ class Parameter:
         unit: What follows the value, such as "s".
         apply: `apply(cluster, value)` changes the running cluster. Without it, a change restarts
             the cluster, as it must if it alters the protocol's assumptions.
+        at: The id of the node or client in whose card the buttons stand. Without it, they belong
+            to the whole run, and stand below the title.
 
     Example:
         >>> Parameter("timeout", "Timeout", values=(0.5, 1, 2), default=1, unit="s").text(0.5)
@@ -137,6 +165,7 @@ class Parameter:
     default: Any
     unit: str = ""
     apply: Callable[[Cluster, Any], object] | None = None
+    at: str | None = None
 
     def text(self, value: Any) -> str:
         """Return a `value` as the learner reads it."""

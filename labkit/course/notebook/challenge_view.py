@@ -9,12 +9,13 @@ from __future__ import annotations
 
 import asyncio
 import time
-from dataclasses import replace
+from dataclasses import asdict, replace
 from typing import Any
 
 from labkit.authoring.attempt import Move
-from labkit.authoring.challenge import Parameter
+from labkit.authoring.challenge import Action, Parameter
 from labkit.course.notebook.challenge_game import Game
+from labkit.engine.trace.descriptions import join_names
 from labkit.view import assets
 from labkit.view.director import Director
 from labkit.view.layout import Cast
@@ -30,6 +31,7 @@ def _described(parameter: Parameter) -> dict[str, Any]:
         "label": parameter.label,
         "texts": [parameter.text(value) for value in parameter.values],
         "restarts": parameter.apply is None,
+        "at": parameter.at,
     }
 
 
@@ -158,6 +160,9 @@ class ChallengeView(LiveView):
         self._director = None
         for trace in rehearsal.traces:
             Director(trace, self._focus, cast=self._cast).since()
+        actions = [attempt.challenge.action(label) for label in attempt.actions]
+        parameters = [_described(parameter) for parameter in attempt.parameters]
+        self._reserve_buttons(actions, parameters)
 
         offer = {
             "text": attempt.goal.text,
@@ -168,12 +173,31 @@ class ChallengeView(LiveView):
             "is_rematch": self._game.is_rematch,
             "controls": attempt.controls,
             "spared": list(attempt.goal.spares),
-            "actions": attempt.actions,
-            "parameters": [_described(parameter) for parameter in attempt.parameters],
+            "actions": [
+                {"label": action.label, "at": action.at, "text": action.text or action.label}
+                for action in actions
+            ],
+            "parameters": parameters,
             "delay": attempt.challenge.delay,
             "starts_by_itself": rehearsal.starts_by_itself,
         }
         self.send({"type": "offer", "offer": offer})
+
+    def _reserve_buttons(self, actions: list[Action], parameters: list[dict[str, Any]]) -> None:
+        """Make room in the cards. A card's actions have the slot 0, and parameters one each."""
+        owners = [action.at for action in actions] + [parameter["at"] for parameter in parameters]
+        for id in filter(None, dict.fromkeys(owners)):
+            if id not in self._cast.ids:
+                self._game.challenge.refuse(
+                    f"a move is offered at {id!r}, but the picture has only "
+                    f"{join_names(self._cast.ids)}"
+                )
+            if texts := [action.text or action.label for action in actions if action.at == id]:
+                self._cast.reserve_buttons(id, "moves 0", texts)
+        for number, parameter in enumerate(parameters, start=1):
+            if id := parameter["at"]:
+                slot = f"moves {number}"
+                self._cast.reserve_buttons(id, slot, parameter["texts"], parameter["label"])
 
     def _notes(self) -> dict[str, Any]:
         game = self._game
@@ -240,4 +264,5 @@ class ChallengeView(LiveView):
         if stop.kind == "reached":
             outcome["to"] = stop.time  # The learner may play on, to see what follows.
             outcome["count"] = self._game.attempt.achieved_after
+            outcome["highlights"] = [asdict(thing) for thing in self._game.attempt.highlights]
         return outcome

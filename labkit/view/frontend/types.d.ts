@@ -226,6 +226,8 @@ export interface Tag {
 /** A record, or something that waits in a queue. The fields are those of `Item` in Python. */
 export interface DrawnItem extends Tag {
   tentative?: boolean;
+  /** Set by a `Highlight`. */
+  highlight?: "wrong" | "lost";
   since?: number;
 }
 
@@ -334,6 +336,23 @@ export interface Outcome {
   heading?: string;
   /** In a challenge: how many events had happened when the goal was reached. */
   count?: number;
+  /** In a challenge: what is wrong once the goal has been reached. */
+  highlights?: Highlight[];
+}
+
+/** The fields are those of `Highlight` in Python. */
+export interface Highlight {
+  node: string;
+  item: string | null;
+  is_lost: boolean;
+}
+
+/** Where a room of a card is, in CSS pixels from the corner of the picture. */
+export interface Berth {
+  room: Room;
+  /** The corner of its box. */
+  corner: Point;
+  scale: number;
 }
 
 /** Consecutive captions that form one block of the timeline. */
@@ -565,6 +584,8 @@ export interface Panel {
   toggleCauses?: () => void;
   /** Move the keyboard focus to a node. Returns false if the node is not shown. */
   focus?: (id: string) => boolean;
+  /** Find a slot of a card: null if it has no room, and undefined until the picture is laid out. */
+  berth?: (id: string, slot: string) => Berth | null | undefined;
 }
 
 /** What a view may ask of the player. */
@@ -597,8 +618,11 @@ export interface Emphasis {
   areMessagesTargets?: boolean;
   /** Whether the picture stands still for that, so that each needs a place and a label. */
   isChoosingMessage?: boolean;
-  /** The nodes, and the messages by the seq of their send, that the current violation concerns. */
-  marked: { nodes: Set<string>; flights: Set<number> };
+  /**
+   * What is wrong at a violation or a reached goal: nodes, their records, and messages by the seq of
+   * their send. `namedNodes` are those that a film's outcome mentions, which need not be wrong.
+   */
+  marked: { nodes: Set<string>; items: Highlight[]; flights: Set<number>; namedNodes: Set<string> };
   /** The symbol of each message type. */
   glyphs: Map<string, Glyph>;
   /** For each node whose requested fault is not visible yet, a text such as "crashing…". */
@@ -819,7 +843,8 @@ export interface ChallengeOffer {
   controls: Action[];
   /** The nodes that cannot be crashed, paused, and so on. */
   spared: string[];
-  actions: string[];
+  /** `at` is the card in which a button stands, where it says `text`. */
+  actions: { label: string; at: string | null; text: string }[];
   /** The virtual seconds that the control "delay" suggests. */
   delay: number;
   parameters: ChallengeParameter[];
@@ -849,6 +874,8 @@ export interface ChallengeParameter {
   texts: string[];
   /** Whether a change restarts the cluster. */
   restarts: boolean;
+  /** The card in which its buttons stand. */
+  at: string | null;
 }
 
 /** What a challenge's view says, wherever the cursor is. Each text may be empty. */

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Literal, NamedTuple
 
 from labkit.view.layout.cast import Demand
@@ -18,6 +19,8 @@ ELEMENT_GAP = 6
 MIN_CARD_WIDTH = 150
 
 CELL_PADDING = 14
+BUTTON_PADDING = 22
+BUTTON_HEIGHT = 27
 MIN_CELL_WIDTH = 26
 MAX_CELL_WIDTH = 300
 MAX_TEXT_WIDTH = 240  # of a name or a status
@@ -67,11 +70,11 @@ FORMS = (
 
 @dataclass(frozen=True)
 class Contents:
-    """What a card has to hold. Its elements' demands are by slot."""
+    """What a card has to hold. Each demand follows its slot."""
 
     name_width: int
     status_width: int
-    demands: Mapping[str, Demand]
+    demands: tuple[tuple[str, Demand], ...]
 
 
 class Body(NamedTuple):
@@ -112,13 +115,14 @@ def card_height(interior: Interior, form: Form) -> int:
     return max(interior.height + 2 * margin, 2 * form.radius + (0 if form.is_slim else 6))
 
 
+@lru_cache(maxsize=2048)  # replicas have equal contents
 def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
     """Arrange a card. It becomes wider than allowed only if its texts need that."""
     max_width = max_card_width - PADDING - form.radius - EMBLEM_CLEARANCE
     name_width = min(contents.name_width, MAX_TEXT_WIDTH)
     status_width = min(contents.status_width, MAX_TEXT_WIDTH, max_width)
     line_width = name_width + TEXT_GAP + status_width
-    demands = {} if form.elements == "none" else contents.demands
+    demands = {} if form.elements == "none" else dict(contents.demands)
     is_below = form.elements == "below" and bool(demands)
 
     is_one_line = form.is_slim or (is_below and line_width <= max_width)
@@ -227,6 +231,7 @@ def _line_of_elements(demands: Mapping[str, Demand], max_width: int) -> Stack:
         part = _element_beside_title(slot, demand, width, 1, demand.title_width)
         line.rooms += [_moved(room, left, 0) for room in part.rooms]
         line.width = left + part.width
+        line.height = max(line.height, part.height)
         line.loss += part.loss
     return line
 
@@ -236,7 +241,7 @@ def _needs_heading(slot: str, demand: Demand, max_width: int, max_rows: int) -> 
         return False
     inline = _element_beside_title(slot, demand, max_width, max_rows, demand.title_width)
     wants_more_room = max_rows > 1 and inline.loss > 0
-    is_cramped = inline.width > max_width or inline.height > CELL_HEIGHT or wants_more_room
+    is_cramped = inline.width > max_width or inline.height > BUTTON_HEIGHT or wants_more_room
     return is_cramped or demand.title_width > MAX_INLINE_TITLE_WIDTH
 
 
@@ -263,7 +268,7 @@ def _element_beside_title(
         body = _body(slot, demand, max_width - left, max_rows)
         note_end = left - CELL_GAP
 
-    text_y = CELL_HEIGHT // 2
+    text_y = (BUTTON_HEIGHT if slot.startswith("moves") else CELL_HEIGHT) // 2
     top = max(0, (CELL_HEIGHT - body.height) // 2)
     room = _room(slot, body, (left, top), title=[0, text_y], note=[note_end, text_y])
     height = max(CELL_HEIGHT, _height_with_key(body))
@@ -312,6 +317,8 @@ def _body(slot: str, demand: Demand, max_width: int, max_rows: int) -> Body:
             return _queue(demand, max_width, max_rows)
         case "tally":
             return _tally(demand, max_width)
+        case "moves":
+            return _buttons(demand, max_width)
         case "chart":
             return _chart(demand, max_width, max_rows)
     return Body(_within(max_width, BAR_WIDTHS), BAR_HEIGHT)
@@ -340,6 +347,15 @@ def _records(demand: Demand, max_width: int, max_rows: int) -> Body:
     hidden_share = max(0.0, 1 - rows * columns / count)
     width = columns * pitch - CELL_GAP
     return Body(width, _rows_height(rows), columns, rows, hidden_share=hidden_share)
+
+
+def _buttons(demand: Demand, max_width: int) -> Body:
+    """Make room for every button, however many rows that takes."""
+    pitch = demand.item_width + BUTTON_PADDING + CELL_GAP
+    rows = math.ceil(demand.count / _within((max_width + CELL_GAP) // pitch, (1, demand.count)))
+    columns = math.ceil(demand.count / rows)
+    height = rows * (BUTTON_HEIGHT + CELL_GAP) - CELL_GAP
+    return Body(columns * pitch - CELL_GAP, height, columns, rows)
 
 
 def _queue(demand: Demand, max_width: int, max_rows: int) -> Body:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import Any
 
@@ -121,6 +121,15 @@ class Cast:
             if demand != demands.get(slot):
                 demands[slot] = demand
                 self.version += 1
+
+    def reserve_buttons(self, id: str, slot: str, texts: Sequence[str], title: str = "") -> None:
+        """Make room for the buttons of a challenge, in a slot such as "moves 1"."""
+        self.demands[id][slot] = Demand(
+            count=len(texts),
+            title_width=text_width(title, SMALL_SIZE),
+            item_width=max(text_width(text, SMALL_SIZE, bold=True) for text in texts),
+        )
+        self.version += 1
 
     def reserve_pictogram(self, name: str) -> None:
         """Include a message's pictogram in the plan."""

@@ -23,9 +23,10 @@ class Space(NamedTuple):
     corridor: int
 
 
-# A cell of a notebook; the debugger or a page of the book; a phone.
+# A cell of a notebook; the debugger or the book; a picture beside the inspector; a phone.
 WIDE = Space(width=1100, height=330, corridor=230)
 MEDIUM = Space(width=720, height=330, corridor=130)
+SMALL = Space(width=500, height=330, corridor=90)
 NARROW = Space(width=340, height=620, corridor=64)
 
 MARGIN = 8  # around the floor, for the outlines of partitions
@@ -60,9 +61,10 @@ def make_plan(
 ) -> Plan:
     """Lay out a picture. The options are those of `Focus`, whose `pictograms` are the `emblems`."""
     floors: list[Floor] = []
-    for space in (WIDE, MEDIUM, NARROW):
+    for space in (WIDE, MEDIUM, SMALL, NARROW):
         floor = _floor(cast, groups, space, columns=columns, is_ring=is_ring)
-        if floor not in floors:
+        # A renderer would never choose a floor that is no narrower than the one before.
+        if not floors or floor["width"] < floors[-1]["width"]:
             floors.append(floor)
 
     emblem_by_id = dict.fromkeys(cast.clients, pictograms.CLIENT)
@@ -166,9 +168,14 @@ def _contents(cast: Cast, id: str, column: Party) -> Contents:
     return Contents(
         name_width=max(text_width(peer, NAME_SIZE, bold=True) for peer in peers) + 2,
         status_width=max(COMMON_STATUS_WIDTH, *(cast.status_widths[peer] for peer in peers)),
-        # Votes come and go, so they are last.
-        demands=dict(sorted(demands.items(), key=lambda item: item[0].startswith("tally"))),
+        demands=tuple(sorted(demands.items(), key=_rank_in_card)),
     )
+
+
+def _rank_in_card(slot_and_demand: tuple[str, Demand]) -> int:
+    """Votes come and go, so they follow the other elements. The learner's moves are last."""
+    kind, _ = slot_and_demand[0].split()
+    return {"tally": 1, "moves": 2}.get(kind, 0)
 
 
 def _fit_column(

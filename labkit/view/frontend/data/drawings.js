@@ -4,9 +4,10 @@
  */
 import { upperBound } from "../base/numbers.js";
 
-/** @import { DrawingRow, DrawnElement, DrawnItem, ItemLink, Tag } from "../types.d.ts" */
+/** @import { DrawingRow, DrawnElement, DrawnItem, Highlight, ItemLink, Tag } from "../types.d.ts" */
 
 const UNCHANGED = 0;
+const FIRST_RECORDS = "records 1";
 
 /** @typedef {{seq: number, elements: DrawnElement[]}} Version */
 
@@ -64,6 +65,33 @@ export function itemsOf(element) {
     link = link.previous;
   }
   return items;
+}
+
+/**
+ * Return a node's elements with some records marked as wrong, and the lost ones added to the first.
+ * @param {DrawnElement[]} elements
+ * @param {Highlight[]} highlights
+ * @returns {DrawnElement[]}
+ */
+export function withHighlights(elements, highlights) {
+  if (!highlights.length) return elements;
+  // A node that is down may show no records at all.
+  /** @type {DrawnElement[]} */
+  const standIns = elements.some(({ slot }) => slot === FIRST_RECORDS)
+    ? []
+    : [{ kind: "records", slot: FIRST_RECORDS, count: 0 }];
+
+  return [...standIns, ...elements].map((element) => {
+    if (element.kind !== "records") return element;
+    const items = itemsOf(element);
+    for (const { item: text, is_lost: isLost } of highlights) {
+      const index = items.findLastIndex((item) => item.text === text && !item.highlight);
+      if (isLost && element.slot === FIRST_RECORDS) items.push({ text, highlight: "lost" });
+      else if (!isLost && index >= 0) items[index] = { text, colour: "red", highlight: "wrong" };
+    }
+    const count = element.count + items.length - (element.length ?? 0);
+    return { ...element, ...splice(undefined, [0, 0, ...items]), count };
+  });
 }
 
 /**

@@ -371,7 +371,7 @@ export class ChallengeSession extends Session {
 
   /** @param {number} action Its position among the goal's actions. */
   press(action) {
-    this.move({ verb: "press", args: [this.offer.actions[action]] }, true, action);
+    this.move({ verb: "press", args: [this.offer.actions[action].label] }, true, action);
   }
 
   /**
@@ -535,6 +535,7 @@ export class ChallengeSession extends Session {
   /** @override */
   onDrawn() {
     if (this.isPressWaiting) this._takeUpRequests();
+    if (this.attempt) this.panel.moves?.place(this.player.frame);
     // While a request is under way the picture is paused, which the panel need not show.
     if (!this.attempt || this._next || this._requests.length) return;
     this.panel.draw(this._reading);

@@ -72,7 +72,7 @@ export class ChallengePanel {
     header.tools.prepend(this.hintButton, announcedBubble, this.againButton);
     header.element.after(this.moves.settings);
     setChildren(this.moves.faults, player.controls.faultRow);
-    frame.stage.append(this.messages);
+    frame.stage.append(this.moves.overlay, this.messages);
     frame.stage.after(this.moves.element);
 
     const aside = html("p", { class: "lk-aside" }, this.notice, this.status, this.instructions);

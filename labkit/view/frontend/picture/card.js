@@ -5,13 +5,13 @@ import { formatPoint } from "../base/geometry.js";
 import { clipToWidth, measureText, SMALL_SIZE } from "../base/measure.js";
 import { brief, formatSeconds } from "../base/words.js";
 import { isFilled } from "../data/colours.js";
-import { isBlank } from "../data/drawings.js";
+import { isBlank, withHighlights } from "../data/drawings.js";
 import { clockReading, describeElement, drawElement, isIdle } from "./elements.js";
 
 /** @import { Appearance } from "../data/colours.js" */
 /** @import { Drawings } from "../data/drawings.js" */
 /** @import { Seat } from "./floor.js" */
-/** @import { Box, Carry, DrawnElement, Plan, Scene, SceneNode } from "../types.d.ts" */
+/** @import { Box, Carry, DrawnElement, Highlight, Plan, Scene, SceneNode } from "../types.d.ts" */
 
 // Sizes in pixels. labkit/view/layout/plan.py has the same sizes of text.
 const NAME_SIZE = 16;
@@ -38,7 +38,9 @@ const COLOUR_BY_LOOK = { leader: "blue", candidate: "amber" };
  * @property {string | undefined} badgeName The attribute that its class wants to be shown.
  * @property {boolean} isSelected
  * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
- * @property {boolean} isMarked Whether the violation is about it.
+ * @property {boolean} isMarked Whether a violation or a reached goal is about it.
+ * @property {boolean} isNamed Whether a film's outcome mentions it.
+ * @property {Highlight[]} highlights Those of its records.
  * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
  * @property {string | undefined} pendingText Such as "crashing…".
  * @property {string} sideLetters Its sides of the partition, if they need names.
@@ -186,9 +188,9 @@ export class Card {
    * @param {SceneNode | undefined} node
    * @param {CardContext} context
    */
-  _drawElements(node, { drawings, scene }) {
+  _drawElements(node, { drawings, scene, highlights }) {
     const { current, previous } = drawings.at(this.id, scene.count);
-    const elements = (current?.elements ?? []).filter((element) =>
+    const elements = withHighlights(current?.elements ?? [], highlights).filter((element) =>
       !isBlank(element) && !isIdle(element, node)
     );
     for (const [slot, { shape }] of this._drawnBySlot) {
@@ -289,6 +291,7 @@ function stateClasses(node, context) {
     node?.error && "lk-failed",
     context.isSelected && "lk-selected",
     context.isMarked && "lk-marked",
+    context.isNamed && "lk-named",
     context.isCause && "lk-lit",
     context.isPicked && "lk-ticked",
     context.pendingText && "lk-pending",

@@ -104,12 +104,15 @@ export class Picture {
     this._listenToPointer();
   }
 
-  /** Fit the picture into its element, which grows if the plan needs more height. */
+  /** Fit the picture into its stage, which grows if the plan needs more height. */
   resize() {
     const { plan } = this.trace.film;
     const { clientWidth: width } = this.element;
     if (!plan || !width) return;
-    this.element.style.minHeight = `${new Floor(plan.floors, { width, height: 0 }).minHeight}px`;
+    const { minHeight } = new Floor(plan.floors, { width, height: 0 });
+    /** @type {HTMLElement} */
+    const stage = this.element.closest(".lk-story");
+    stage.style.setProperty("--lk-floor-height", `${minHeight}px`);
     const floor = new Floor(plan.floors, { width, height: this.element.clientHeight });
     // The cards glide to the places of a new plan, but follow a new size at once.
     this.element.classList.toggle("lk-gliding", Boolean(this._plan) && plan !== this._plan);
@@ -217,7 +220,7 @@ export class Picture {
    * @param {Emphasis} emphasis
    */
   _drawCards(scene, emphasis) {
-    const { film, selected } = emphasis;
+    const { film, selected, marked } = emphasis;
     const nodes = new Map(scene.nodes.map((node) => [node.id, node]));
     const causeNodes = new Set(emphasis.causes.map((cause) => cause.node));
     // At a violation only roles have colours, so that the marked cards stand out.
@@ -235,7 +238,9 @@ export class Picture {
         isCause: causeNodes.has(id),
         isSelected: selected?.type === "node" && selected.id === id,
         isPicked: emphasis.partitionSide.has(id),
-        isMarked: emphasis.marked.nodes.has(id),
+        isMarked: marked.nodes.has(id),
+        isNamed: marked.namedNodes.has(id),
+        highlights: marked.items.filter((highlight) => highlight.node === id),
         pendingText: emphasis.pending.get(id),
         sideLetters: this._sideLetters.get(id) ?? "",
       });

@@ -94,9 +94,10 @@ export function describeElement(element, moment) {
 /** @type {Record<string, (element: DrawnElement, moment: Moment) => string>} */
 const DESCRIPTIONS = {
   records(records) {
-    const texts = itemsOf(records).map((item) =>
-      item.tentative ? `${recordText(item)} (tentative)` : recordText(item)
-    );
+    const texts = itemsOf(records).map((item) => {
+      const remark = item.highlight ?? (item.tentative && "tentative");
+      return remark ? `${recordText(item)} (${remark})` : recordText(item);
+    });
     return texts.join(", ") || "none";
   },
   queue(queue, moment) {
@@ -155,7 +156,12 @@ function drawCell(item, { x, y, width }, isNew = false) {
   return svg(
     "g",
     {
-      class: classes("lk-block", item.tentative && "lk-block-open", isNew && "lk-block-new"),
+      class: classes(
+        "lk-block",
+        item.tentative && "lk-block-open",
+        isNew && "lk-block-new",
+        item.highlight && `lk-block-${item.highlight}`,
+      ),
       "data-colour": item.colour,
     },
     svg("rect", box),

@@ -6,7 +6,7 @@ import { boxAround } from "../base/boxes.js";
 import { direction, formatPoint } from "../base/geometry.js";
 import { clamp } from "../base/numbers.js";
 
-/** @import { Box, FloorPlan, PlannedCard, Point, Shape } from "../types.d.ts" */
+/** @import { Berth, Box, FloorPlan, PlannedCard, Point, Shape } from "../types.d.ts" */
 
 /** At this scale the smallest text has 12 pixels. */
 const MIN_SCALE = 12 / 13;
@@ -31,14 +31,14 @@ export class Floor {
 
   /**
    * @param {FloorPlan[]} plans The widest first.
-   * @param {{width: number, height: number}} room In CSS pixels. The floor may need more height.
+   * @param {{width: number, height: number}} room In CSS pixels.
    */
   constructor(plans, room) {
     const plan = plans.find(({ width }) => width * MIN_SCALE <= room.width) ?? plans.at(-1);
     this.plan = plan;
-    /** The height in CSS pixels that the picture needs. */
+    /** The height in CSS pixels that it needs for its texts to be large enough. */
     this.minHeight = Math.ceil(plan.height * Math.min(MIN_SCALE, room.width / plan.width));
-    const height = Math.max(room.height, this.minHeight);
+    const height = Math.max(1, room.height);
     // A floor is enlarged only once its corridors have half of their stretch.
     const scaleForWidth = Math.max(
       Math.min(1, room.width / plan.width),
@@ -58,6 +58,21 @@ export class Floor {
       const shape = plan.shapes[card.shape];
       this.seats.set(id, { ...card, ...centre, id, shape, bounds: boundsOf(centre, shape) });
     }
+  }
+
+  /**
+   * Return where a slot of a card is, or null if the card has no room for it.
+   * @param {string} id
+   * @param {string} slot
+   * @returns {Berth | null}
+   */
+  berth(id, slot) {
+    const { scale } = this;
+    const seat = this.seats.get(id);
+    const room = seat?.shape.rooms.find((room) => room.slot === slot);
+    if (!room) return null;
+    const [x, y] = room.box;
+    return { room, scale, corner: { x: (seat.x + x) * scale, y: (seat.y + y) * scale } };
   }
 
   /**

@@ -12,7 +12,15 @@ import { formatSeconds } from "../base/words.js";
  * @returns {Emphasis["marked"]}
  */
 export function findMarked(trace, scene) {
-  if (!scene.mark) return { nodes: new Set(nodesInOutcome(trace, scene.time)), flights: new Set() };
+  if (!scene.mark) {
+    const highlights = trace.film.outcomeAt(scene.time)?.highlights ?? [];
+    return {
+      nodes: new Set(highlights.map(({ node }) => node)),
+      items: highlights.filter(({ item }) => item !== null),
+      flights: new Set(),
+      namedNodes: new Set(nodesInOutcome(trace, scene.time)),
+    };
+  }
 
   const nodes = new Set(nodesInMark(trace, scene.mark));
   /** @type {Set<number>} */
@@ -22,7 +30,7 @@ export function findMarked(trace, scene) {
     if (trace.kind[seq] === "send") flights.add(seq);
     else if (trace.match[seq] >= 0) flights.add(trace.match[seq]);
   }
-  return { nodes, flights };
+  return { nodes, items: [], flights, namedNodes: new Set() };
 }
 
 /**

@@ -184,6 +184,16 @@ export class Frame {
   }
 
   /**
+   * Find a slot of a card in the picture, as `Panel.berth` does.
+   * @param {string} id
+   * @param {string} slot
+   */
+  berth(id, slot) {
+    const picture = [...this._boxes.values()].find(({ panel }) => panel?.berth);
+    return picture ? picture.panel.berth(id, slot) : null;
+  }
+
+  /**
    * Toggle the highlighting of an event's causal past and future.
    * @returns {boolean} False if no open view can do that.
    */

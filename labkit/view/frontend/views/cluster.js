@@ -39,6 +39,7 @@ function createPanel(trace, { clickNode, select, fault, whyNoFaults, offers, pal
     draw: (scene, emphasis) =>
       picture.draw(emphasis.isAtStep ? scene : afterBoot(trace, scene), emphasis),
     text: describeScene,
+    berth: (id, slot) => picture.floor?.berth(id, slot),
     focus(id) {
       const card = picture.cards.get(id);
       card?.body.focus({ preventScroll: true });
