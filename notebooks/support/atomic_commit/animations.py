@@ -14,6 +14,8 @@ from labkit.view.director import Element, Item, Label, NarratedStep, Records, Se
 
 CAPACITY = 80  # of the airline, and of the hotel
 PLACES = {"airline": "seat", "hotel": "room"}
+COLUMNS = ("agency ann bob", "airline hotel")
+PICTOGRAMS = {"agency": "luggage", "ann bob": "user", "airline": "plane", "hotel": "bed-double"}
 
 
 def half_trips(cluster: Cluster) -> Replay:
@@ -56,6 +58,8 @@ def half_trips(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does everyone get both or neither?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=watch,
         draw=draw,
         messages=tag,
@@ -109,6 +113,8 @@ def blocked(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="What if the coordinator crashes?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=watch,
         draw=draw,
         says=says,

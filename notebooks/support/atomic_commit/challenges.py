@@ -29,7 +29,7 @@ from labkit.view.director import (
     Tag,
 )
 
-from .animations import PLACES
+from .animations import COLUMNS, PICTOGRAMS, PLACES
 from .opening import OPENING
 
 LATENCY = 0.04
@@ -290,6 +290,8 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="What do the two companies decide?",
+            columns=COLUMNS,
+            pictograms=PICTOGRAMS,
             watch=_watch,
             draw=_draw,
             messages=_tag,

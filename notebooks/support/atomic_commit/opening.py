@@ -9,7 +9,7 @@ from labkit import Cluster, Node
 from labkit.authoring import Attempt, Challenge, Goal
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
-from .animations import CAPACITY, PLACES
+from .animations import CAPACITY, COLUMNS, PICTOGRAMS, PLACES
 
 TRIPS = {"ann": CAPACITY, "bob": CAPACITY + 1}  # all earlier trips are booked
 TINTS = {"ann": "tint1", "bob": "tint2"}
@@ -116,10 +116,11 @@ OPENING = Challenge(
     controls=("deliver",),
     focus=Focus(
         title="One seat and one room are left. Does somebody always get both?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=_watch,
         draw=_draw,
         messages=_tag,
-        groups={f"trip {trip}": [traveller] for traveller, trip in TRIPS.items()},
         says={"Book": _caption_booking},
     ),
     preview=_deliver_in_order,

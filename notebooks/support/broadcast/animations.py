@@ -13,6 +13,7 @@ from labkit.view import Replay
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 TINTS = {"Come at 7": "tint1", "for Ann": "tint1", "for Bob": "tint2"}
+PICTOGRAMS = {"ann bob cleo dan": "smartphone"}
 
 
 def ticket(cluster: Cluster) -> Replay:
@@ -23,6 +24,8 @@ def ticket(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Whose claim comes first?",
+        ring=True,
+        pictograms=PICTOGRAMS,
         watch=no_label,
         draw=_draw_screen,
         messages=_tag_claim,
@@ -79,6 +82,8 @@ def _tag_question_or_answer(flight: SendRecord) -> Tag:
 
 
 CONFUSION = Focus(
+    columns=("Ann Bob", "ann bob", "cleo"),
+    pictograms=PICTOGRAMS,
     watch=no_label,
     draw=_draw_screen,
     messages=_tag_question_or_answer,

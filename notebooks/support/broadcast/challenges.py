@@ -9,7 +9,7 @@ from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag, join_names
 
-from .animations import TINTS, caption_first_delivery, screen_items
+from .animations import PICTOGRAMS, TINTS, caption_first_delivery, screen_items
 from .flat_battery import FLAT_BATTERY
 
 PHONES = ("ann", "bob", "cleo")
@@ -204,6 +204,8 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Who gets the ticket?",
+            ring=True,
+            pictograms=PICTOGRAMS,
             watch=_watch,
             draw=_draw,
             messages=_tag,

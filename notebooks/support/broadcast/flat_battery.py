@@ -9,7 +9,7 @@ from labkit import Cluster, Message
 from labkit.authoring import Attempt, Challenge, Goal, Loss
 from labkit.view.director import Focus, Label, join_names
 
-from .animations import TINTS, caption_first_delivery, tag_post
+from .animations import PICTOGRAMS, TINTS, caption_first_delivery, tag_post
 
 FRIENDS = ("ann", "bob", "cleo", "dan")
 TEXT = "Come at 7"
@@ -134,6 +134,8 @@ FLAT_BATTERY = Challenge(
     controls=("crash",),
     focus=Focus(
         title="Does a post always reach everybody?",
+        ring=True,
+        pictograms=PICTOGRAMS,
         watch=_watch,
         draw=lambda node, state: [],
         messages=tag_post,

@@ -22,6 +22,7 @@ from labkit.view.director import (
 TINTS = {"attack": "tint1", "retreat": "tint2"}  # neither order is the right one
 PAYEE_COLOURS = {"Ann": "tint1", "Mallory": "violet"}
 TRAITOR = ("traitor", "violet")
+MASK = "venetian-mask"  # the pictogram of a traitor
 HEAD_START = 0.002  # seconds in which a message gets clear of its sender
 
 
@@ -62,6 +63,8 @@ def raft(cluster: Cluster, start: float) -> Replay:
     return Replay(
         cluster,
         title="What if the leader lies?",
+        columns=("ann", "n1", "n*"),
+        pictograms={"n1": MASK},
         watch=_payment_label,
         draw=_draw_log,
         messages=tag,
@@ -135,6 +138,8 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
     return Replay(
         cluster,
         title=title,
+        ring=True,
+        pictograms={"general": "flag", "ann bob": "shield", traitor: MASK},
         watch=watch,
         draw=draw,
         messages=tag_order,
@@ -194,6 +199,8 @@ def tendermint(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Can a two-faced proposer split them?",
+        columns=("n1 n1'", "n*"),
+        pictograms={"n*": "shield", "n1 n1'": MASK},
         watch=_officer_label,
         draw=_draw_votes,
         messages=tag,

@@ -18,7 +18,7 @@ from labkit.view.director import (
     join_names,
 )
 
-from .animations import TINTS, TRAITOR, decision_label, tag_order
+from .animations import MASK, TINTS, TRAITOR, decision_label, tag_order
 from .officer import ORDERS
 
 LOYAL = ("n1", "n2", "n3", "n4")
@@ -206,6 +206,8 @@ CHALLENGES = (
         actions=tuple(_vote_button(node, order) for node in LOYAL for order in ORDERS),
         focus=Focus(
             title="Can one traitor split four loyal officers?",
+            columns=("you", "n*"),
+            pictograms={"you": MASK, "n*": "shield"},
             watch=_watch,
             draw=_draw,
             messages=_tag,

@@ -26,6 +26,15 @@ from notebooks.support.caching.experiments import count_fetches
 from notebooks.support.caching.leases import CITIES, LEASE, LeaseStore
 
 GROUPS = {"caches": ["paris", "tokyo"], "data centre": ["store"]}
+LEASE_COLUMNS = ("Ann Bob", "paris tokyo", "store Dora")
+WEB_COLUMNS = ("Ann Dora Bob", "web*", "cache store")
+PICTOGRAMS = {
+    "store": "database",
+    "cache paris tokyo": "memory-stick",
+    "crowd": "users",
+    "reader": "eye",
+    "writer": "pencil",
+}
 # Callbacks are modelled as leases that end at this time, which no run reaches.
 NEVER = 1e9
 
@@ -39,6 +48,8 @@ def expiry(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="When does Ann see the new price?",
+        columns=WEB_COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=price_label,
         draw=draw,
         messages=tag,
@@ -53,6 +64,8 @@ def leases(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="When may the price change?",
+        columns=LEASE_COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=price_label,
         draw=draw_leases,
         messages=tag,
@@ -77,6 +90,8 @@ def herd(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="How many reads reach the store?",
+        columns=("crowd", "paris", "store"),
+        pictograms=PICTOGRAMS,
         watch=price_label,
         draw=draw,
         messages=mark_fetches,
@@ -172,5 +187,9 @@ LEASE_CAPTIONS = {
     "waiting_writes": _caption_wait,
 }
 LATE_FILL = Focus(
-    watch=price_label, messages=tag, says={"price": caption_price, "Delete": _caption_deletion}
+    columns=WEB_COLUMNS,
+    pictograms=PICTOGRAMS,
+    watch=price_label,
+    messages=tag,
+    says={"price": caption_price, "Delete": _caption_deletion},
 )

@@ -310,6 +310,8 @@ CHALLENGES = (
         parameters=(Parameter("design", "Design", values=tuple(DESIGNS), default="callbacks"),),
         focus=Focus(
             title="Can a read return yesterday's price?",
+            columns=animations.LEASE_COLUMNS,
+            pictograms=animations.PICTOGRAMS,
             watch=animations.price_label,
             draw=animations.draw_leases,
             messages=animations.tag,

@@ -143,6 +143,8 @@ STALE_SET = Challenge(
     actions=(Action(WRITE, _write, enabled=_can_write),),
     focus=Focus(
         title="Can an old price stay in the cache for good?",
+        columns=("reader writer", "cache store"),
+        pictograms=animations.PICTOGRAMS,
         watch=animations.price_label,
         messages=animations.tag,
         says={"price": animations.caption_price},

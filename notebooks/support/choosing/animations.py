@@ -8,7 +8,7 @@ from typing import Any
 from labkit.view import Replay
 from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
-from .choice import Choice, region_of
+from .choice import Choice
 from .experiments import simulate
 from .workload import Workload
 
@@ -23,10 +23,6 @@ def fire(choice: Choice, workload: Workload) -> Replay:
         for event in cluster.trace.select("state", node=backup)
         if event.data.get("role") == "primary"
     )
-
-    regions: dict[str, list[str]] = {}
-    for node in cluster.ids:
-        regions.setdefault(region_of(node).title(), []).append(node)
 
     def caption_write(step: NarratedStep) -> str | None:
         if step.node == primary and step.changed["writes"] == acknowledged_count:
@@ -46,10 +42,11 @@ def fire(choice: Choice, workload: Workload) -> Replay:
     return Replay(
         cluster.fork(at=promotion_time + 0.001),
         title="Does the backup have every order?",
+        columns=("*-writer *-reader", " ".join(choice.groups[0])),
+        pictograms={"*": "database", "*-writer *-reader": "user"},
         watch=_label,
         draw=_draw_orders,
         messages=_tag,
-        groups=regions,
         says={"writes": caption_write, "role": caption_takeover},
         start=outcome.struck - 0.002,
         outcome=summary,

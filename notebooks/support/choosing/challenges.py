@@ -187,14 +187,11 @@ CHALLENGES = (
         parameters=(Parameter("design", "Design", values=tuple(DESIGNS), default="Raft"),),
         focus=Focus(
             title="Which design confirms an order fastest, and what does that cost?",
+            columns=("*-ann *-bob", "virginia-1 oregon-2 tokyo-3"),
+            pictograms={"*-ann *-bob": "user"},
             watch=_label,
             draw=_draw,
             messages=_tag,
-            groups={
-                "Virginia": ("virginia-1", "virginia-ann"),
-                "Oregon": ("oregon-2",),
-                "Tokyo": ("tokyo-3", "tokyo-bob"),
-            },
             says={
                 "confirmed": "{node} has a confirmation after {milliseconds} ms.",
                 "role": "{node} is now a {role}.",

@@ -13,6 +13,8 @@ from labkit.view import Replay
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 TEXT_COLOURS = {"milk": "tint1", "oat milk": "tint2", "milk, eggs": "tint3", "milk, beer": "tint4"}
+COLUMNS = ("Ann ann", "Bob bob")  # each owner above their phone
+PICTOGRAMS = {"ann bob cleo": "smartphone"}
 
 
 def milk(cluster: Cluster) -> Replay:
@@ -27,7 +29,7 @@ def clash(cluster: Cluster) -> Replay:
 
 
 def label_phone(node: str, state: Mapping[str, Any]) -> Label:
-    return ("phone", None) if "text" in state else None
+    return ("", None) if "text" in state else None
 
 
 def draw_phone(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -72,6 +74,8 @@ def _replay_phones(cluster: Cluster, title: str, start: float) -> Replay:
     return Replay(
         cluster,
         title=title,
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label_phone,
         draw=draw_phone,
         messages=tag_note,
@@ -104,6 +108,8 @@ def _caption_versions(step: NarratedStep) -> str | None:
 
 
 VERSIONS = Focus(
+    columns=("Ann Bob Cleo", "ann bob cleo"),
+    pictograms=PICTOGRAMS,
     watch=_label_versions,
     messages=_tag_change,
     says={"notes": _caption_versions},

@@ -9,7 +9,7 @@ from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
 from labkit.view.director import Focus, NarratedStep
 
-from .animations import draw_phone, label_phone, tag_note
+from .animations import COLUMNS, PICTOGRAMS, draw_phone, label_phone, tag_note
 
 LATENCY = 2.0  # the phones run in real time
 SKEWS = {"right": 0, "a minute fast": 60}
@@ -115,6 +115,8 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Does the later change always win?",
+            columns=COLUMNS,
+            pictograms=PICTOGRAMS,
             watch=label_phone,
             draw=draw_phone,
             messages=tag_note,

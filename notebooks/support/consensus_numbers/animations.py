@@ -12,6 +12,7 @@ from labkit import Cluster
 from labkit.shared_memory.picture import draw_memory, tag_access
 from labkit.view import Replay
 from labkit.view.director import Label, NarratedStep
+from notebooks.support.shared_memory.stepping import COLUMNS, PICTOGRAMS
 
 
 def crash(cluster: Cluster) -> Replay:
@@ -38,6 +39,8 @@ def crash(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="What if the lock holder crashes?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=watch,
         draw=draw_memory,
         messages=tag_access,

@@ -10,7 +10,8 @@ from labkit.authoring import Attempt, Challenge, Goal, Loss, Move
 from labkit.shared_memory.picture import tag_access
 from labkit.view.director import Focus, Label
 from notebooks.support.shared_memory.stepping import (
-    GROUPS,
+    COLUMNS,
+    PICTOGRAMS,
     PROCESSES,
     STEP_ACTIONS,
     ask_for_step,
@@ -102,7 +103,8 @@ CHALLENGES = (
         actions=STEP_ACTIONS,
         focus=Focus(
             title="Do they always decide on the same track?",
-            groups=GROUPS,
+            columns=COLUMNS,
+            pictograms={**PICTOGRAMS, "p*": "train-front"},
             watch=_label,
             draw=draw_steps,
             messages=tag_access,

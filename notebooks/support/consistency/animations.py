@@ -23,6 +23,10 @@ from labkit.view.director import (
 )
 
 TINTS = ("tint1", "tint2", "tint3", "tint4")
+PICTOGRAMS = {"paris tokyo lima oslo": "database"}
+# Each client stands next to the city that it uses.
+TWO_CITIES = ("Ann paris", "Bob tokyo")
+WRITERS_AND_READERS = ("Ann paris tokyo Bob", "Cho lima oslo Dan")
 
 
 def train(cluster: Cluster) -> Replay:
@@ -32,6 +36,7 @@ def train(cluster: Cluster) -> Replay:
         "Does Ann see her own change?",
         _second_write_time(cluster),
         _describe_reads(cluster, "Ann"),
+        columns=("Ann", "paris tokyo"),
     )
 
 
@@ -42,6 +47,7 @@ def cat(cluster: Cluster) -> Replay:
         "Can a reply overtake its cause?",
         _second_write_time(cluster),
         _describe_reads(cluster, "Cho"),
+        columns=WRITERS_AND_READERS,
         captioned_cities=("lima",),
     )
 
@@ -82,6 +88,8 @@ def first(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Whose comment was first?",
+        columns=WRITERS_AND_READERS,
+        pictograms=PICTOGRAMS,
         watch=_no_label,
         draw=picture.draw,
         messages=picture.tag,
@@ -172,6 +180,7 @@ def _replay_store(
     start: float,
     outcome: str,
     *,
+    columns: tuple[str, ...] = TWO_CITIES,
     captioned_cities: tuple[str, ...] = (),
     says: Any = None,
 ) -> Replay:
@@ -206,6 +215,8 @@ def _replay_store(
     return Replay(
         cluster,
         title=title,
+        columns=columns,
+        pictograms=PICTOGRAMS,
         watch=_no_label,
         draw=picture.draw,
         messages=picture.tag,

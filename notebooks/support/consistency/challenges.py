@@ -137,6 +137,7 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Can Bob still read the old dinner after Ann has changed it?",
+            pictograms={"*": "database"},
             watch=_watch,
             draw=_draw,
             messages=_tag,

@@ -17,6 +17,8 @@ from .evenings import CLOCK_ERRORS, describe_seat
 from .groups import GROUPS, OFFICES, SERVERS, Prepare, decode_command
 
 SWAP_STEPS = ("1. return A", "2. buy B")
+SWAP_COLUMNS = ("Ann", "a b", "manager")
+SWAP_PICTOGRAMS = {"Ann": "user", "a b": "armchair", "manager": "clipboard-list"}
 
 
 def failover(cluster: Cluster) -> Replay:
@@ -54,6 +56,8 @@ def _replay_booking(cluster: Cluster, title: str) -> Replay:
     return Replay(
         cluster,
         title=title,
+        columns=("a*", "Ann office*", "b*"),
+        pictograms={"office*": "building-2"},
         watch=_label_seat,
         draw=_draw_log,
         messages=tag,
@@ -150,10 +154,12 @@ def swap(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Did the snapshot's state ever exist?",
+        columns=SWAP_COLUMNS,
+        pictograms=SWAP_PICTOGRAMS,
         watch=watch,
         draw=draw_versions,
         messages=tag_versions,
-        groups={"clients": ["Ann", "manager"], "groups, with clock errors": ["a", "b"]},
+        groups={"groups, with clock errors": ["a", "b"]},
         says={"versions": caption_version, "Value": caption_value},
         start=SWAP_TIME,
         outcome=(f"The report gives Ann {seat_count} of the seats.", "She never had both."),

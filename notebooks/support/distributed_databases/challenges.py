@@ -9,7 +9,7 @@ from labkit import Cluster, Node
 from labkit.authoring import Attempt, Challenge, Goal, Parameter
 from labkit.view.director import Focus, Label, NarratedStep
 
-from .animations import caption_version, draw_versions, tag_versions
+from .animations import SWAP_COLUMNS, SWAP_PICTOGRAMS, caption_version, draw_versions, tag_versions
 from .clocks import EPSILONS, SWAP_TIME, Ann
 from .evenings import LATENCY
 
@@ -128,10 +128,12 @@ def _caption_wait(step: NarratedStep) -> str | None:
 
 _FOCUS = Focus(
     title="Do the records show what happened first?",
+    columns=SWAP_COLUMNS,
+    pictograms=SWAP_PICTOGRAMS,
     watch=_watch,
     draw=draw_versions,
     messages=tag_versions,
-    groups={"group a": ["a"], "client": ["Ann"], "group b": ["b"]},
+    groups={"groups": ["a", "b"]},
     says={"versions": caption_version, "locked_since": _caption_wait},
 )
 

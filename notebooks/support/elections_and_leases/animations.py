@@ -37,6 +37,7 @@ def election(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who takes over?",
+        ring=True,
         watch=leader_label,
         draw=draw_timeout,
         messages=tag_election,
@@ -53,6 +54,7 @@ def cut(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who leads after the repair?",
+        ring=True,
         watch=leader_label,
         draw=draw_timeout,
         messages=tag_election,
@@ -86,6 +88,7 @@ def ring(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="How far does each number travel?",
+        ring=True,
         watch=watch,
         draw=lambda node, state: [],
         messages=tag,

@@ -111,6 +111,7 @@ OPENING = Challenge(
     controls=("crash", "restart", "pause"),
     focus=Focus(
         title="Can two servers be in charge at once?",
+        ring=True,
         watch=leader_label,
         draw=draw_timeout,
         messages=_tag,

@@ -348,10 +348,12 @@ def _caption_plan(step: NarratedStep) -> str | None:
 
 FOCUS = Focus(
     title="Can a database lose its address?",
+    columns=("Planner", "A B", "Route53"),
+    pictograms={"Planner": "map", "A B": "cog", "Route53": "signpost"},
     watch=_label,
     draw=_draw,
     messages=_tag,
-    groups={"planning": ["Planner"], "Enactors": ENACTORS, "DNS": ["Route53"]},
+    groups={"Enactors": ENACTORS, "DNS": ["Route53"]},
     says={
         "newest": _caption_plan,
         "Check": _caption_check,

@@ -110,6 +110,7 @@ def _tag_slow_link(flight: SendRecord) -> Tag | None:
 
 SLOW_LINK = Focus(
     title="Can a slow link make a second leader?",
+    ring=True,
     watch=leader_label,
     draw=draw_timeout,
     messages=_tag_slow_link,

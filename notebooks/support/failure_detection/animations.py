@@ -23,6 +23,8 @@ from labkit.view.director import (
 
 MESSAGE_TEXTS = {"AreYouWell": "are you well?", "AllWell": "all well"}
 PROBE_TEXTS = {"Ping": "ping", "PingFor": "ping n3 for me", "Ack": "n3 is alive"}
+COLUMNS = ("guard", "boat")
+PICTOGRAMS = {"guard": "tower-control", "boat": "sailboat"}
 
 
 def label_at_sea(node: str, state: Mapping[str, Any]) -> Label:
@@ -67,6 +69,8 @@ def hour(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Is a silent boat in danger?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label_at_sea,
         draw=draw,
         messages=tag_radio,
@@ -91,6 +95,8 @@ def _caption_alarm(step: NarratedStep) -> str | None:
 
 SILENCE_FOCUS = Focus(
     title="Does the guard notice the silence?",
+    columns=COLUMNS,
+    pictograms=PICTOGRAMS,
     watch=_label_alarm,
     messages=lambda flight: Tag(MESSAGE_TEXTS.get(flight.name, flight.name)),
     says={
@@ -162,6 +168,7 @@ def indirect_probe() -> Replay:
     return Replay(
         cluster,
         title="Has n3 crashed, or is a link broken?",
+        ring=True,
         watch=watch,
         messages=lambda flight: Tag(PROBE_TEXTS[flight.name]),
         says=says,

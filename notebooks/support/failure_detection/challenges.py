@@ -9,7 +9,7 @@ from labkit import Cluster, Message
 from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
 
-from .animations import label_at_sea, tag_radio
+from .animations import COLUMNS, PICTOGRAMS, label_at_sea, tag_radio
 
 # Two round trips are within the guard's timeout, and one is not.
 RADIO_DELAYS = (1, 2, 3)
@@ -110,6 +110,8 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Can you make the helicopter take off for nothing?",
+            columns=COLUMNS,
+            pictograms=PICTOGRAMS,
             watch=label_at_sea,
             draw=_draw,
             messages=tag_radio,

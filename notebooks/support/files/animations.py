@@ -15,6 +15,13 @@ from labkit.view.director import Element, Item, Label, NarratedStep, Records, Se
 
 BOOKS = 10
 PAGES = 10  # in each book
+COLUMNS = ("librarian c1 coordinator master", "n*")
+PICTOGRAMS = {
+    "librarian": "library-big",
+    "coordinator": "list-checks",
+    "master": "folder-tree",
+    "n*": "hard-drive",
+}
 
 
 def deal(cluster: Cluster) -> Replay:
@@ -35,7 +42,7 @@ def deal(cluster: Cluster) -> Replay:
             for page, count in sorted(book_counts.items())
         ]
         # They stay in the picture after a crash, to show which pages are lost.
-        return [Records(pages, title=f"on {node}", stacked=True, durable=True)]
+        return [Records(pages, stacked=True, durable=True)]
 
     def crash(step: NarratedStep) -> str | None:
         pages = step.before["pages"]
@@ -49,6 +56,8 @@ def deal(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="How many books does one disk take with it?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=lambda node, state: ("", None),
         draw=draw,
         says={"Page": "The librarian deals out the pages.", "crash": crash},
@@ -100,6 +109,8 @@ def word_count(cluster: Cluster, correct: bool) -> Replay:
     return Replay(
         cluster,
         title="Does MapReduce survive a worker's crash?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=_count_mapped,
         draw=_draw_mapped,
         messages=tag,

@@ -21,7 +21,7 @@ from labkit.view.director import (
     join_names,
 )
 
-from .animations import chunks
+from .animations import COLUMNS, PICTOGRAMS, chunks
 from .poem import POEM
 
 SERVERS = ("n1", "n2", "n3", "n4", "n5")
@@ -174,7 +174,7 @@ def _count_copies(handle: Any, copies: int) -> Item:
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node != "master":
-        stored = chunks(state["chunks"], title=f"on {node}")
+        stored = chunks(state["chunks"], title="chunks")
         return [replace(stored, capacity=len(TEXTS))]
     replicas = sorted(state["replicas"].items())
     counts = [_count_copies(handle, len(servers)) for handle, servers in replicas]
@@ -228,6 +228,8 @@ CHALLENGES = (
         controls=("crash",),
         focus=Focus(
             title="How many crashes can this file survive?",
+            columns=COLUMNS,
+            pictograms=PICTOGRAMS,
             watch=_watch,
             draw=_draw,
             messages=_tag,

@@ -23,6 +23,7 @@ from labkit.view.director import (
 
 VISITORS = {"north": 4, "east": 3, "south": 2}
 MAX_TAG_LENGTH = 30  # the state of the model answer fits, and a learner's may be much longer
+DOOR_PICTOGRAMS = {"*": "door-open"}
 
 
 def morning(door: type[Node], visitor: Message) -> Cluster:
@@ -79,6 +80,8 @@ def doors(museum: Cluster) -> Replay:
     return Replay(
         museum,
         title=title,
+        ring=True,
+        pictograms=DOOR_PICTOGRAMS,
         watch=watch,
         draw=draw,
         messages=tag,
@@ -186,7 +189,8 @@ def lists(phones: Cluster, title: str) -> Replay:
     return Replay(
         phones,
         title=title,
-        watch=lambda node, state: ("phone", None),
+        pictograms={"*": "smartphone"},
+        watch=lambda node, state: ("", None),
         draw=_draw_list,
         messages=_tag_list,
         says=says,
@@ -256,6 +260,8 @@ def spread(guide: type[Node], rumour: Message, size: int) -> Replay:
     return Replay(
         guides,
         title=title,
+        ring=True,
+        pictograms={"*": "user"},
         watch=watch,
         messages=lambda flight: Tag(colour="green") if flight.name == "Rumour" else None,
         says={"news": caption_round},

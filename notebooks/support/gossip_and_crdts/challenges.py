@@ -9,7 +9,7 @@ from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
 from labkit.view.director import Element, Focus, Label, Records, SendRecord, Tag
 
-from .animations import VISITORS
+from .animations import DOOR_PICTOGRAMS, VISITORS
 
 LATENCY = (0.6, 0.9)  # most of a round, so that there is nearly always a message to watch
 SPEED = 0.4  # a message is on the screen for about two seconds
@@ -150,6 +150,8 @@ CHALLENGES = (
         actions=tuple(map(_entering, VISITORS)),
         focus=Focus(
             title="Can you make the doors agree on a wrong total?",
+            ring=True,
+            pictograms=DOOR_PICTOGRAMS,
             watch=_watch,
             draw=_draw,
             messages=_tag,

@@ -14,6 +14,9 @@ from labkit.view.director import Element, Item, Label, NarratedStep, Records, Se
 
 from .transactions import on_call
 
+COLUMNS = ("ann", "bank holiday bicycle roster", "bob")
+PICTOGRAMS = {"ann bob": "user", "bank": "piggy-bank", "holiday": "tree-palm", "bicycle": "bike"}
+
 
 def lost_update(cluster: Cluster) -> Replay:
     """Two transactions read the same balance and write the same new one."""
@@ -48,6 +51,8 @@ def lost_update(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does every deposit count?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=lambda node, state: ("", None),
         draw=_draw_savings,
         messages=_tag_banking,
@@ -106,10 +111,12 @@ def two_banks(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="What if each needs the other's lock?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=lambda node, state: ("", None),
         draw=draw,
         messages=_tag_banking,
-        groups={"transactions": ["ann", "bob"], "banks": ["holiday", "bicycle"]},
+        groups={"banks": ["holiday", "bicycle"]},
         says={"Lock": caption_lock},
         outcome=outcome,
     )
@@ -131,6 +138,8 @@ def doctors(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does one doctor stay on call?",
+        columns=COLUMNS,
+        pictograms={"ann bob": "stethoscope", "roster": "clipboard-list"},
         watch=_count_doctors,
         draw=_draw_versions,
         messages=_tag_roster,

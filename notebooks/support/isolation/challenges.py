@@ -9,7 +9,7 @@ from labkit import Cluster, Message, Node, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
-from .animations import draw_bank
+from .animations import COLUMNS, PICTOGRAMS, draw_bank
 from .opening import OPENING
 
 LATENCY = 0.02
@@ -216,7 +216,7 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
         return f"sum {sum(state['balances'].values())}", None
     if node == "ann":
         return "", None
-    return f"{state['euros']} €", "blue" if state["holder"] else None
+    return "", "blue" if state["holder"] else None
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -317,6 +317,8 @@ CHALLENGES = (
         parameters=(Parameter("locking", "Locking", values=tuple(PLANS), default=SHORT_LOCKS),),
         focus=Focus(
             title="How many euros does Bob count?",
+            columns=COLUMNS,
+            pictograms=PICTOGRAMS,
             watch=_watch,
             draw=_draw,
             messages=_tag,

@@ -9,7 +9,7 @@ from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Past, messages_in_flight
 from labkit.view.director import Element, Focus, Label, NarratedStep, Records, SendRecord, Tag
 
-from .animations import draw_bank
+from .animations import COLUMNS, PICTOGRAMS, draw_bank
 
 TINTS = {"ann": "tint1", "bob": "tint2"}
 LATENCY = 0.02
@@ -70,7 +70,7 @@ def _hold_back_a_write(attempt: Attempt) -> None:
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return (f"{state['euros']} €", None) if node == "bank" else ("", TINTS[node])
+    return "", TINTS.get(node)
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -112,10 +112,11 @@ OPENING = Challenge(
     controls=("deliver",),
     focus=Focus(
         title="Can a euro vanish, although every message arrives?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=_watch,
         draw=_draw,
         messages=_tag,
-        groups={"one saver": ["ann"], "the other": ["bob"]},
         says={"Euros": _caption_euros},
     ),
     speed=SPEED,

@@ -25,6 +25,8 @@ from labkit.view.director import (
 
 LONG_QUEUE = 3  # the number of waiting orders from which a queue gets a caption
 SECONDS_BEFORE_REPORT = 2.0  # in which the reader sees the herd follow the previous report
+COLUMNS = ("crowd", "balancer", "s*")
+PICTOGRAMS = {"crowd": "users", "balancer": "split"}
 
 
 def label(node: str, state: Mapping[str, Any]) -> Label:
@@ -88,6 +90,8 @@ def stale(cluster: Cluster, reported_at: float) -> Replay:
     return Replay(
         cluster,
         title="Where does the herd go?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label,
         draw=draw_with_report,
         messages=tag,
@@ -121,6 +125,8 @@ def faulty(cluster: Cluster, start: float) -> Replay:
     return Replay(
         cluster,
         title="Which server looks least busy?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label_with_fault,
         draw=draw_with_counts,
         messages=tag,

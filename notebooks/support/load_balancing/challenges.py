@@ -252,6 +252,8 @@ CHALLENGES = (
         actions=(Action(HUGE_ORDER, _place_huge_order),),
         focus=Focus(
             title="Can an order be stuck in a queue while other servers are idle?",
+            columns=animations.COLUMNS,
+            pictograms=animations.PICTOGRAMS,
             watch=animations.label,
             draw=_draw_queue,
             messages=_tag_huge_order,
@@ -292,6 +294,8 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="How much can a shop with one slow server carry?",
+            columns=animations.COLUMNS,
+            pictograms=animations.PICTOGRAMS,
             watch=label,
             draw=partial(animations.draw, capacity=ROOM),
             messages=animations.tag,

@@ -23,6 +23,8 @@ from labkit.view.director import (
 ACCEPTORS = ("alpha", "beta", "gamma")
 QUORUM = 2
 VALUE_COLOURS = {"left": "tint1", "right": "tint2", "middle": "tint3"}
+COLUMNS = ("ann", "alpha beta gamma", "bob cho")
+PICTOGRAMS = {"ann bob cho": "user", "alpha beta gamma": "scroll-text"}
 
 
 def stuck(cluster: Cluster) -> Replay:
@@ -94,6 +96,8 @@ def _replay_morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Repla
     return Replay(
         cluster,
         title=title,
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label_value,
         draw=draw_acceptances,
         messages=tag_proposal,

@@ -12,6 +12,8 @@ from labkit.view.director import Focus, Label, NarratedStep, SendRecord, Tag, jo
 
 from .animations import (
     ACCEPTORS,
+    COLUMNS,
+    PICTOGRAMS,
     QUORUM,
     VALUE_COLOURS,
     caption_sign,
@@ -294,6 +296,8 @@ def _caption_proposal(step: NarratedStep) -> str:
 
 _FOCUS = Focus(
     title="Is asking first enough?",
+    columns=COLUMNS,
+    pictograms=PICTOGRAMS,
     watch=_label_progress,
     draw=lambda node, state: [],  # Panels would take the room that the waiting requests need.
     messages=_tag,

@@ -11,6 +11,8 @@ from labkit.view.director import Element, Item, Label, NarratedStep, Records, Se
 
 SEATS_SHOWN = 3
 MESSAGE_TEXTS = {"Buy": "buy", "Seat": "seat {number}", "Sold": "sold {number}", "Noted": "noted"}
+COLUMNS = ("ann bob", "office backup")
+PICTOGRAMS = {"ann bob": "user", "office backup": "store"}
 
 
 def fire(cluster: Cluster) -> Replay:
@@ -32,6 +34,8 @@ def fire(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="What does the backup know when the office fails?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label_count,
         draw=lambda node, state: draw_seats(node, state, sold_by_office=len(office_sales)),
         messages=tag_message,
@@ -74,7 +78,8 @@ def draw_seats(node: str, state: Mapping[str, Any], sold_by_office: int = 0) -> 
 
 
 def tag_message(flight: SendRecord) -> Tag:
-    return Tag(MESSAGE_TEXTS.get(flight.name, flight.name).format_map(flight.message))
+    text = MESSAGE_TEXTS.get(flight.name, flight.name).format_map(flight.message)
+    return Tag(text, pictogram="ticket" if flight.name == "Seat" else None)
 
 
 def _latest(items: Sequence[Item]) -> Sequence[Item]:

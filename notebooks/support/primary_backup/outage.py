@@ -383,6 +383,8 @@ def _caption_divergence(step: NarratedStep) -> str | None:
 
 FOCUS = Focus(
     title="Can 43 seconds become 24 hours?",
+    columns=("west", "orchestrator", "app east*"),
+    pictograms={"west east*": "database", "orchestrator": "radar", "app": "app-window"},
     watch=_label,
     draw=_draw,
     messages=_tag,

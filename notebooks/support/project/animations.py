@@ -11,6 +11,9 @@ from labkit.view.director import Element, Item, NarratedStep, Records, SendRecor
 
 from .kafka import BROKERS
 
+COLUMNS = ("ann", "b1 b2", "controller")
+PICTOGRAMS = {"controller": "radar"}
+
 
 def lag(cluster: Cluster) -> Replay:
     """The last record is acknowledged before the follower knows that it is committed."""
@@ -19,6 +22,8 @@ def lag(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Who knows that a record is committed?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label,
         draw=draw_log,
         messages=tag,

@@ -10,7 +10,7 @@ from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
 from labkit.view.director import Element, Focus, Item, Records, join_names
 
-from .animations import caption_log, draw_log, label, tag
+from .animations import COLUMNS, PICTOGRAMS, caption_log, draw_log, label, tag
 from .kafka import BROKERS, Produce, kafka
 from .steps import FAILOVER_SECONDS, ORDERS, three_orders
 
@@ -28,6 +28,8 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 
 FOCUS = Focus(
+    columns=COLUMNS,
+    pictograms=PICTOGRAMS,
     watch=label,
     draw=_draw,
     messages=tag,

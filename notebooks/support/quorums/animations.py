@@ -26,6 +26,9 @@ from notebooks.support.quorums.dynamo import HOMES, STAND_INS
 SERVERS = ["n1", "n2", "n3", "n4", "n5"]
 OLD_GATE = 12
 NEW_GATE = 40
+# The quorums of the two sides overlap in the middle.
+COLUMNS = ("Dora dora Ann ann", "n*", "Bob bob")
+PICTOGRAMS = {"dora ann bob": "smartphone", "n*": "database"}
 
 
 def repair(cluster: Cluster) -> Replay:
@@ -38,10 +41,11 @@ def repair(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Can Bob see the old gate despite the repair?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=gate_label,
         draw=draw_quorums,
         messages=_mark_gate,
-        groups={"phones": ["ann", "bob"], "servers": SERVERS},
         says={"gate": caption_gate, "link": ""},
         outcome=(f"{', and then '.join(reads)}.", "Ann's repair is still on its way."),
     )
@@ -67,6 +71,8 @@ def sloppy(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Where does Dora's write go?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=gate_label,
         draw=draw,
         messages=tag_gate,
@@ -94,6 +100,8 @@ def chain(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Which server is the tail?",
+        columns=("Dora Bob", "n1 n2 n3", "n0"),
+        pictograms={**PICTOGRAMS, "n0": "radar"},
         watch=watch,
         draw=draw,
         says={

@@ -107,13 +107,14 @@ def _tag(flight: SendRecord) -> Tag:
     return animations.tag_gate(flight) or Tag("look!" if flight.name == "Shout" else "read")
 
 
-def _focus(title: str, first_phone: str) -> Focus:
+def _focus(title: str) -> Focus:
     return Focus(
         title=title,
+        columns=animations.COLUMNS,
+        pictograms=animations.PICTOGRAMS,
         watch=animations.gate_label,
         draw=animations.draw_quorums,
         messages=_tag,
-        groups={"phones": [first_phone, "bob"], "servers": SERVERS},
         says={"gate": animations.caption_gate, "link": ""},
     )
 
@@ -222,7 +223,7 @@ CHALLENGES = (
             ),
         ),
         controls=("delay",),
-        focus=_focus("Can you send Bob to the wrong gate?", "dora"),
+        focus=_focus("Can you send Bob to the wrong gate?"),
         status=_describe_links,
         speed=SPEED,
         horizon=HORIZON,
@@ -244,7 +245,7 @@ CHALLENGES = (
             ),
         ),
         controls=("delay",),
-        focus=_focus("Can a later read return an older gate?", "ann"),
+        focus=_focus("Can a later read return an older gate?"),
         status=_describe_links,
         speed=SPEED,
         horizon=HORIZON,
@@ -286,7 +287,7 @@ CHALLENGES = (
         controls=("delay", "restart"),
         parameters=(Parameter("has_disks", "Disks", values=(False, True), default=False),),
         focus=replace(
-            _focus("Is one shared server enough?", "dora"),
+            _focus("Is one shared server enough?"),
             says={"gate": _caption_gate, "Gate": _caption_reply, "link": "", "crash": ""},
         ),
         status=_describe_links,

@@ -35,6 +35,7 @@ def mornings(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title=MORNING.title,
+        ring=True,
         watch=MORNING.watch,
         draw=MORNING.draw,
         messages=MORNING.messages,
@@ -53,6 +54,7 @@ def stuck(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does a vote always elect a leader?",
+        ring=True,
         watch=MORNING.watch,
         draw=MORNING.draw,
         messages=MORNING.messages,
@@ -75,6 +77,7 @@ def kill(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="How long is the cluster without a leader?",
+        ring=True,
         watch=RAFT.watch,
         draw=RAFT.draw,
         messages=RAFT.messages,
@@ -120,6 +123,7 @@ def _caption_leader(step: NarratedStep) -> str | None:
 # For `Hasty`, and for the `Voter` that repairs it.
 MORNING = Focus(
     title="Is the first to speak the only leader?",
+    ring=True,
     watch=_label_role,
     draw=_draw_timeout_or_votes,
     messages=_tag_claim_or_vote,
@@ -155,6 +159,7 @@ def _caption_role(step: NarratedStep) -> str | None:
 
 RAFT = Focus(
     title="Can two servers lead at once?",
+    ring=True,
     watch=_label_role,
     draw=_draw_raft_server,
     messages=_tag_granted_vote,

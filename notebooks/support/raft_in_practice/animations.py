@@ -57,6 +57,7 @@ def five(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Can two join at once?",
+        ring=True,
         draw=_draw_configuration,
         messages=tag,
         outcome=outcome,

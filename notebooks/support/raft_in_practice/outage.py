@@ -307,6 +307,8 @@ def _caption_pre_vote(step: NarratedStep) -> str | None:
 
 FOCUS = Focus(
     title="Can one fault stop a cluster of three?",
+    columns=("database", "node*"),
+    pictograms={"database": "database"},
     watch=_label,
     draw=_draw,
     messages=_tag,

@@ -108,6 +108,8 @@ def repair(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Where do the two logs part?",
+        columns=("leader follower",),
+        pictograms={"leader": "crown"},
         watch=lambda node, state: ("", "blue" if node == "leader" else None),
         draw=draw_terms,
         messages=tag,

@@ -11,6 +11,8 @@ from labkit.view import Replay
 from labkit.view.director import Element, Gauge, Label, NarratedStep, SendRecord, Tag
 
 ORDERS = 100
+COLUMNS = ("ann", "shop")
+PICTOGRAMS = {"ann": "user", "shop": "store"}
 
 
 def cups(cluster: Cluster) -> Replay:
@@ -36,7 +38,9 @@ def cups(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does Ann get what she pays for?",
-        watch=label_count,
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
+        watch=lambda node, state: ("", None),
         draw=_draw,
         messages=tag_order,
         says=says,
@@ -53,7 +57,8 @@ def label_count(node: str, state: Mapping[str, Any]) -> Label:
 
 def tag_order(flight: SendRecord) -> Tag:
     """Write "order 3" or "coffee 3" on a message."""
-    return Tag(f"{flight.name.lower()} {flight.message.get('number', '')}".strip())
+    text = f"{flight.name.lower()} {flight.message.get('number', '')}".strip()
+    return Tag(text, pictogram="coffee" if flight.name == "Coffee" else None)
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:

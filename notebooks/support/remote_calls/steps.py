@@ -26,7 +26,7 @@ from labkit.authoring import (
 from labkit.explore import Delays, Duplicates, MessageLoss, SystemModel
 from labkit.view.director import Focus
 
-from .animations import label_count, tag_order
+from .animations import COLUMNS, PICTOGRAMS, label_count, tag_order
 from .challenges import describe_till
 
 YEAR_SECONDS = 60.0  # the length of a run, in seconds
@@ -255,6 +255,8 @@ STEPS = (
         report_retries,
         focus=Focus(
             title="What do Ann's retries cost her?",
+            columns=COLUMNS,
+            pictograms=PICTOGRAMS,
             watch=label_count,
             messages=tag_order,
             outcome=describe_bill,

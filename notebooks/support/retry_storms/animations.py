@@ -29,6 +29,8 @@ BIN_SECONDS = 4  # seconds over which the timeline averages
 FULL_SENDING_RATE = 3 * CAPACITY
 CHART_SECONDS = 32  # enough for the longest game
 LEAD_SECONDS = 1.0  # of normal service, before the pause
+COLUMNS = ("apps", "server")
+PICTOGRAMS = {"apps": "tablet-smartphone"}
 
 
 def label(node: str, state: Mapping[str, Any]) -> Label:
@@ -124,6 +126,8 @@ def outage(cluster: Cluster, title: str) -> Replay:
     return Replay(
         cluster,
         title=title,
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label,
         draw=draw,
         messages=tag,

@@ -12,7 +12,7 @@ from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move, Parameter
 from labkit.view.director import Focus
 
-from .animations import caption_pause, draw, label, tag
+from .animations import COLUMNS, PICTOGRAMS, caption_pause, draw, label, tag
 from .service import CAPACITY, LATENCY, Customers, NextRequest, Pause, Purge, TicketServer
 
 Find = Callable[[str], Any]
@@ -60,6 +60,8 @@ def goodput(cluster: Cluster) -> float:
 
 
 FOCUS = Focus(
+    columns=COLUMNS,
+    pictograms=PICTOGRAMS,
     watch=label,
     draw=partial(draw, room=BACKLOG),
     messages=tag,

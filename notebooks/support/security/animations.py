@@ -10,6 +10,8 @@ from labkit.view import Replay
 from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 SERVERS = ("n1", "n2", "n3")
+COLUMNS = ("Ann n1", "router", "n2 n3")
+PICTOGRAMS = {"n*": "landmark", "router": "router"}
 
 
 def total(ledger: Iterable[str]) -> int:
@@ -71,6 +73,8 @@ def insider(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does authentication stop a member that lies?",
+        columns=COLUMNS,
+        pictograms={**PICTOGRAMS, "n1": "venetian-mask"},
         watch=label,
         draw=draw_ledger,
         messages=tag_packet,

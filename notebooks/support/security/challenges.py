@@ -12,7 +12,7 @@ from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
 from labkit.view.director import Focus, Label, join_names
 
-from .animations import SERVERS, caption_packet, draw_ledger, tag_packet, total
+from .animations import COLUMNS, PICTOGRAMS, SERVERS, caption_packet, draw_ledger, tag_packet, total
 
 Find = Callable[[str], Any]
 
@@ -96,7 +96,14 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
     return f"obeys {leader}", None if leader in SERVERS else "red"
 
 
-FOCUS = Focus(watch=_label, draw=draw_ledger, messages=tag_packet, says={"Packet": caption_packet})
+FOCUS = Focus(
+    columns=COLUMNS,
+    pictograms=PICTOGRAMS,
+    watch=_label,
+    draw=draw_ledger,
+    messages=tag_packet,
+    says={"Packet": caption_packet},
+)
 
 
 # --- Forging packets

@@ -60,7 +60,11 @@ def ann(cluster: Cluster) -> Replay:
 
     def tag(flight: SendRecord) -> Tag | None:
         if flight.name == "Basket":
-            return Tag(f"{len(flight.message['things'])} items", colour="amber")
+            return Tag(
+                f"{len(flight.message['things'])} items",
+                colour="amber",
+                pictogram="shopping-basket",
+            )
         if flight.name == "Add":
             return Tag(f"add {flight.message['thing']}")
         return None
@@ -83,6 +87,8 @@ def ann(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Is it enough to send a copy?",
+        columns=("ann", "old new", "boss"),
+        pictograms={"ann": "user", "old new": "database", "boss": "radar"},
         watch=watch,
         draw=draw,
         messages=tag,

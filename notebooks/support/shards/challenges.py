@@ -178,7 +178,9 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 def _tag(flight: SendRecord) -> Tag:
     if flight.name == "Basket":
-        return Tag(f"basket, move {flight.message['move']}", colour="amber")
+        return Tag(
+            f"basket, move {flight.message['move']}", colour="amber", pictogram="shopping-basket"
+        )
     return Tag("thanks" if flight.name == "Thanks" else "hand over")
 
 
@@ -233,10 +235,11 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Who owns the basket?",
+            ring=True,
+            pictograms={"n*": "database", "boss": "radar"},
             watch=_watch,
             draw=_draw,
             messages=_tag,
-            groups={"controller": ["boss"], "servers": SERVERS},
             says={"HandOver": _caption_departure, "Basket": _caption_arrival},
         ),
         speed=SPEED,

@@ -13,6 +13,8 @@ from labkit.shared_memory import CRITICAL, REMAINDER, Execution
 from labkit.view import Replay
 from labkit.view.director import Label, NarratedStep, SendRecord, Tag
 
+from .stepping import COLUMNS, PICTOGRAMS
+
 LATENCY = 0.01
 STEP_INTERVAL = 3 * LATENCY  # longer than a round trip, so that no two steps overlap
 
@@ -99,6 +101,8 @@ def fair(run: Execution) -> Replay:
     return Replay(
         cluster,
         title="Does every process get a turn?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=_label,
         draw=lambda node, state: [],  # the labels say everything
         messages=_tag,

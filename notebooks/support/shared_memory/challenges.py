@@ -14,7 +14,8 @@ from labkit.view.director import Element, Focus, Label
 
 from .animations import phase_label
 from .stepping import (
-    GROUPS,
+    COLUMNS,
+    PICTOGRAMS,
     STEP_ACTIONS,
     ask_for_step,
     button_of,
@@ -141,7 +142,8 @@ LOSE_A_COIN = Challenge(
     parameters=(Parameter("coins", "Coins for each till", values=(1, 2), default=1),),
     focus=Focus(
         title="Do two coins always add up to two?",
-        groups=GROUPS,
+        columns=COLUMNS,
+        pictograms={"p*": "store", MEMORY: "piggy-bank"},
         watch=_till_label,
         draw=_draw_till,
         messages=tag_access,
@@ -226,7 +228,8 @@ PAST_THE_SIGN = Challenge(
     actions=STEP_ACTIONS,
     focus=Focus(
         title="Does a sign on the door keep the other process out?",
-        groups=GROUPS,
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=phase_label,
         draw=draw_steps,
         messages=tag_access,

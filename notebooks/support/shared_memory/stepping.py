@@ -12,7 +12,8 @@ from labkit.shared_memory.picture import draw_memory
 from labkit.view.director import Element, Item, NarratedStep, Records
 
 PROCESSES = ("p0", "p1")
-GROUPS = {"processes": PROCESSES}
+COLUMNS = ("p0", "memory", "p1")
+PICTOGRAMS = {"p*": "cpu", "memory": "memory-stick"}
 LATENCY = 0.4  # on screen, a step then takes less than a second
 SHOWN_STEPS = 4  # of each process: as many as a till takes for two coins
 

@@ -15,6 +15,7 @@ from labkit.view.director import Element, Item, Label, NarratedStep, Records, Se
 
 COINS_PER_BRANCH = 100
 ALL_COINS = 4 * COINS_PER_BRANCH  # in the bank that the auditor visits
+PICTOGRAMS = {"n*": "landmark", "auditor": "user-search"}
 
 
 def audits(cluster: Cluster) -> Replay:
@@ -46,6 +47,8 @@ def audits(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Do the balances add up?",
+        ring=True,
+        pictograms=PICTOGRAMS,
         watch=balance_label,
         draw=draw_audit,
         messages=tag,
@@ -76,6 +79,8 @@ def markers(cluster: Cluster, reports: Mapping[str, Any]) -> Replay:
     return Replay(
         cluster,
         title=f"Can {len(reports)} branches count their {COINS_PER_BRANCH * len(reports)} coins?",
+        ring=True,
+        pictograms=PICTOGRAMS,
         watch=balance_label,
         draw=_draw_snapshot,
         messages=_tag_marker_or_transfer,

@@ -10,7 +10,7 @@ from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
 from labkit.view.director import Focus, NarratedStep, SendRecord, Tag
 
-from .animations import ALL_COINS, balance_label, draw_audit, report_times
+from .animations import ALL_COINS, PICTOGRAMS, balance_label, draw_audit, report_times
 
 AUDIT = "Count the coins"
 SPEED = 0.008  # a message is on the screen for about two seconds
@@ -140,6 +140,8 @@ CHALLENGES = (
         actions=(Action(AUDIT, _audit, enabled=_can_audit),),
         focus=Focus(
             title=f"Will the auditor count {ALL_COINS} coins?",
+            ring=True,
+            pictograms=PICTOGRAMS,
             watch=balance_label,
             draw=draw_audit,
             messages=_tag,

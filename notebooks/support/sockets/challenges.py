@@ -174,6 +174,8 @@ CHALLENGES = (
         actions=(*map(_ordering, MENU), Action(READ, _read, enabled=_can_read)),
         focus=Focus(
             title="Can you make the café read an order that nobody placed?",
+            columns=("guest", "*"),
+            pictograms={"*": "store", "guest": "user"},
             watch=lambda node, state: ("", None),
             draw=_draw,
             messages=lambda flight: Tag(flight.message["data"], colour="tint1"),

@@ -24,6 +24,8 @@ from labkit.view.director import (
 
 TINTS = {"go": "tint1", "turn": "tint2"}
 DISTANCE = 10  # the metres that Ann orders
+COLUMNS = ("ann", "n*", "bob")
+PICTOGRAMS = {"ann bob": "user"}
 
 
 def places(cluster: Cluster) -> Replay:
@@ -73,6 +75,8 @@ def explore(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Does the same log give the same state?",
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label_place,
         draw=draw_moves,
         messages=tag_first_command,
@@ -171,6 +175,8 @@ def _replay_rover(
     return Replay(
         cluster,
         title=title,
+        columns=COLUMNS,
+        pictograms=PICTOGRAMS,
         watch=label_place,
         draw=draw or _draw_log,
         messages=_tag,
@@ -221,7 +227,7 @@ def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
         else:
             items.append(Item(text, colour="green"))
         previous_command = command
-    return [Records(items, title=f"{node}'s log")]
+    return [Records(items, title="log")]
 
 
 def _tag(flight: SendRecord) -> Tag | None:

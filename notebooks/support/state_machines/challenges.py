@@ -106,6 +106,8 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Do the computers always agree where the rover is?",
+            columns=("ann", "n*", "bob"),
+            pictograms={"n*": "cpu", "ann bob": "user"},
             watch=label_place,
             draw=draw_moves,
             messages=_tag,

@@ -23,6 +23,7 @@ from labkit.view.director import (
 from .valley import DAWN, Valley, attackers, describe_dawn, messengers
 
 HOUR_COLOURS: dict[int, Any] = {5: "tint1", 6: "tint2", 7: "tint3", 8: "tint4"}
+PICTOGRAMS = {"*": "tent"}  # every node is a general in a camp
 
 
 def defeat(ann: type[Node], bob: type[Node]) -> Replay:
@@ -54,6 +55,7 @@ def _caption_capture(step: NarratedStep) -> str:
 
 VALLEY_FOCUS = Focus(
     title="Will they attack together?",
+    pictograms=PICTOGRAMS,
     watch=_label_intention,
     draw=lambda node, state: [Countdown("until dawn", 0.0, DAWN)],
     messages=lambda flight: Tag(flight.name),
@@ -115,6 +117,8 @@ def describe_decisions(cluster: Cluster) -> str:
 
 COUNCIL_FOCUS = Focus(
     title="Do the survivors choose the same hour?",
+    ring=True,
+    pictograms=PICTOGRAMS,
     watch=label_decision,
     draw=draw_known_hours,
     messages=tag_hours,

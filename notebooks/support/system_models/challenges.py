@@ -11,6 +11,7 @@ from labkit.view.director import Countdown, Element, Focus, join_names
 
 from .ambush import ATTACK_ALONE
 from .animations import (
+    PICTOGRAMS,
     deciders,
     describe_decisions,
     draw_known_hours,
@@ -200,6 +201,8 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Do they all decide, and on the same hour?",
+            ring=True,
+            pictograms=PICTOGRAMS,
             watch=label_decision,
             draw=_draw,
             messages=tag_hours,

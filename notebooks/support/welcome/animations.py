@@ -10,6 +10,7 @@ from labkit.view import Replay
 from labkit.view.director import Label, NarratedStep, SendRecord, Tag, join_names
 
 FIRST_TELLING = 0.1  # when the notebook's n1 starts the rumour
+PICTOGRAMS = {"n*": "user"}
 
 
 def rumour(village: Cluster) -> Replay:
@@ -29,6 +30,8 @@ def rumour(village: Cluster) -> Replay:
     return Replay(
         village,
         title="Will everyone hear the rumour?",
+        ring=True,
+        pictograms=PICTOGRAMS,
         watch=label_villager,
         messages=tag_rumour,
         says={"heard": caption_hearing, "drop": caption_loss},

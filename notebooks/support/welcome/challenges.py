@@ -9,7 +9,7 @@ from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
 from labkit.view.director import Focus, join_names
 
-from .animations import FIRST_TELLING, caption_hearing, label_villager, tag_rumour
+from .animations import FIRST_TELLING, PICTOGRAMS, caption_hearing, label_villager, tag_rumour
 
 TARGET = "n3"
 TOLERATED_DROPS = 2  # one less than the routes from n1 to the target
@@ -215,6 +215,8 @@ CHALLENGES = (
         controls=("drop", "crash", "restart"),
         focus=Focus(
             title=f"Can you keep the rumour from {TARGET}?",
+            ring=True,
+            pictograms=PICTOGRAMS,
             watch=label_villager,
             messages=tag_rumour,
             says={"heard": caption_hearing},
