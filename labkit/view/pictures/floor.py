@@ -12,6 +12,7 @@ from labkit.view.pictures.svg import Box, between, point
 
 Size = tuple[float, float]
 
+INSET = 16  # if there is room, the cards keep this far from the sides
 LINK_CLEARANCE = 7  # between an emblem and the end of a link
 # A link within a column bows out by this much, and further if its ends are far apart.
 MIN_BOW = 46
@@ -95,12 +96,13 @@ class Floor:
         self.height = max(height, floor["height"] * min(MIN_SCALE, width / floor["width"]))
         # A floor is enlarged only once its corridors have half of their stretch.
         scale_for_width = max(
-            min(1, width / floor["width"]), width / (floor["width"] + floor["stretch"] / 2)
+            min(1, width / floor["width"]),
+            width / (floor["width"] + floor["stretch"] / 2 + 2 * INSET),
         )
         self.scale = min(MAX_SCALE, scale_for_width, self.height / floor["height"])
 
         spare_width = width / self.scale - floor["width"]
-        stretch = min(max(spare_width, 0), floor["stretch"])
+        stretch = min(max(spare_width - 2 * INSET, 0), floor["stretch"])
         self._left = (spare_width - stretch) / 2
         self._top = (self.height / self.scale - floor["height"]) / 2
         self.seats = {

@@ -30,15 +30,13 @@ DETAIL_LEVELS = (80, 50, 30, 16, 8)
 
 
 def subject(footage: Footage, shot: Shot, size: Size) -> Drawing:
-    """Draw the ring if that is the view, and otherwise the cluster, between two margins."""
+    """Draw the ring if that is the view, and otherwise the cluster."""
     room = (size[0] - 2 * MARGIN, size[1])
     if not footage.nodes:
         return Drawing("", 0)
     if ring := Ring.of(footage):
-        drawing = ring.draw(shot, room, before=ring.track.at(footage.start))
-    else:
-        drawing = Stage(footage, shot, room).draw()
-    return drawing.indented(MARGIN)
+        return ring.draw(shot, room, before=ring.track.at(footage.start)).indented(MARGIN)
+    return Stage(footage, shot, size).draw()
 
 
 def frame(data: dict[str, Any], scene: Scene) -> Picture:

@@ -75,7 +75,7 @@ def _vote_button(node: str, order: str) -> Action:
     def send(cluster: Cluster) -> None:
         cluster.send("you", node, Vote(order))
 
-    return Action(_button_label(node, order), send)
+    return Action(_button_label(node, order), send, at=node, text=order)
 
 
 def loyal_nodes_disagree(cluster: Cluster) -> str | None:

@@ -11,6 +11,8 @@ import { clamp } from "../base/numbers.js";
 /** At this scale the smallest text has 12 pixels. */
 const MIN_SCALE = 12 / 13;
 const MAX_SCALE = 1.3;
+/** If there is room, the cards keep this far from the sides, as the title does. */
+const INSET = 16;
 
 /** The space between an emblem and the end of a link, where the ring of a timer runs. */
 const LINK_CLEARANCE = 7;
@@ -42,13 +44,13 @@ export class Floor {
     // A floor is enlarged only once its corridors have half of their stretch.
     const scaleForWidth = Math.max(
       Math.min(1, room.width / plan.width),
-      room.width / (plan.width + plan.stretch / 2),
+      room.width / (plan.width + plan.stretch / 2 + 2 * INSET),
     );
     /** CSS pixels for each of the floor's own, in which all other lengths are given. */
     this.scale = Math.min(MAX_SCALE, scaleForWidth, height / plan.height);
     this.size = { width: room.width / this.scale, height: height / this.scale };
 
-    const stretch = clamp(this.size.width - plan.width, 0, plan.stretch);
+    const stretch = clamp(this.size.width - plan.width - 2 * INSET, 0, plan.stretch);
     this._left = (this.size.width - plan.width - stretch) / 2;
     this._top = (this.size.height - plan.height) / 2;
     /** @type {Map<string, Seat>} */
