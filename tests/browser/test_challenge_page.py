@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster, Node
-from labkit.authoring import Action, Challenge, Goal
+from labkit.authoring import Action, Challenge, Goal, Highlight
 from labkit.course.notebook.challenge_game import Game
 from labkit.view.director import Focus, Records
 from tests.course.notebook.test_rematch import LAST_NUMBER, game_against, win
@@ -167,6 +167,42 @@ def test_the_nodes_stay_where_they_are_when_a_client_first_acts(page: Page):
     view.press("Ann pings")
     expect(view.box.locator(".lk-client")).to_have_count(1)
     assert places_of_nodes(view) == places
+
+
+def test_a_move_is_made_in_the_card_of_its_node(page: Page):
+    [action] = COUNTING.actions
+    size, step = COUNTING.parameters
+    challenge = replace(
+        COUNTING,
+        actions=(replace(action, at="n1", text="Ping"),),
+        parameters=(size, replace(step, at="n2")),
+    )
+    game = Game(challenge)
+    view = show_without_jupyter(page, game)
+    for id, control in (("n1", view.button("Ping n2")), ("n2", view.button("10"))):
+        card = view.node(id).locator(".lk-sheet").bounding_box()
+        box = control.bounding_box()
+        assert card["x"] < box["x"] < card["x"] + card["width"] - box["width"]
+        assert card["y"] < box["y"] < card["y"] + card["height"] - box["height"]
+    view.choose("Step", "10")
+    view.press("Ping n2")
+    assert [move.verb for move in game.attempt.own_moves] == ["set", "press"]
+
+
+def test_a_win_marks_what_is_wrong_and_what_is_lost(page: Page):
+    highlights = [Highlight("n3", "ping"), Highlight("n2", "pong", is_lost=True)]
+    challenge = replace(
+        with_goal(highlights=lambda cluster: highlights),
+        focus=Focus(draw=lambda node, state: [Records(["ping", "ping"], capacity=3)]),
+    )
+    view = show_without_jupyter(page, Game(challenge))
+    expect(view.box.locator(".lk-marked")).to_have_count(0)
+    view.hurry()
+    view.press("Show me")
+    view.expect_stop("Shown to you")
+    expect(view.box.locator(".lk-marked .lk-name")).to_have_text(["n2", "n3"])
+    expect(view.node("n3").locator(".lk-block:nth-child(2).lk-block-wrong")).to_have_text("ping")
+    expect(view.node("n2").locator(".lk-block-lost")).to_have_text("pong")
 
 
 def test_the_nodes_stay_where_they_are_when_an_element_first_appears(page: Page):

@@ -62,7 +62,7 @@ def test_faulty_and_cut_links_have_colours_of_their_own(page: Page, tmp_path):
     cluster.link("n1", "n3", cut=True)
     cluster.run(0.5)
     page.goto(Replay(cluster, at=0.4).save(tmp_path / "replay.html").as_uri())
-    ordinary = ".lk-link:not(.lk-troubled, .lk-severed, .lk-busy)"
+    ordinary = ".lk-link:not(.lk-troubled, .lk-severed)"
     colours = {
         page.locator(selector).first.evaluate("line => getComputedStyle(line).stroke")
         for selector in (".lk-troubled:not(.lk-severed)", ".lk-severed", ordinary)

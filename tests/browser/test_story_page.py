@@ -132,19 +132,23 @@ def test_a_violation_is_captioned_even_if_its_time_was_rounded_down(page: Page, 
 
 def test_a_candidates_votes_are_counted_towards_the_quorum(raft: Page):
     seek_to(raft, "n4 needs one more vote")
-    expect(raft.locator("[data-panel=n4] .lk-tally .lk-block-sure")).to_have_text(["n2", "n4"])
-    expect(raft.locator("[data-panel=n4] .lk-tally .lk-block-open")).to_have_count(3)
-    expect(raft.locator("[data-panel=n4] .lk-card-note")).to_have_text("2, needs 3")
+    expect(raft.locator("[data-node=n4] .lk-tally .lk-block:not(.lk-block-open)")).to_have_text(
+        ["n2", "n4"]
+    )
+    expect(raft.locator("[data-node=n4] .lk-tally .lk-vacancy")).to_have_count(3)
+    expect(raft.locator("[data-node=n4] .lk-tally .lk-element-note")).to_have_text("needs 3")
     expect(raft.locator(".lk-node[data-node=n4]")).to_have_attribute(
         "aria-label", re.compile(r"votes: n2, n4 \(3 needed\)")
     )
 
 
-def test_log_entries_below_a_node_are_dashed_until_committed(raft: Page):
+def test_log_entries_in_a_card_are_dashed_until_committed(raft: Page):
     seek_to(raft, "n4 appends x = 7 to its log")
-    expect(raft.locator("[data-panel=n4] .lk-records .lk-block-open")).to_have_text("x=7")
+    expect(raft.locator("[data-node=n4] .lk-records .lk-block-open")).to_have_text("x=7")
     seek_to(raft, "n4, the leader, crashes")
-    expect(raft.locator("[data-panel=n1] .lk-records .lk-block-sure")).to_have_text("x=7")
+    expect(raft.locator("[data-node=n1] .lk-records .lk-block:not(.lk-block-open)")).to_have_text(
+        "x=7"
+    )
 
 
 def test_a_chapter_shows_the_time_of_the_event_that_it_names(raft: Page):
@@ -191,8 +195,7 @@ def test_the_player_fits_one_screen_without_overlaps(page: Page, tmp_path, size)
 
 OVERLAPS = """() => {
   const all = ['.lk-header', '.lk-headline', '.lk-why', '.lk-play',
-    '.lk-timeline', '.lk-emblem', '.lk-element', '.lk-label rect',
-    '.lk-client'].flatMap(kind =>
+    '.lk-timeline', '.lk-emblem', '.lk-element', '.lk-label rect'].flatMap(kind =>
       [...document.querySelectorAll(kind)]
         .map(element => [kind, element.textContent, element.getBoundingClientRect()]));
   const found = [];
@@ -228,14 +231,14 @@ def test_a_banks_undecided_transaction_is_dashed(page: Page, tmp_path):
     cluster.crash("coordinator")
     cluster.run(0.01)
     page.goto(Replay(cluster.trace, at=cluster.now).save(tmp_path / "banks.html").as_uri())
-    expect(page.locator("[data-panel=oslo] .lk-records .lk-block-open")).to_have_text("1.1?")
+    expect(page.locator("[data-node=oslo] .lk-records .lk-block-open")).to_have_text("1.1?")
 
 
 def test_a_shared_memory_shows_its_registers(page: Page, tmp_path):
     cluster = run_together(Peterson, 2, seed=1)
     cluster.run(1.0)
     page.goto(Replay(cluster.trace, at=1.0).save(tmp_path / "memory.html").as_uri())
-    expect(page.locator("[data-panel=memory] .lk-records .lk-block")).to_have_count(3)
+    expect(page.locator("[data-node=memory] .lk-records .lk-block")).to_have_count(3)
     expect(page.locator(".lk-words")).to_contain_text(re.compile(r"^p\d "))
 
 

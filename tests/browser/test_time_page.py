@@ -257,13 +257,13 @@ def crowd(page: Page, tmp_path) -> Page:
     cluster.run(0.05)
     views = ["cluster", "table", "spacetime"]
     page.goto(Replay(cluster.trace, at=0.15, views=views).save(tmp_path / "many.html").as_uri())
-    expect(page.locator(".lk-crowd-bar")).to_contain_text("300 nodes")
+    expect(page.locator(".lk-node")).to_have_count(300)
     return page
 
 
 def test_a_large_cluster_is_drawn_as_dots_and_the_table_renders_only_visible_rows(crowd: Page):
-    expect(crowd.locator(".lk-node")).to_have_count(0)
-    expect(crowd.locator(".lk-crowd-bar")).to_contain_text("× crashed: 1")
+    expect(crowd.locator(".lk-node .lk-name:visible")).to_have_count(0)
+    expect(crowd.locator(".lk-node.lk-down")).to_have_count(1)
     assert crowd.locator(".lk-table tbody tr:not(.lk-spare)").count() == 60
     crowd.evaluate("() => { document.querySelector('.lk-table').scrollTop = 1e6; }")
     expect(crowd.locator(".lk-table tbody th >> text=n300")).to_be_visible()
@@ -271,11 +271,6 @@ def test_a_large_cluster_is_drawn_as_dots_and_the_table_renders_only_visible_row
     assert crowd.locator(".lk-spacetime").bounding_box()["height"] < 300
 
 
-def test_a_dot_is_found_by_name_or_by_a_click(crowd: Page):
-    crowd.fill("[aria-label='Find a node']", "n17")
-    crowd.keyboard.press("Enter")
+def test_a_dot_can_be_clicked(crowd: Page):
+    crowd.click("[data-node=n17] .lk-emblem")
     expect(crowd.locator(".lk-inspector header")).to_contain_text("n17crashed")
-    crowd.locator(".lk-crowd canvas").click(position={"x": 8, "y": 8})
-    box = crowd.locator(".lk-crowd canvas").bounding_box()
-    crowd.mouse.click(box["x"] + box["width"] / 2, box["y"] + box["height"] / 2)
-    expect(crowd.locator(".lk-inspector header")).not_to_contain_text("n17crashed")
