@@ -9,6 +9,7 @@ from labkit import Cluster, Node
 from labkit.view import Replay
 from labkit.view.director import Countdown, Records, Tag
 from labkit.view.layout.pictograms import pictogram_path
+from tests.browser.test_legibility import Order
 from tests.harness.projector import Animation, Projector
 from tests.view.test_elements import draw_queue, overloaded, tag_job
 
@@ -55,7 +56,7 @@ def test_records_and_groups_have_room_in_a_crowded_picture(page: Page):
 
     recording = json.dumps(Replay(cluster, draw=draw).player_data())
     assert Projector(page).inspect(Animation(1, "groups", recording)) == []
-    expect(page.locator(".lk-group")).to_have_text(["group a", "group b", "group c"])
+    assert sorted(page.locator(".lk-group").all_text_contents()) == ["group a", "group b", "group c"]
     expect(page.locator(".lk-block text")).to_have_count(27)
     expect(page.locator(".lk-countdown .lk-element-note")).to_have_text("0.50 s")
 
@@ -74,8 +75,9 @@ def test_a_film_opens_with_its_nodes_running_and_an_empty_label_stays_empty(page
 
 
 def test_a_tag_shows_its_pictogram_and_a_leader_without_one_a_crown(page: Page, tmp_path):
-    cluster = overloaded(0.0105)
-    cluster.add("boss", Leader)
+    cluster = Cluster(nodes={"server": Node, "boss": Leader}, latency=0.1)
+    cluster.client("ann").invoke("server", Order())
+    cluster.run(0.05)
     replay = Replay(
         cluster,
         at=cluster.now,

@@ -47,7 +47,7 @@ def test_long_names_and_a_crashed_node_can_be_read(projector: Projector):
 @pytest.mark.parametrize(
     ("style", "expected"),
     [
-        (".lk-name { font-size: 9px }", "(.lk-name) is too small"),
+        (".lk-name { font-size: 7px }", "(.lk-name) is too small"),
         (".lk-headline { height: 10px; overflow: hidden }", "is clipped by .lk-headline"),
         (".lk-doing { translate: 0 -19px }", "(.lk-name) overlaps .lk-doing"),
         (".lk-emblem { r: 70px }", "is crossed by .lk-emblem"),

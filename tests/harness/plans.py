@@ -1,5 +1,6 @@
 """Finds the faults of a picture's plan: cards that collide, and links or texts that stray."""
 
+import math
 from collections.abc import Iterator
 from itertools import combinations, pairwise
 
@@ -35,7 +36,7 @@ def _floor_problems(plan: Plan, width: int) -> Iterator[str]:
         if not _holds_its_contents(seat):
             yield f"the contents of {id} are outside its card"
     for first, second in combinations(floor.seats, 2):
-        if floor.seats[first].bounds.grown(-1).overlaps(floor.seats[second].bounds.grown(-1)):
+        if _overlap(floor.seats[first], floor.seats[second]):
             yield f"{first} and {second} overlap"
 
     cards = {id: seat.bounds.grown(-ROUNDING) for id, seat in floor.seats.items() if seat.facing}
@@ -44,6 +45,12 @@ def _floor_problems(plan: Plan, width: int) -> Iterator[str]:
         for id in cards.keys() - {source, target}:
             if any(cards[id].is_crossed_by(*piece) for piece in pieces):
                 yield f"the link {source} – {target} runs through {id}"
+
+
+def _overlap(first: Seat, second: Seat) -> bool:
+    if first.shape["box"] is None:
+        return math.dist(first.centre, second.centre) < 2 * first.shape["radius"]
+    return first.bounds.grown(-1).overlaps(second.bounds.grown(-1))
 
 
 def _holds_its_contents(seat: Seat) -> bool:

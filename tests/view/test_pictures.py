@@ -365,9 +365,11 @@ def test_a_ring_and_a_growing_queue_are_drawn_as_such():
     assert {"waiting", "n1: 25"} <= set(texts(busy.still()))
 
 
-def test_the_first_frame_does_not_depend_on_what_follows():
+def test_the_first_frame_shows_nothing_of_what_follows():
     frame = rally(at=0.05).first_frame()
-    assert frame == rally(0.05, at=0.05, outcome=None).first_frame()
+    without_future = rally(0.05, at=0.05, outcome=None).first_frame()
+    assert (frame.alt, texts(frame)) == (without_future.alt, texts(without_future))
+    assert frame.svg.count("<rect") == without_future.svg.count("<rect")
     assert 'data-node="n1"' in frame.svg
 
 

@@ -45,8 +45,8 @@ class Records:
         title: What they are.
         stacked: Whether each has a line of its own. Otherwise they stand side by side.
         earlier: How many further records come before the `items`. They are only counted.
-        capacity: The most records that there will be, if that is known. A live view keeps room
-            for them from the start, so that its nodes need not move.
+        capacity: The most records that there will be, if that is known. The picture shows that
+            many slots from the start.
         durable: Whether they stay, dimmed, while the node is down.
 
     Example:

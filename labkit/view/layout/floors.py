@@ -22,14 +22,20 @@ class Space(NamedTuple):
     height: int
     corridor: int
 
+    @property
+    def comfortable_height(self) -> int:
+        return round(COMFORTABLE_SHARE * self.height)
+
 
 # A cell of a notebook; the debugger or the book; a picture beside the inspector; a phone.
 WIDE = Space(width=1100, height=330, corridor=230)
 MEDIUM = Space(width=720, height=330, corridor=130)
 SMALL = Space(width=500, height=330, corridor=90)
-NARROW = Space(width=340, height=620, corridor=64)
+NARROW = Space(width=340, height=580, corridor=64)
 
 MARGIN = 8  # around the floor, for the outlines of partitions
+# Gaps fill a floor only up to this share of its height, since a frame may have rows of buttons.
+COMFORTABLE_SHARE = 0.88
 MIN_CARD_GAP = 5
 MAX_CARD_GAP = 30
 HEADING_HEIGHT = 20  # of a group's title
@@ -142,7 +148,8 @@ class _Column:
 
     def gap(self, height: int, max_gap: int) -> int:
         """Return the gap at which the cards fill a height, as far as `max_gap` allows."""
-        return min(max_gap, (height - self.height(gap=0)) // max(1, len(self.interiors) - 1))
+        gap = (height - self.height(gap=0)) // max(1, len(self.interiors) - 1)
+        return min(max(gap, MIN_CARD_GAP), max_gap)
 
     def centres(self, top: int, gap: int) -> dict[str, int]:
         """Return the y of each emblem."""
@@ -234,7 +241,7 @@ def _columns(cast: Cast, parties: list[Party], groups: Groups, space: Space) -> 
     if columns is None:
         return None
 
-    gaps = [column.gap(max_height, MAX_CARD_GAP) for column in columns]
+    gaps = [column.gap(space.comfortable_height - 2 * MARGIN, MAX_CARD_GAP) for column in columns]
     heights = [column.height(gap) for column, gap in zip(columns, gaps, strict=True)]
     floor = _empty_floor(bend=None, height=max(heights) + 2 * MARGIN)
     floor["stretch"] = 0 if space is NARROW else MAX_STRETCH * corridor_count
@@ -278,17 +285,18 @@ def _ring(cast: Cast, ids: Party, space: Space) -> Floor | None:
     columns = _fit_columns(cast, sides, {}, space.width - 2 * MARGIN - corridor, max_height)
     if columns is None:
         return None
-    floor = _empty_floor(bend=_ring_bend(len(ids)), height=space.height)
+    full_height = max(space.comfortable_height - 2 * MARGIN, *map(_Column.height, columns))
+    floor = _empty_floor(bend=_ring_bend(len(ids)), height=full_height + 2 * MARGIN)
     floor["width"] = sum(column.width for column in columns) + corridor + 2 * MARGIN
     floor["stretch"] = MAX_STRETCH
     for index, column in enumerate(columns):
         facing = -1 if index else 1
         # The shorter side of an odd ring stands opposite the gaps of the longer one.
-        height = max_height if len(sides[index]) == right_count else max_height * 4 // 5
-        gap = column.gap(max(height, column.height()), space.height)
+        height = full_height if len(sides[index]) == right_count else full_height * 4 // 5
+        gap = column.gap(height, max_gap=height)
         outer_x = MARGIN + column.width if facing > 0 else floor["width"] - MARGIN - column.width
-        for id, y in column.centres((space.height - column.height(gap)) // 2, gap).items():
-            inset = RING_INSET * (2 * y / space.height - 1) ** 2
+        for id, y in column.centres((floor["height"] - column.height(gap)) // 2, gap).items():
+            inset = RING_INSET * (2 * y / floor["height"] - 1) ** 2
             shape = cards.shape_of(column.interiors[id], column.form, column.width, facing)
             drift = inset if facing > 0 else 1 - inset
             card = _card(floor, shape, (outer_x + facing * inset * corridor, y), drift)

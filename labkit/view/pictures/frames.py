@@ -26,7 +26,7 @@ TITLE_SIZE = 20
 CAPTION_SIZE = 15
 # An opening is stored in its notebook. These levels of `Shot.detail` are tried until it fits.
 MAX_OPENING_BYTES = 40_000
-DETAIL_LEVELS = (80, 50, 30, 16, 8)
+DETAIL_LEVELS = (80, 50, 30, 16, 8, 4)
 
 
 def subject(footage: Footage, shot: Shot, size: Size) -> Drawing:

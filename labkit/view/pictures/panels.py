@@ -111,7 +111,7 @@ def _element_shapes(element: Element, room: Room) -> list[str]:
             items = element["items"][-room["columns"] * room["rows"] :]
             omitted_count = element["count"] - len(items)
             note = f"+{omitted_count}" if omitted_count else ""
-            shapes = _record_shapes(items, box, room)
+            shapes = _record_shapes(items, int(element.get("slots", 1)), room)
         case "tally":
             shapes = _tally_shapes(element, box, room["columns"])
         case "queue":
@@ -150,10 +150,11 @@ def _cell(item: Element | None, left: float, top: float, width: float) -> str:
     return svg.rectangle(box, rx=radius, **paint) + text
 
 
-def _record_shapes(items: list[Element], box: Box, room: Room) -> list[str]:
+def _record_shapes(items: list[Element], capacity: int, room: Room) -> list[str]:
+    box = Box.of(room["box"])
     pitch = (box.width + CELL_GAP) / room["columns"]
     cells = []
-    for index in range(room["columns"] * room["rows"]):
+    for index in range(min(max(capacity, len(items)), room["columns"] * room["rows"])):
         row, column = divmod(index, room["columns"])
         item = items[index] if index < len(items) else None
         top = box.top + row * (CELL_HEIGHT + CELL_GAP)

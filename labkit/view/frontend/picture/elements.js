@@ -133,7 +133,9 @@ function drawRecords(records, { width, columns, rows }, { previous }) {
   const items = itemsOf(records).slice(-columns * rows);
   const oldTexts = previous && new Set(itemsOf(previous).map(({ text }) => text));
   const pitch = (width + CELL_GAP) / columns;
-  const shapes = Array.from({ length: columns * rows }, (_, index) => {
+  // Without a capacity, the room follows from how the run goes on, which must not be given away.
+  const cellCount = clamp(records.slots ?? 1, items.length, columns * rows);
+  const shapes = Array.from({ length: cellCount }, (_, index) => {
     const x = (index % columns) * pitch;
     const y = Math.floor(index / columns) * (CELL_HEIGHT + CELL_GAP);
     const isNew = oldTexts?.has(items[index]?.text) === false;
