@@ -46,6 +46,7 @@ _STYLE = """
 .labkit-questions{position:relative;outline:0}
 .labkit-questions>.lk-full-screen{position:absolute;top:2px;left:0;width:26px;height:26px;
   padding:4px;border:0;background:none;color:inherit;opacity:.7;cursor:pointer}
+.labkit-questions:not(:hover,:focus-within)>.lk-full-screen{opacity:0}
 .labkit-questions:has(>.lk-full-screen){padding-left:30px}
 .labkit-questions:fullscreen{overflow:auto;align-content:safe center;padding-right:12px;
   background:var(--jp-layout-color0,Canvas);color:var(--jp-content-font-color1,CanvasText)}

@@ -44,14 +44,15 @@ def test_a_caption_appears_only_once_its_node_has_changed_colour(page: Page, tmp
 
 
 @pytest.mark.parametrize("width", [1100, 360])
-def test_the_first_animation_fits_its_frame_and_has_only_two_buttons(page: Page, width):
+def test_the_first_animation_fits_its_frame_and_has_only_three_buttons(page: Page, width):
     page.set_viewport_size({"width": width, "height": 700})
     page.set_content(rumour(village()).fragment())
     player = page.frame_locator("iframe")
     player.locator(".lk-timeline").press("End")
     expect(player.locator(".lk-words")).to_have_text("n2 never hears the rumour.")
     expect(player.locator(".lk-marked")).to_have_attribute("data-node", "n2")
-    expect(player.locator("button:visible, select:visible")).to_have_count(2)  # Play, Full screen
+    # The main button, Inspect and Full screen
+    expect(player.locator("button:visible, select:visible")).to_have_count(3)
     assert page.frames[1].evaluate(FITS)
 
 

@@ -27,7 +27,7 @@ const MAX_PIXELS_TO_PLAY_BUTTON = 513;
 const DEBUGGER_HEIGHT = 480;
 
 let player = null;
-/** @type {Moment} Where the animation waits for the reader to press Play. */
+/** @type {Moment} Where the animation waits for the reader to press Continue. */
 let opening = null;
 /** @type {Shot[]} */
 let shots = [];

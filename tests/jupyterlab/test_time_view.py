@@ -71,6 +71,7 @@ def test_a_manual_message_fault_can_be_pasted_into_a_cell_and_repeated(lab):
     expect(view.locator(".lk-inspector dl").last).to_contain_text(
         "it was dropped by an injected fault"
     )
+    inspect(view)
     view.locator("[data-name=copy]").click()
     faults = eval(
         view.locator(".lk-code").inner_text().removeprefix("faults = "),
