@@ -203,6 +203,7 @@ def test_a_win_marks_what_is_wrong_and_what_is_lost(page: Page):
     expect(view.box.locator(".lk-marked .lk-name")).to_have_text(["n2", "n3"])
     expect(view.node("n3").locator(".lk-block:nth-child(2).lk-block-wrong")).to_have_text("ping")
     expect(view.node("n2").locator(".lk-block-lost")).to_have_text("pong")
+    expect(view.box.locator(".lk-drop")).to_have_text("dropped: Ping")
 
 
 def test_the_nodes_stay_where_they_are_when_an_element_first_appears(page: Page):
@@ -230,11 +231,11 @@ def test_a_line_drawn_between_the_nodes_splits_them(page: Page):
     game = Game(COUNTING)
     view = show_without_jupyter(page, game)
     picture = view.box.locator(".lk-picture").bounding_box()
-    top_node = view.node("n1").locator(".lk-emblem").bounding_box()
-    below_top_node = top_node["y"] + top_node["height"] + 20
-    page.mouse.move(picture["x"] + 5, below_top_node)
+    left_node = view.node("n1").locator(".lk-emblem").bounding_box()
+    beside_left_node = left_node["x"] + left_node["width"] + 20
+    page.mouse.move(beside_left_node, picture["y"] + 5)
     page.mouse.down()
-    page.mouse.move(picture["x"] + picture["width"] - 5, below_top_node, steps=2)
+    page.mouse.move(beside_left_node, picture["y"] + picture["height"] - 5, steps=2)
     page.mouse.up()
     view.press("Heal")
     split, heal = game.attempt.moves

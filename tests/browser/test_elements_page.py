@@ -56,7 +56,11 @@ def test_records_and_groups_have_room_in_a_crowded_picture(page: Page):
 
     recording = json.dumps(Replay(cluster, draw=draw).player_data())
     assert Projector(page).inspect(Animation(1, "groups", recording)) == []
-    assert sorted(page.locator(".lk-group").all_text_contents()) == ["group a", "group b", "group c"]
+    assert sorted(page.locator(".lk-group").all_text_contents()) == [
+        "group a",
+        "group b",
+        "group c",
+    ]
     expect(page.locator(".lk-block text")).to_have_count(27)
     expect(page.locator(".lk-countdown .lk-element-note")).to_have_text("0.50 s")
 

@@ -50,7 +50,7 @@ def test_the_first_animation_fits_its_frame_and_has_only_three_buttons(page: Pag
     player = page.frame_locator("iframe")
     player.locator(".lk-timeline").press("End")
     expect(player.locator(".lk-words")).to_have_text("n2 never hears the rumour.")
-    expect(player.locator(".lk-marked")).to_have_attribute("data-node", "n2")
+    expect(player.locator(".lk-named")).to_have_attribute("data-node", "n2")
     # The main button, Inspect and Full screen
     expect(player.locator("button:visible, select:visible")).to_have_count(3)
     assert page.frames[1].evaluate(FITS)
@@ -76,7 +76,7 @@ def test_a_compact_replay_states_the_violation_once(page: Page):
     # A report has the verdict above the replay.
     expect(player.locator(".lk-words")).to_have_text("Violated here")
     expect(player.locator(".labkit-view")).not_to_contain_text(label)
-    expect(player.locator(".lk-marked")).to_contain_text(["n1", "n2", "joe"])
+    expect(player.locator(".lk-marked .lk-name")).to_have_text(["joe", "n1", "n2"])
     expect(player.locator(".lk-marked")).to_have_count(3)
     assert page.locator("iframe").bounding_box()["height"] <= 420 and page.frames[1].evaluate(FITS)
 

@@ -6,22 +6,25 @@ import { html, setAttribute, setText, svg } from "../base/dom.js";
 import { cross } from "../base/geometry.js";
 import { clamp } from "../base/numbers.js";
 import { appearanceOf } from "../data/colours.js";
+import { flightEnd } from "../data/scene.js";
 import { Card } from "./card.js";
 import { Flights } from "./flights.js";
 import { Floor } from "./floor.js";
 import { Labels } from "./labels.js";
-import { drawCause, drawHulls, Links, sideLetters } from "./links.js";
+import { drawCause, drawDrop, drawHulls, Links, sideLetters } from "./links.js";
 import { atRest, awayFromNodes, separated } from "./targets.js";
 
 /** @import { Seat } from "./floor.js" */
 /** @import { Label } from "./labels.js" */
 /** @import { Trace } from "../data/trace.js" */
-/** @import { Cause, Emphasis, Palette, Plan, Point, Scene } from "../types.d.ts" */
+/** @import { Box, Cause, Emphasis, Palette, Plan, Point, Scene } from "../types.d.ts" */
 
 /** In a larger cluster, Tab stops only at the first node. */
 const MAX_TAB_STOPS = 120;
 /** The pixels above a card that the title of its group takes. */
 const HEADING_HEIGHT = 20;
+/** Only the latest messages that were dropped on purpose leave a mark. */
+const MAX_MARKED_DROPS = 3;
 /** How far the pointer must move, in pixels, before a click becomes a line that cuts the network. */
 const MIN_CUT_LENGTH = 24;
 
@@ -50,6 +53,10 @@ export class Picture {
   _sideLetters = new Map();
   /** @type {string | null} Identifies the causes whose arrows are drawn. */
   _causesKey = null;
+  /** @type {string | null} Identifies the dropped messages that are marked. */
+  _dropsKey = null;
+  /** @type {Box[]} Their marks. */
+  _dropBoxes = [];
 
   /** @type {string[]} The nodes that a drawn line can separate. */
   _memberIds = [];
@@ -77,16 +84,17 @@ export class Picture {
       links: layer("links"),
       headings: layer("headings"),
       causes: layer("causes"),
+      drops: layer("drops"),
       hits: layer("hits"),
       cards: layer("cards"),
       bubbles: layer("bubbles"),
       cut: layer("cut"),
     };
-    const { hulls, links, headings, causes, hits, cards, bubbles, cut } = this.layers;
+    const { hulls, links, headings, causes, drops, hits, cards, bubbles, cut } = this.layers;
     this.background = svg(
       "svg",
       { class: "lk-ground", "aria-hidden": "true" },
-      [hulls, links, headings, causes],
+      [hulls, links, headings, causes, drops],
     );
     this.foreground = svg(
       "svg",
@@ -136,6 +144,7 @@ export class Picture {
     this.layers.hits.replaceChildren(...this.links.hitAreas);
     this._sides = undefined;
     this._causesKey = null;
+    this._dropsKey = null;
   }
 
   /**
@@ -151,6 +160,7 @@ export class Picture {
     this._drawPartition(scene.groups);
     this._drawCards(scene, emphasis);
     this.links.draw(scene, selected?.type === "link" ? selected.id : null);
+    this._drawDrops(scene, emphasis);
     this._drawFlights(scene, emphasis);
     this._drawCauses(emphasis.causes);
   }
@@ -160,7 +170,8 @@ export class Picture {
     const headings = [...this.floor.seats.values()]
       .filter(({ heading }) => heading)
       .map(({ bounds }) => ({ ...bounds, top: bounds.top - HEADING_HEIGHT }));
-    return [...headings, ...[...this.cards.values()].flatMap((card) => card.obstacles())];
+    const cards = [...this.cards.values()].flatMap((card) => card.obstacles());
+    return [...headings, ...cards, ...this._dropBoxes];
   }
 
   /** @param {string} id */
@@ -261,6 +272,33 @@ export class Picture {
     const areDots = !this.floor.plan.shapes[0]?.name;
     const labelled = this.labels.draw(areDots ? [] : flights, inStory, this, emphasis);
     this.flights.draw(flights, this.floor, emphasis, { inStory, labelled });
+  }
+
+  /**
+   * Mark where messages were dropped on purpose, once they have faded.
+   * @param {Scene} scene
+   * @param {Emphasis} emphasis
+   */
+  _drawDrops({ count, flights }, { film }) {
+    const { trace } = this;
+    const sends = trace.moments
+      .filter(({ seq, kind }) => kind === "drop" && seq < count)
+      .slice(-MAX_MARKED_DROPS)
+      .map(({ seq }) => trace.match[seq])
+      .filter((send) => send >= 0 && !flights.some(({ seq }) => seq === send));
+    if (String(sends) === this._dropsKey) return;
+    this._dropsKey = String(sends);
+
+    this._dropBoxes = [];
+    this.layers.drops.replaceChildren();
+    for (const send of sends) {
+      const route = this.floor.route(trace.node[send], trace.peer[send]);
+      const name = film.drawings.tags.get(trace.id[send])?.text ?? trace.name(send);
+      const mark = route && drawDrop(route, flightEnd(trace, send).stop, name, this.obstacles());
+      if (!mark) continue;
+      this.layers.drops.append(mark.shape);
+      this._dropBoxes.push(mark.box);
+    }
   }
 
   /**

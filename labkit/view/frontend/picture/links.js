@@ -1,13 +1,15 @@
 /* The links between the cards, the sides of a partition, and the arrows of causes. */
-import { union } from "../base/boxes.js";
+import { boxAround, overlap, union } from "../base/boxes.js";
 import { classes, setAttribute, svg } from "../base/dom.js";
 import { formatPoint } from "../base/geometry.js";
+import { measureText, SMALL_SIZE } from "../base/measure.js";
+import { clamp } from "../base/numbers.js";
 import { areSeparated, largestSide } from "../data/partition.js";
 import { linkSettings } from "../data/world.js";
 
 /** @import { Floor, Route, Seat } from "./floor.js" */
 /** @import { Trace } from "../data/trace.js" */
-/** @import { Cause, Scene, Values } from "../types.d.ts" */
+/** @import { Box, Cause, Scene, Values } from "../types.d.ts" */
 
 /** Of a mesh with more links than this, only those in the plan are drawn. */
 const MAX_LINKS = 130;
@@ -17,6 +19,9 @@ const LINK_FAULTS = ["loss", "duplicate", "reorder", "corrupt", "clog"];
 const LINK_SPEEDS = ["latency", "bandwidth"];
 /** The pixels between a card and the outline of its side of a partition. */
 const HULL_MARGIN = 4;
+/** The mark of a drop keeps this share of the link from each end, and its text is this far below. */
+const DROP_MARGIN = 0.3;
+const DROP_TEXT_OFFSET = 28;
 const SIDE_LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
 export class Links {
@@ -176,6 +181,28 @@ export function sideLetters(sides) {
     for (const id of side) letters.set(id, (letters.get(id) ?? "") + SIDE_LETTERS[index]);
   }
   return letters;
+}
+
+/**
+ * Draw a cross where a message was dropped, and its name if that covers nothing.
+ * @param {Route} route
+ * @param {number} progress How far it had come.
+ * @param {string} name
+ * @param {Box[]} obstacles
+ */
+export function drawDrop(route, progress, name, obstacles) {
+  const { x, y } = route.at(clamp(progress, DROP_MARGIN, 1 - DROP_MARGIN));
+  const text = `dropped: ${name}`;
+  const place = { x, y: y + DROP_TEXT_OFFSET };
+  const box = boxAround(place, measureText(text, SMALL_SIZE), SMALL_SIZE);
+  const isFree = !obstacles.some((obstacle) => overlap(box, obstacle, 2));
+  const shape = svg(
+    "g",
+    { class: "lk-drop" },
+    svg("path", { d: `M${formatPoint(x - 6, y - 6)}l12 12m0 -12l-12 12` }),
+    isFree && svg("text", { ...place, dy: "0.35em" }, text),
+  );
+  return { shape, box: isFree ? box : boxAround({ x, y }, 0, 0) };
 }
 
 /**
