@@ -255,7 +255,7 @@ class ChallengeView(LiveView):
         stop = self._game.next_stop()
         if stop is None:
             return None
-        outcome = {
+        outcome: dict[str, Any] = {
             "kind": stop.kind,
             "from": stop.time,
             "heading": stop.heading,
