@@ -230,7 +230,8 @@ FLOORS = """
 import { Floor } from "./frontend/picture/floor.js";
 const [plan, widths, height] = INPUT;
 console.log(JSON.stringify(widths.map((width) => {
-  const floor = new Floor(plan.floors, { width, height });
+  const { minHeight } = new Floor(plan.floors, { width, height });
+  const floor = new Floor(plan.floors, { width, height: Math.max(height, minHeight) });
   const middles = plan.links.map(([a, b]) => floor.route(a, b).at(0.4));
   return [floor.scale, ...middles.flatMap(({ x, y }) => [x, y])];
 })));

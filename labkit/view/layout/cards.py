@@ -41,15 +41,17 @@ class Form(NamedTuple):
     """One way to arrange a card.
 
     Attributes:
-        elements: Whether they are stacked "below" the name or "beside" it, stand "in line" with
-            it, or are left out ("none").
+        elements: Whether they are stacked "below" the name or "beside" it, or stand "in line"
+            with it.
         max_rows: Of each element.
         radius: That of the emblem.
+        max_elements: How many are shown, if not all are.
     """
 
-    elements: Literal["below", "beside", "in line", "none"]
+    elements: Literal["below", "beside", "in line"]
     max_rows: int
     radius: int
+    max_elements: int | None = None
 
     @property
     def is_slim(self) -> bool:
@@ -61,10 +63,7 @@ class Form(NamedTuple):
 FORMS = (
     *(Form("below", max_rows, radius=24) for max_rows in (10, 7, 5, 4, 3, 2, 1)),
     *(Form("beside", max_rows, radius=21) for max_rows in (5, 3, 2, 1)),
-    Form("in line", 1, radius=20),
-    Form("in line", 1, radius=14),
-    Form("none", 0, radius=20),
-    Form("none", 0, radius=14),
+    *(Form("in line", 1, radius, count) for count in (None, 1, 0) for radius in (20, 14)),
 )
 
 
@@ -122,7 +121,7 @@ def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
     name_width = min(contents.name_width, MAX_TEXT_WIDTH)
     status_width = min(contents.status_width, MAX_TEXT_WIDTH, max_width)
     line_width = name_width + TEXT_GAP + status_width
-    demands = {} if form.elements == "none" else dict(contents.demands)
+    demands = dict(contents.demands[: form.max_elements])
     is_below = form.elements == "below" and bool(demands)
 
     is_one_line = form.is_slim or (is_below and line_width <= max_width)

@@ -43,7 +43,7 @@ MAX_STRETCH = 190  # of one corridor; on a longer link, the cards would seem unr
 # Every card has room for a status like this, which any node can get.
 COMMON_STATUS_WIDTH = 74
 # The highest and lowest cards of a ring stand further in, by this share of the corridor.
-RING_INSET = 0.3
+RING_INSET = 0.4
 # The links of a ring bend inwards, or they would graze the emblems between their ends.
 MAX_STRAIGHT_RING_SIZE = 5
 BEND_PER_NODE = 0.1
@@ -99,8 +99,7 @@ def _floor(
     holds_something = any(cast.demands[id] for id in cast.ids)
     follows_topology = has_topology and not (columns or is_ring or holds_something)
     if follows_topology and graphs.MIN_NODES <= len(cast.ids) <= MAX_NAMED_NODES:
-        places = graphs.places(cast.ids, [*(cast.edges or []), *sorted(cast.contacts)])
-        return _discs(cast, places, space, is_ring=False)
+        return _discs(cast, cast.ids, space, is_ring=False)
     if not cast.ids or len(cast.nodes) > MAX_NAMED_NODES:
         return _dots(cast.ids, space)
 
@@ -121,8 +120,7 @@ def _floor(
         return floor
     if len(circle) > MAX_NAMED_NODES:
         return _dots(cast.ids, space)
-    ellipse = graphs.on_ellipse(len(circle), space.width / space.height)
-    return _discs(cast, dict(zip(circle, ellipse, strict=True)), space, is_ring=True)
+    return _discs(cast, circle, space, is_ring=True)
 
 
 @dataclass
@@ -280,11 +278,13 @@ def _ring(cast: Cast, ids: Party, space: Space) -> Floor | None:
     if len(ids) == 2:
         return _columns(cast, sides, {}, space)
 
-    corridor = space.corridor * 7 // 4
+    corridor = space.corridor * 3 // 2
     max_height = space.height - 2 * MARGIN
-    columns = _fit_columns(cast, sides, {}, space.width - 2 * MARGIN - corridor, max_height)
-    if columns is None:
+    max_width = (space.width - 2 * MARGIN - corridor) // 2
+    left, right = (_fit_column(cast, side, {}, max_width, max_height) for side in sides)
+    if left is None or right is None:
         return None
+    columns = [left, right]
     full_height = max(space.comfortable_height - 2 * MARGIN, *map(_Column.height, columns))
     floor = _empty_floor(bend=_ring_bend(len(ids)), height=full_height + 2 * MARGIN)
     floor["width"] = sum(column.width for column in columns) + corridor + 2 * MARGIN
@@ -308,28 +308,48 @@ def _ring_bend(size: int) -> float:
     return round(min(MAX_BEND, BEND_PER_NODE * max(0, size - MAX_STRAIGHT_RING_SIZE)), 2)
 
 
-def _discs(cast: Cast, places: Mapping[str, Place], space: Space, *, is_ring: bool) -> Floor:
-    """Put emblems at places from 0 to 1, each with its name on the side away from the middle."""
-    has_status = len(places) <= MAX_LARGE_DISCS
-    radius = next(radius for count, radius in DISC_RADII.items() if len(places) <= count)
-    text_widths = [text_width(id, NAME_SIZE, bold=True) + 2 for id in places]
+def _discs(cast: Cast, ids: Party, space: Space, *, is_ring: bool) -> Floor:
+    """Put emblems with their names on a ring, or else in the shape of the topology."""
+    has_status = len(ids) <= MAX_LARGE_DISCS
+    radius = next(radius for count, radius in DISC_RADII.items() if len(ids) <= count)
+    text_widths = [text_width(id, NAME_SIZE, bold=True) + 2 for id in ids]
     if has_status:
-        text_widths += [COMMON_STATUS_WIDTH, *(cast.status_widths[id] for id in places)]
-    width = min(MAX_DISC_TEXT_WIDTH, max(text_widths))
+        text_widths += [COMMON_STATUS_WIDTH, *(cast.status_widths[id] for id in ids)]
+    width = min(MAX_DISC_TEXT_WIDTH, space.width // 5, max(text_widths))
     text_height = cards.LINE_HEIGHT * (2 if has_status else 1)
-    distance = radius + MARGIN
+    # From an emblem's centre to that of its texts, if they stand beside it or below it.
+    reach = radius + MARGIN + width // 2
+    rise = radius + MARGIN + text_height // 2
 
-    floor = _empty_floor(bend=_ring_bend(len(places)) if is_ring else 0, height=space.height)
+    floor = _empty_floor(bend=_ring_bend(len(ids)) if is_ring else 0, height=space.height)
     floor["width"] = space.width * 3 // 4 if space is WIDE else space.width
     floor["stretch"] = MAX_STRETCH
-    side_margin = distance + (width + MARGIN if is_ring else width // 4)
-    top_margin = distance + text_height
-    for id, (x, y) in places.items():
-        name_x = 0
-        name_y = (distance if y >= 0.5 else -top_margin) + cards.LINE_HEIGHT // 2
-        if is_ring and abs(y - 0.5) < abs(x - 0.5) * 0.9:
-            name_x = round(math.copysign(distance + width / 2, x - 0.5))
-            name_y = 0
+    left = reach + width // 2
+    top = rise + text_height // 2 if is_ring else radius + MARGIN
+    across = floor["width"] - 2 * left
+    down = space.height - 2 * top
+    if is_ring:
+        places = dict(zip(ids, graphs.on_ellipse(len(ids), across / down), strict=True))
+    else:
+        places = graphs.places(ids, [*(cast.edges or []), *sorted(cast.contacts)])
+        if down > across:
+            places = {id: (y, x) for id, (x, y) in places.items()}
+    centres = {id: (left + x * across, top + y * down) for id, (x, y) in places.items()}
+
+    # A name keeps away from the other emblems, from the links, and from the names before it.
+    taken = [*centres.values(), *(_middle(centres[a], centres[b]) for a, b in cast.edges or [])]
+    for id, (x, y) in centres.items():
+        offsets = [(0, rise), (0, -rise), (reach, 0), (-reach, 0)]
+        if is_ring:  # only outwards
+            outwards = (x - floor["width"] / 2, y - space.height / 2)
+            offsets = [(dx, dy) for dx, dy in offsets if dx * outwards[0] + dy * outwards[1] > 0]
+        else:
+            offsets = [
+                (dx, dy) for dx, dy in offsets if rise / 2 < y + dy < space.height - rise / 2
+            ]
+        name_x, text_y = _roomiest((x, y), offsets, taken)
+        taken.append((x + name_x, y + text_y))
+        name_y = text_y - (text_height - cards.LINE_HEIGHT) // 2
         shape = Shape(
             radius=radius,
             box=None,
@@ -337,12 +357,22 @@ def _discs(cast: Cast, places: Mapping[str, Place], space: Space, *, is_ring: bo
             status=[name_x, name_y + cards.LINE_HEIGHT, width] if has_status else None,
             rooms=[],
         )
-        centre = (
-            side_margin + x * (floor["width"] - 2 * side_margin),
-            top_margin + y * (space.height - 2 * top_margin),
-        )
-        floor["cards"][id] = _card(floor, shape, centre, drift=x)
+        floor["cards"][id] = _card(floor, shape, (x, y), drift=places[id][0])
     return floor
+
+
+def _middle(first: Place, second: Place) -> Place:
+    return (first[0] + second[0]) / 2, (first[1] + second[1]) / 2
+
+
+def _roomiest(centre: Place, offsets: list[tuple[int, int]], taken: list[Place]) -> tuple[int, int]:
+    """Return the offset from a centre that leads furthest from all other places that are taken."""
+
+    def clearance(offset: tuple[int, int]) -> int:
+        place = (centre[0] + offset[0], centre[1] + offset[1])
+        return round(min(math.dist(place, other) for other in taken if other != centre))
+
+    return max(offsets, key=clearance)
 
 
 def _dots(ids: Party, space: Space) -> Floor:

@@ -15,6 +15,7 @@ Groups = Mapping[str, Sequence[str]]
 MIN_GROUP_SIZE = 3  # fewer nodes with the same letter get no heading
 # A middle column must leave room for the links on both its sides, and for those that pass it.
 MAX_MIDDLE_CARDS = 3
+MAX_ELECTION_RING_SIZE = 8  # the cards of a larger ring have no room for votes
 
 
 def family(id: str) -> str:
@@ -66,8 +67,11 @@ def default_columns(cast: Cast, groups: Groups) -> list[Party] | None:
     parties = _parties(cast, groups)
     if len(parties) == 1:
         [party] = parties
-        holds_something = any(cast.demands[id] for id in party)
-        return [party] if holds_something and len(party) > 2 else None
+        # Votes and timers gain nothing from lining up, and belong to elections, which suit a ring.
+        slots = [slot for id in party for slot in cast.demands[id]]
+        if len(party) <= MAX_ELECTION_RING_SIZE:
+            slots = [slot for slot in slots if not slot.startswith(("tally", "countdown"))]
+        return [party] if slots and len(party) > 2 else None
     return _chain(parties, cast) or _two_sides(parties)
 
 

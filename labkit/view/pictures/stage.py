@@ -27,7 +27,6 @@ MAX_PLAIN_LABELS = 24  # among more messages, only those with a tag have a text
 CARD_RADIUS = 13
 HEADING_HEIGHT = 20
 HULL_MARGIN = 4  # between a card and the outline of its side of a partition
-MIN_RADIUS_FOR_PICTOGRAM = 10
 PICTOGRAM_SHARE = 1.08  # of an emblem's radius, for the side of the pictogram's square
 MESSAGE_HEIGHT = 24
 MESSAGE_PADDING = 11
@@ -105,7 +104,7 @@ class Stage:
         plain_fill = "cell" if appearance.is_running else sheet_fill
         disc_fill, on_disc = svg.solid(colour) if colour else (plain_fill, ink)
         shapes += svg.tag("circle", r=shape["radius"], fill=disc_fill, **outline)
-        if shape["radius"] >= MIN_RADIUS_FOR_PICTOGRAM or appearance.look == "down":
+        if shape["name"] or appearance.look == "down":
             name = pictogram_of(self._plan, id, appearance)
             side = PICTOGRAM_SHARE * shape["radius"]
             shapes += self._pictogram(name, (0, 0), side, on_disc)

@@ -18,9 +18,8 @@ const NAME_SIZE = 16;
 const STATUS_SIZE = 14;
 const CORNER_RADIUS = 13;
 const TIMER_DISTANCE = 3.5;
-/** A smaller emblem shows no timer, and a dot no pictogram. */
+/** A smaller emblem shows no timer. */
 const MIN_RADIUS_FOR_TIMER = 14;
-const MIN_RADIUS_FOR_PICTOGRAM = 10;
 const BUBBLE_HEIGHT = 22;
 const MAX_BUBBLE_TEXT_WIDTH = 230;
 
@@ -124,9 +123,14 @@ export class Card {
    * @param {CardContext} context
    */
   draw(node, context) {
+    const dot = !this.seat.shape.name && "lk-dot";
     const isAbsent = node?.record.member === false;
     this.body.style.display = isAbsent ? "none" : "";
-    setAttribute(this.body, "class", classes("lk-card", this.kind, stateClasses(node, context)));
+    setAttribute(
+      this.body,
+      "class",
+      classes("lk-card", this.kind, dot, stateClasses(node, context)),
+    );
     setAttribute(this.body, "data-colour", colourOf(node, context) ?? "");
     setAttribute(this.pictogram, "d", this._pictogramPath(node));
     setText(this.letters, this.seat.shape.name ? context.sideLetters : "");
@@ -155,7 +159,7 @@ export class Card {
   _pictogramPath(node) {
     const { emblems, pictograms } = this.plan;
     if (node?.look === "down") return pictograms.zap;
-    if (this.seat.shape.radius < MIN_RADIUS_FOR_PICTOGRAM) return "";
+    if (!this.seat.shape.name) return "";
     if (node?.paused) return pictograms.pause;
     return pictograms[emblems[this.id] ?? (node?.look === "leader" ? "crown" : "server")];
   }
