@@ -6,7 +6,15 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Goal,
+    Highlight,
+    Loss,
+    Parameter,
+    messages_in_flight,
+)
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag, join_names
 
 from .animations import PICTOGRAMS, TINTS, caption_first_delivery, screen_items
@@ -76,6 +84,12 @@ def two_owners(cluster: Cluster) -> str | None:
     )
 
 
+def _highlight_first_claims(cluster: Cluster) -> list[Highlight]:
+    """Mark each claim on one phone that has delivered it first."""
+    phone_by_claim = {phone.shown[0]: id for id, phone in cluster.nodes.items() if phone.shown}
+    return [Highlight(id, claim) for claim, id in phone_by_claim.items()]
+
+
 def _prompt(cluster: Cluster) -> str | None:
     if cluster.now < LATENCY:
         return "Both claims are on their way."
@@ -137,6 +151,9 @@ def _delay_the_winning_claim(attempt: Attempt) -> None:
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    if state["shown"]:
+        claim = state["shown"][0]
+        return f"ticket {claim}", TINTS[claim]
     if not state["waiting"]:
         return "", None
     stamp = state["waiting"][0][0]
@@ -147,7 +164,7 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     waiting = [Item(text, colour=TINTS[text], tentative=True) for _, _, text in state["waiting"]]
     posts = screen_items(state) + waiting
-    return [Records(posts, title="posts", stacked=True, capacity=len(CLAIMS))]
+    return [Records(posts, title="posts", capacity=len(CLAIMS))]
 
 
 def _tag(flight: SendRecord) -> Tag:
@@ -166,6 +183,7 @@ CHALLENGES = (
                 reached=blocked,
                 hint="Messages in flight still arrive. Which phone has sent nothing yet?",
                 solution=_crash_the_bystander,
+                highlights=lambda cluster: map(Highlight, cluster.nodes),
                 settings={"timeout": NO_TIMEOUT},
                 forbids=("delay",),
                 budget={"crash": 1},
@@ -178,6 +196,7 @@ CHALLENGES = (
                 reached=two_owners,
                 hint="Which claim wins the tie? Keep it from one phone until that stops waiting.",
                 solution=_delay_the_winning_claim,
+                highlights=_highlight_first_claims,
                 settings={"timeout": WITH_TIMEOUT},
                 turn=_prompt,
                 is_lost=_all_have_delivered,

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message
-from labkit.authoring import Attempt, Challenge, Goal, Loss
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss
 from labkit.view.director import Focus, Label, join_names
 
 from .animations import PICTOGRAMS, TINTS, caption_first_delivery, tag_post
@@ -70,6 +70,10 @@ def only_some_know(cluster: Cluster) -> str | None:
     )
 
 
+def _highlight_left_out(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id) for id, phone in cluster.nodes.items() if not phone.shown]
+
+
 def _prompt(cluster: Cluster) -> str | None:
     backlogs = [
         f"{phone.unsent} on {id.title()}'s phone"
@@ -126,6 +130,7 @@ FLAT_BATTERY = Challenge(
             reached=only_some_know,
             hint="Ann's phone sends one copy at a time. Who sends the others if it cannot?",
             solution=_crash_the_author,
+            highlights=_highlight_left_out,
             turn=_prompt,
             is_lost=_all_know,
             why_lost=_why_lost,
@@ -134,7 +139,7 @@ FLAT_BATTERY = Challenge(
     controls=("crash",),
     focus=Focus(
         title="Does a post always reach everybody?",
-        ring=True,
+        columns=("ann", "bob cleo dan"),
         pictograms=PICTOGRAMS,
         watch=_watch,
         draw=lambda node, state: [],

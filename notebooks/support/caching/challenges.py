@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
@@ -10,12 +11,13 @@ from labkit.authoring import (
     Attempt,
     Challenge,
     Goal,
+    Highlight,
     Loss,
     Parameter,
     Past,
     messages_in_flight,
 )
-from labkit.view.director import Focus, join_names
+from labkit.view.director import Element, Focus, Records, join_names
 from notebooks.support.caching import animations
 from notebooks.support.caching.leases import (
     CITIES,
@@ -97,7 +99,12 @@ def _reading(client: str) -> Action:
     def read(cluster: Cluster) -> None:
         cluster.client(client).invoke(CITIES[client], Read(), timeout=CLIENT_TIMEOUT)
 
-    return Action(f"{client} reads", read, enabled=lambda cluster: _is_idle(cluster, client))
+    return Action(
+        f"{client} reads",
+        read,
+        enabled=lambda cluster: _is_idle(cluster, client),
+        at=CITIES[client],
+    )
 
 
 def _write(cluster: Cluster) -> None:
@@ -109,18 +116,34 @@ def _writes(cluster: Cluster) -> list[Any]:
     return [call for call in cluster.history if call.client == "Dora"]
 
 
-def stale_read(cluster: Cluster, design: str) -> str | None:
-    """Describe a read that began after somebody was told a newer price, if there is one."""
+def _find_stale_read(cluster: Cluster) -> tuple[Any, Any] | None:
+    """Return an operation, and a read that began after it but got an older price."""
     answered = [call for call in cluster.history if call.outcome == "ok"]
     for read in answered:
         for earlier in answered:
             precedes = earlier.completed is not None and earlier.completed <= read.invoked
             if precedes and earlier.reply.price > read.reply.price:
-                return (
-                    f"{earlier.client} was told €{earlier.reply.price}, and then {read.client} "
-                    f"read €{read.reply.price}. {LESSONS.get(design, '')}"
-                )
+                return earlier, read
     return None
+
+
+def stale_read(cluster: Cluster, design: str) -> str | None:
+    """Describe a read that began after somebody was told a newer price, if there is one."""
+    operations = _find_stale_read(cluster)
+    if operations is None:
+        return None
+    earlier, read = operations
+    return (
+        f"{earlier.client} was told €{earlier.reply.price}, and then {read.client} "
+        f"read €{read.reply.price}. {LESSONS.get(design, '')}"
+    )
+
+
+def _highlight_stale_read(cluster: Cluster) -> list[Highlight]:
+    operations = _find_stale_read(cluster)
+    assert operations is not None
+    _, read = operations
+    return [Highlight(read.client, f"€{read.reply.price}"), Highlight(CITIES[read.client])]
 
 
 def _holders_of_old_price(cluster: Cluster) -> list[str]:
@@ -200,14 +223,11 @@ def _fate_of_old_copy(cluster: Cluster, confirmed_at: float) -> str:
     return f"The lease in {last.node} ran out before Dora's write was confirmed."
 
 
-def _last_replies(cluster: Cluster) -> str:
-    """State each client's last reply, in the order of their arrival."""
-    prices: dict[str | None, int] = {}
-    for reply in cluster.trace.select("ok"):
-        prices.pop(reply.node, None)
-        prices[reply.node] = reply.data.price
-    sentences = [f"{client} was told €{price}." for client, price in prices.items()]
-    return " ".join(sentences) or "Nobody has had a reply yet."
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "replies" not in state:
+        return animations.draw_leases(node, state)
+    prices = [f"€{reply['price']}" for reply in state["replies"]]
+    return [Records(prices, title="was told", capacity=1 if node == "Dora" else 2)]
 
 
 def _let_bob_read(attempt: Attempt) -> None:
@@ -260,6 +280,7 @@ CHALLENGES = (
                 reached=stale_read,
                 hint="Let Bob read. Then make sure that the invalidation never reaches Tokyo.",
                 solution=_drop_the_invalidation,
+                highlights=_highlight_stale_read,
                 settings={"design": "callbacks"},
                 forbids=("crash", "restart"),
                 turn=_prompt,
@@ -271,6 +292,7 @@ CHALLENGES = (
                 reached=stale_read,
                 hint="The store counts from when it sends the lease. Delay that reply.",
                 solution=_delay_the_lease,
+                highlights=_highlight_stale_read,
                 settings={"design": "late start"},
                 forbids=("crash", "restart"),
                 turn=_prompt,
@@ -282,6 +304,7 @@ CHALLENGES = (
                 reached=stale_read,
                 hint="Let Bob read, and restart the store. Whom does it invalidate now?",
                 solution=_restart_the_store,
+                highlights=_highlight_stale_read,
                 settings={"design": "in memory"},
                 turn=_prompt,
                 is_lost=_is_hopeless,
@@ -305,7 +328,13 @@ CHALLENGES = (
         controls=("crash", "restart", "drop", "delay"),
         actions=(
             *(_reading(name) for name in CITIES),
-            Action(WRITE, _write, enabled=lambda cluster: not _writes(cluster)),
+            Action(
+                WRITE,
+                _write,
+                enabled=lambda cluster: not _writes(cluster),
+                at="Dora",
+                text="Raise the price",
+            ),
         ),
         parameters=(Parameter("design", "Design", values=tuple(DESIGNS), default="callbacks"),),
         focus=Focus(
@@ -313,12 +342,11 @@ CHALLENGES = (
             columns=animations.LEASE_COLUMNS,
             pictograms=animations.PICTOGRAMS,
             watch=animations.price_label,
-            draw=animations.draw_leases,
+            draw=_draw,
             messages=animations.tag,
             groups=animations.GROUPS,
             says=animations.LEASE_CAPTIONS,
         ),
-        status=_last_replies,
         speed=SPEED,
         horizon=HORIZON,
         delay=LEASE,

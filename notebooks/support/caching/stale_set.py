@@ -6,7 +6,16 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Past, messages_in_flight
+from labkit.authoring import (
+    Action,
+    Attempt,
+    Challenge,
+    Goal,
+    Highlight,
+    Loss,
+    Past,
+    messages_in_flight,
+)
 from labkit.view.director import Focus
 from notebooks.support.caching import animations
 from notebooks.support.caching.leases import FIRST_PRICE
@@ -135,12 +144,13 @@ STALE_SET = Challenge(
             reached=is_stale_forever,
             hint="The deletion empties the cache. Where else could the old price be just then?",
             solution=_overtake_the_fill,
+            highlights=lambda cluster: [Highlight("cache")],
             turn=_prompt,
             why_lost=_why_fresh,
         ),
     ),
     controls=("delay",),
-    actions=(Action(WRITE, _write, enabled=_can_write),),
+    actions=(Action(WRITE, _write, enabled=_can_write, at="writer"),),
     focus=Focus(
         title="Can an old price stay in the cache for good?",
         columns=("reader writer", "cache store"),

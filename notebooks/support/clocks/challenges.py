@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
-from labkit.view.director import Focus, NarratedStep
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Parameter, Past
+from labkit.view.director import Element, Focus, Item, NarratedStep, Records
 
-from .animations import COLUMNS, PICTOGRAMS, draw_phone, label_phone, tag_note
+from .animations import COLUMNS, PICTOGRAMS, TEXT_COLOURS, label_phone, tag_note
 
 LATENCY = 2.0  # the phones run in real time
 SKEWS = {"right": 0, "a minute fast": 60}
@@ -19,7 +19,15 @@ TEXTS = {"ann": ("milk", "milk, eggs"), "bob": ("oat milk", "milk, beer")}
 
 def home(clock: str, find: Callable[[str], Any]) -> Cluster:
     """Return two of the notebook's phones, with empty lists."""
-    cluster = Cluster(nodes=dict.fromkeys(TEXTS, find("Phone")), latency=LATENCY)
+
+    class Watched(find("Phone")):  # type: ignore[misc]
+        """Also shows its owner's last edit, with the true time."""
+
+        def edit(self, text: str, true_time: float) -> None:
+            self.last_edit = f"“{text}” at {true_time:.1f} s"
+            self.write(text)
+
+    cluster = Cluster(nodes=dict.fromkeys(TEXTS, Watched), latency=LATENCY)
     if SKEWS[clock]:
         cluster.clock("ann", offset=SKEWS[clock])
     cluster.run(1.0)  # A change at time 0 would tie with the empty list.
@@ -30,9 +38,21 @@ def _editing(who: str) -> Action:
     def write(cluster: Cluster) -> None:
         edit_count = len(list(cluster.trace.select("send", node=who)))
         phone = cluster.nodes[who]
-        phone.after(0, phone.write, TEXTS[who][edit_count % len(TEXTS[who])])
+        phone.after(0, phone.edit, TEXTS[who][edit_count % len(TEXTS[who])], cluster.now)
 
-    return Action(f"{who.title()} edits the list", write)
+    return Action(f"{who.title()} edits the list", write, at=who, text="Edit the list")
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "text" not in state:
+        return []
+    notes = []
+    if text := state["text"]:
+        notes.append(Item(f"{text} (stamp {state['stamp']:.0f})", colour=TEXT_COLOURS.get(text)))
+    elements: list[Element] = [Records(notes, title="list", stacked=True, capacity=2)]
+    if "last_edit" in state:
+        elements.append(Records([state["last_edit"]], title=f"{node.title()} wrote"))
+    return elements
 
 
 def _caption_note(step: NarratedStep) -> str:
@@ -65,6 +85,11 @@ def later_change_is_ignored(cluster: Cluster) -> str | None:
         f"Bob wrote “{ignored['text']}” later, but Ann's phone keeps “{kept['text']}”. Her fast "
         "clock gave the earlier change the higher timestamp."
     )
+
+
+def _highlight_ignored_change(cluster: Cluster) -> list[Highlight]:
+    ignored = Past.of(cluster.trace).received("ann")[-1]
+    return [Highlight("ann", ignored["text"], is_lost=True)]
 
 
 def _have_both_edited(cluster: Cluster) -> bool:
@@ -104,6 +129,7 @@ CHALLENGES = (
                 reached=later_change_is_ignored,
                 hint="Whose changes look newer than they are? Let that person edit first.",
                 solution=_edit_a_second_apart,
+                highlights=_highlight_ignored_change,
                 turn=lambda cluster: "Who edits the list next?",
                 is_lost=_have_both_edited,
                 why_lost=_why_last_change_wins,
@@ -111,14 +137,16 @@ CHALLENGES = (
         ),
         actions=tuple(map(_editing, TEXTS)),
         parameters=(
-            Parameter("clock", "Ann's clock is", values=tuple(SKEWS), default="a minute fast"),
+            Parameter(
+                "clock", "Ann's clock is", values=tuple(SKEWS), default="a minute fast", at="ann"
+            ),
         ),
         focus=Focus(
             title="Does the later change always win?",
             columns=COLUMNS,
             pictograms=PICTOGRAMS,
             watch=label_phone,
-            draw=draw_phone,
+            draw=_draw,
             messages=tag_note,
             says={"Note": _caption_note},
         ),

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, messages_in_flight
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, messages_in_flight
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 DINNER_TINTS = {"sushi": "tint1", "pizza": "tint2", "curry": "tint3", "tacos": "tint4"}
@@ -126,14 +126,21 @@ CHALLENGES = (
                 reached=old_dinner_is_read,
                 hint="What does Tokyo know while the change is still on its way?",
                 solution=_read_before_the_copy_arrives,
+                highlights=lambda cluster: [Highlight("tokyo", cluster.nodes["tokyo"].dinners[-1])],
                 turn=_prompt,
                 is_lost=_has_change_arrived,
                 why_lost=_why_old_dinner_is_gone,
             ),
         ),
         actions=(
-            Action(WRITE, _write, enabled=lambda cluster: cluster.is_idle),
-            Action(READ, _read),
+            Action(
+                WRITE,
+                _write,
+                enabled=lambda cluster: cluster.is_idle,
+                at="paris",
+                text="Ann changes the dinner",
+            ),
+            Action(READ, _read, at="tokyo", text="Bob reads"),
         ),
         focus=Focus(
             title="Can Bob still read the old dinner after Ann has changed it?",

@@ -6,15 +6,24 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
-from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Goal,
+    Highlight,
+    Loss,
+    Parameter,
+    messages_in_flight,
+)
+from labkit.view.director import Countdown, Element, Focus, Label, NarratedStep, Records
 
-from .animations import COLUMNS, PICTOGRAMS, label_at_sea, tag_radio
+from .animations import COLUMNS, PICTOGRAMS, tag_radio
 
 # Two round trips are within the guard's timeout, and one is not.
 RADIO_DELAYS = (1, 2, 3)
 SPEED = 1.5  # shortens the ten seconds between two questions
 DELAY = 4.0  # makes even the fastest reply late
+RESCUE = "helicopter sent"
 
 
 def at_sea(delay: int, find: Callable[[str], Any]) -> Cluster:
@@ -35,12 +44,21 @@ def at_sea(delay: int, find: Callable[[str], Any]) -> Cluster:
     return cluster
 
 
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    if node == "boat":
+        return "afloat", None
+    if state.get("flights") and not state.get("waiting"):
+        return "suspected a wreck", "amber"
+    return "", None
+
+
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "boat":
         return []
+    elements: list[Element] = [Records([RESCUE] * state.get("flights", 0), capacity=1)]
     if state.get("waiting"):
-        return [Countdown("time to reply", *state["waiting"])]
-    return [Records(["asks again soon"])]
+        elements.append(Countdown("time to reply", *state["waiting"]))
+    return elements
 
 
 def _caption_reply(step: NarratedStep) -> str:
@@ -98,6 +116,7 @@ CHALLENGES = (
                 reached=alarm_is_false,
                 hint="The guard cannot tell a late reply from none at all.",
                 solution=_delay_the_reply,
+                highlights=lambda cluster: [Highlight("guard", RESCUE)],
                 spares=("guard",),
                 turn=_prompt,
                 is_lost=_has_guard_decided,
@@ -112,7 +131,7 @@ CHALLENGES = (
             title="Can you make the helicopter take off for nothing?",
             columns=COLUMNS,
             pictograms=PICTOGRAMS,
-            watch=label_at_sea,
+            watch=_watch,
             draw=_draw,
             messages=tag_radio,
             says={

@@ -6,8 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
-from labkit.view.director import Element, Focus, Label, Records, SendRecord, Tag
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Move
+from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
 
 from .animations import DOOR_PICTOGRAMS, VISITORS
 
@@ -40,7 +40,7 @@ def _entering(name: str) -> Action:
         door = cluster.nodes[name]
         door.after(0, door.admit)
 
-    return Action(f"Enter by the {name} door", admit)
+    return Action(f"Enter by the {name} door", admit, at=name, text="Enter")
 
 
 def _count_inside(cluster: Cluster) -> int:
@@ -101,12 +101,21 @@ def _tint(count: int) -> str | None:
     return f"tint{count % 4 + 1}" if count else None
 
 
+def _total_text(count: int) -> str:
+    return f"total: {count}"
+
+
+def _highlight_totals(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id, _total_text(door.visitors)) for id, door in cluster.nodes.items()]
+
+
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return f"total: {state['visitors']}", _tint(state["visitors"])
+    return f"{state['entered']} entered here", None
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    return [Records([f"{state['entered']} entered here"])]
+    total = Item(_total_text(state["visitors"]), colour=_tint(state["visitors"]))
+    return [Records([total], capacity=1)]
 
 
 def _tag(flight: SendRecord) -> Tag:
@@ -142,6 +151,7 @@ CHALLENGES = (
                 reached=wrong_total_is_agreed,
                 hint="Let a visitor in by a door that has not yet heard of the previous one.",
                 solution=_admit_two_close_together,
+                highlights=_highlight_totals,
                 turn=_prompt,
                 is_lost=_is_gossip_over,
                 why_lost=_why_no_wrong_total,

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
-from labkit.view.director import Focus, NarratedStep, join_names
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, messages_in_flight
+from labkit.view.director import Element, Focus, NarratedStep, Records, join_names
 
-from .animations import COLUMNS, PICTOGRAMS, draw_seats, label_count, tag_message
+from .animations import COLUMNS, PICTOGRAMS, tag_message
 from .outage import OUTAGE
 
 FANS = ("ann", "bob")
@@ -82,6 +82,10 @@ def _are_fans_done(cluster: Cluster) -> bool:
     return all(len(fan.seats) == fan.WANTS for fan in fans)
 
 
+def _seat_text(seat: int) -> str:
+    return f"seat {seat}"
+
+
 def describe_patience(cluster: Cluster) -> str:
     """State the fans' timeout, which is shorter here than in the notebook and its tasks."""
     return f"These fans fail over after {1000 * FAN_TIMEOUT:.0f} ms."
@@ -119,6 +123,11 @@ def sale_lost(cluster: Cluster) -> str | None:
         f"{fan.title()} holds seat {seat}, but the backup thinks that it is free. The office "
         "confirmed a sale that only it knew of."
     )
+
+
+def _highlight_lost_sale(cluster: Cluster) -> list[Highlight]:
+    seat, fan = max(_tickets(cluster))
+    return [Highlight(fan, _seat_text(seat)), Highlight("backup", _seat_text(seat), is_lost=True)]
 
 
 def backup_is_behind(cluster: Cluster) -> str | None:
@@ -198,6 +207,11 @@ def sold_twice(cluster: Cluster) -> str | None:
     )
 
 
+def _highlight_both_tickets(cluster: Cluster) -> list[Highlight]:
+    resold = _seat_held_twice(cluster)
+    return [Highlight(fan, _seat_text(seat)) for seat, fan in _tickets(cluster) if seat == resold]
+
+
 def doors_open(cluster: Cluster) -> str | None:
     if any(cluster.trace.select("deliver", "drop")):
         return None
@@ -237,6 +251,12 @@ def cut_off_ann(attempt: Attempt) -> None:
     attempt.finish()
 
 
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "seats" in state:
+        return [Records([_seat_text(seat) for seat in state["seats"]], title="tickets")]
+    return [Records([_seat_text(seat) for seat in range(1, state["sold"] + 1)], title="sold")]
+
+
 def _caption_failover(step: NarratedStep) -> str:
     return f"{step.node.title()} gets no reply, and turns to the {step.changed['buys_at']}."
 
@@ -248,8 +268,8 @@ def _caption_ticket(step: NarratedStep) -> str:
 BOX_OFFICE = Focus(
     columns=COLUMNS,
     pictograms=PICTOGRAMS,
-    watch=label_count,
-    draw=draw_seats,
+    watch=lambda node, state: ("", None),
+    draw=_draw,
     messages=tag_message,
     says={"buys_at": _caption_failover, "seats": _caption_ticket},
 )
@@ -263,6 +283,7 @@ CHALLENGES = (
                 reached=sale_lost,
                 hint="Each sale sends two messages. Let only one of them arrive.",
                 solution=drop_and_crash,
+                highlights=_highlight_lost_sale,
                 turn=backup_is_behind,
                 is_lost=no_sale_can_be_lost,
                 why_lost=why_no_sale_is_lost,
@@ -287,6 +308,7 @@ CHALLENGES = (
                     "crashed, but not the other."
                 ),
                 solution=cut_off_ann,
+                highlights=_highlight_both_tickets,
                 turn=doors_open,
                 is_lost=one_seller_is_left,
                 why_lost=why_sold_once,

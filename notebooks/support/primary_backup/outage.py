@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Fault, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Parameter
 from labkit.view.director import (
     Element,
     Focus,
@@ -230,6 +230,14 @@ def coasts_diverged(cluster: Cluster) -> str | None:
     )
 
 
+def _highlight_missing_issues(cluster: Cluster) -> list[Highlight]:
+    only_east, only_west = _unshared_issues(cluster)
+    highlights = [Highlight("west", issue, is_lost=True) for issue in only_east]
+    for server in _running_east(cluster):
+        highlights += [Highlight(server.id, issue, is_lost=True) for issue in only_west]
+    return highlights
+
+
 def _is_partitioned(cluster: Cluster) -> bool:
     changes = [event.kind for event in cluster.trace.select("partition", "heal")]
     return changes[-1:] == ["partition"]
@@ -411,6 +419,7 @@ OUTAGE = Challenge(
                 "network after the failover. Where does the next issue go?"
             ),
             solution=_split_the_coasts,
+            highlights=_highlight_missing_issues,
             settings={"promotes": ANY_REGION, "timeout": 15, "is_replayed": False},
             spares=("app", "orchestrator"),
             turn=_prompt,
@@ -422,6 +431,7 @@ OUTAGE = Challenge(
             reached=night_survived,
             hint="Which failover did the harm, and which one do you still need?",
             solution=_stay_in_the_region,
+            highlights=lambda cluster: [Highlight("east1")],
             settings={"is_replayed": True},
             forbids=("crash", "partition", OPEN_ISSUE),
             turn=_before_the_night,
@@ -430,10 +440,16 @@ OUTAGE = Challenge(
         ),
     ),
     controls=("crash", "partition"),
-    actions=(Action(OPEN_ISSUE, _open_issue, enabled=_can_open_issue),),
+    actions=(Action(OPEN_ISSUE, _open_issue, enabled=_can_open_issue, at="app"),),
     parameters=(
-        Parameter("promotes", "Promote", (ANY_REGION, SAME_REGION, NEVER), default=ANY_REGION),
-        Parameter("timeout", "after", values=(15, 60), default=15, unit="s"),
+        Parameter(
+            "promotes",
+            "Promote",
+            (ANY_REGION, SAME_REGION, NEVER),
+            default=ANY_REGION,
+            at="orchestrator",
+        ),
+        Parameter("timeout", "after", values=(15, 60), default=15, unit="s", at="orchestrator"),
         Parameter("is_replayed", "Replay", values=(False, True), default=False),
     ),
     focus=FOCUS,

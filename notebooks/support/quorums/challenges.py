@@ -2,11 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import replace
+from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
-from labkit.view.director import Focus, NarratedStep, SendRecord, Tag
+from labkit.authoring import (
+    Attempt,
+    Challenge,
+    Goal,
+    Highlight,
+    Loss,
+    Parameter,
+    messages_in_flight,
+)
+from labkit.view.director import Focus, Label, NarratedStep, SendRecord, Tag
 from notebooks.support.quorums import airport, animations
 from notebooks.support.quorums.airport import LATENCY, START, Find
 from notebooks.support.quorums.animations import NEW_GATE, OLD_GATE, SERVERS
@@ -14,6 +24,8 @@ from notebooks.support.quorums.animations import NEW_GATE, OLD_GATE, SERVERS
 SPEED = 0.6  # a message is on the screen for about two seconds
 DELAY = 8 * LATENCY  # outlasts a write or a read, the shout, and Bob's read
 HORIZON = 5 * DELAY  # lets a message that was delayed several times arrive
+READS = {"ann": "first read", "bob": "then read"}
+GATE_TINTS = {OLD_GATE: "tint1", NEW_GATE: "tint2"}
 
 
 def first_reply(find: Find) -> Cluster:
@@ -103,6 +115,20 @@ def _delay(attempt: Attempt, phone: str, *servers: str) -> None:
             attempt.delay(message, DELAY)
 
 
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    """Label the servers with their gates, and the phones with what they did, in that order."""
+    write = state.get("phases", {}).get("write")
+    if node == "dora" and write and len(write["heard"]) == write["needed"]:
+        return f"first wrote gate {NEW_GATE}", GATE_TINTS[NEW_GATE]
+    if node in READS and "gate" in state:
+        return f"{READS[node]} gate {state['gate']}", GATE_TINTS.get(state["gate"])
+    return animations.gate_label(node, state)
+
+
+def _highlight_bob(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("bob")]
+
+
 def _tag(flight: SendRecord) -> Tag:
     return animations.tag_gate(flight) or Tag("look!" if flight.name == "Shout" else "read")
 
@@ -112,7 +138,7 @@ def _focus(title: str) -> Focus:
         title=title,
         columns=animations.COLUMNS,
         pictograms=animations.PICTOGRAMS,
-        watch=animations.gate_label,
+        watch=_watch,
         draw=animations.draw_quorums,
         messages=_tag,
         says={"gate": animations.caption_gate, "link": ""},
@@ -194,6 +220,13 @@ def _caption_reply(step: NarratedStep) -> str | None:
     return f"{step.sender} tells Bob's phone gate {step.message['number']}."
 
 
+def _highlight_forgetting(cluster: Cluster) -> list[Highlight]:
+    """Mark Bob, and the restarted server if it lacks the new gate."""
+    restarted = [str(crash.node) for crash in cluster.trace.select("crash")]
+    forgetful = [id for id in restarted if _gate_at(cluster, id) == OLD_GATE]
+    return [Highlight(id) for id in ("bob", *forgetful)]
+
+
 def _why_remembered(cluster: Cluster) -> Loss:
     return Loss(_explain_bobs_quorum(cluster), rewind_to=START)
 
@@ -217,6 +250,7 @@ CHALLENGES = (
                 reached=bob_is_misled,
                 hint="Watch which server answers Bob first. Does Dora have to wait for that one?",
                 solution=_keep_the_write_from_n1,
+                highlights=_highlight_bob,
                 turn=_prompt,
                 is_lost=_bob_has_a_gate,
                 why_lost=_why_not_misled,
@@ -239,6 +273,7 @@ CHALLENGES = (
                 reached=went_back,
                 hint="Get n1 into the first three replies to Ann, and keep it out of Bob's.",
                 solution=_show_n1_only_to_ann,
+                highlights=_highlight_bob,
                 turn=_prompt,
                 is_lost=_cannot_go_back,
                 why_lost=_why_not_back,
@@ -260,6 +295,7 @@ CHALLENGES = (
                 reached=bob_is_misled,
                 hint="Two quorums may share just one server. What does it know after a restart?",
                 solution=_restart_the_overlap,
+                highlights=_highlight_forgetting,
                 settings={"has_disks": False},
                 spares=("dora", "bob"),
                 budget={"restart": 1},

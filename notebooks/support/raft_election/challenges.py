@@ -7,7 +7,7 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Parameter
 from labkit.protocols.raft import RaftElection
 from labkit.view.director import join_names
 
@@ -42,6 +42,10 @@ def both_lead(cluster: Cluster) -> str | None:
     return (
         f"{join_names(leaders)} both lead. Hearing of no leader does not mean that there is none."
     )
+
+
+def _highlight_leaders(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id) for id in _in_role(cluster, "leader")]
 
 
 def before_anyone_hears(cluster: Cluster) -> str | None:
@@ -134,6 +138,11 @@ def two_leaders_in_one_term(cluster: Cluster) -> str | None:
                 "in common: quorums that need not overlap allow a split brain."
             )
     return None
+
+
+def _highlight_leaders_of_one_term(cluster: Cluster) -> list[Highlight]:
+    terms = _leaders(cluster)
+    return [Highlight(id) for id, term in terms.items() if list(terms.values()).count(term) > 1]
 
 
 def who_leads(cluster: Cluster) -> str | None:
@@ -233,6 +242,7 @@ CHALLENGES = (
                 reached=both_lead,
                 hint="What does a server do if the announcement never reaches it?",
                 solution=cut_off_the_speaker,
+                highlights=_highlight_leaders,
                 turn=before_anyone_hears,
                 is_lost=everyone_has_decided,
                 why_lost=why_one_leads,
@@ -255,6 +265,7 @@ CHALLENGES = (
                     "the followers?"
                 ),
                 solution=cut_off_the_leader,
+                highlights=_highlight_leaders,
                 settings={"votes_needed": MAJORITY},
                 turn=who_leads,
                 why_lost=why_no_rival,
@@ -280,6 +291,7 @@ CHALLENGES = (
                     "the old leader needs a reason to hold an election."
                 ),
                 solution=shrink_the_quorum,
+                highlights=_highlight_leaders_of_one_term,
                 turn=who_leads,
                 is_lost=is_out_of_reach,
                 why_lost=why_no_rival,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Parameter
 from labkit.view.director import Element, Focus, NarratedStep, Records, join_names, plain
 
 from .animations import caption_leader, entry_item, label_role, tag_write
@@ -81,20 +81,39 @@ def _typing_at(server: str) -> Action:
         is_waiting = any(write.outcome == "pending" for write in writes)
         return server in leaders(cluster) and len(writes) < len(GUESTS) and not is_waiting
 
-    return Action(f"Type a name at {server}", type_name, enabled=can_type)
+    return Action(
+        f"Type a name at {server}", type_name, enabled=can_type, at=server, text="Type a name"
+    )
 
 
-def leader_lacks_saved_name(cluster: Cluster) -> str | None:
+def _find_missing_entry(cluster: Cluster) -> tuple[str, Entry] | None:
+    """Return a leader, and an entry that it lacks although that was saved in an earlier term."""
     saved_entries = [write.reply.entry for write in cluster.history if write.outcome == "ok"]
     for id in leaders(cluster):
         leader = cluster.nodes[id]
         for entry in saved_entries:
             if leader.term > entry.term and entry not in leader.log:
-                return (
-                    f"{id} leads term {leader.term} without {entry.command}, who was saved in term "
-                    f"{entry.term}. A log can be long enough to win, and still be out of date."
-                )
+                return id, entry
     return None
+
+
+def leader_lacks_saved_name(cluster: Cluster) -> str | None:
+    missing = _find_missing_entry(cluster)
+    if missing is None:
+        return None
+    id, entry = missing
+    return (
+        f"{id} leads term {cluster.nodes[id].term} without {entry.command}, who was saved in term "
+        f"{entry.term}. A log can be long enough to win, and still be out of date."
+    )
+
+
+def _highlight_missing_entry(cluster: Cluster) -> list[Highlight]:
+    missing = _find_missing_entry(cluster)
+    assert missing is not None
+    id, entry = missing
+    text = entry_item({"command": entry.command, "term": entry.term}).text
+    return [Highlight("ann", text), Highlight(id, text, is_lost=True)]
 
 
 def _prompt(cluster: Cluster) -> str | None:
@@ -153,13 +172,13 @@ def _why_nothing_is_lost(cluster: Cluster) -> Loss:
 def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "log" not in state:
         saved_entries = [reply["entry"] for reply in state["replies"]]
-        return [_records(saved_entries, "told “saved”")]
+        return [_records(saved_entries, "told “saved”", is_stacked=True)]
     return [_records(plain(state["log"]), "log")]
 
 
-def _records(entries: list[dict[str, Any]], title: str) -> Records:
+def _records(entries: list[dict[str, Any]], title: str, *, is_stacked: bool = False) -> Records:
     items = [entry_item(entry) for entry in entries]
-    return Records(items, title=title, stacked=True, durable=True, capacity=ENTRIES_SHOWN)
+    return Records(items, title=title, stacked=is_stacked, durable=True, capacity=ENTRIES_SHOWN)
 
 
 def _caption_write(step: NarratedStep) -> str:
@@ -214,6 +233,7 @@ CHALLENGES = (
                     "you heal."
                 ),
                 solution=grow_a_stale_log,
+                highlights=_highlight_missing_entry,
                 turn=_prompt,
                 is_lost=lambda cluster: _describe_overwrite(cluster) is not None,
                 why_lost=_why_nothing_is_lost,

@@ -6,13 +6,14 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss
-from labkit.view.director import Element, Focus, NarratedStep, SendRecord, Tag, join_names
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss
+from labkit.view.director import Element, Focus, NarratedStep, Records, SendRecord, Tag, join_names
 
 from .animations import caption_leader, guest_records, label_role, tag_write
 from .whole_logs import Done, Write
 
 QUORUM = 3
+GUESTS = ("Tom", "Rosa")
 LATENCY = 0.01
 # Rosa is typed this long after the election. The replies to a heartbeat have just arrived, so they
 # cannot be taken for copies of her, and a prompt reply reaches Ann before the next heartbeat.
@@ -55,6 +56,12 @@ def rosa_is_gone(cluster: Cluster) -> str | None:
                 "the name was on no other disk."
             )
     return None
+
+
+def _highlight_rosa(cluster: Cluster) -> list[Highlight]:
+    ignorant_leaders = [id for id in leaders(cluster) if id in _servers_without_rosa(cluster)]
+    gaps = [Highlight(id, "Rosa", is_lost=True) for id in ignorant_leaders]
+    return [Highlight("ann", "Rosa"), *gaps]
 
 
 def _find_loss(cluster: Cluster) -> Loss | None:
@@ -102,7 +109,12 @@ def _replicate(attempt: Attempt) -> None:
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    return [guest_records(state["log"], capacity=2)] if "log" in state else []
+    if "log" in state:
+        return [guest_records(state["log"], capacity=len(GUESTS))]
+    if node != "ann":
+        return []
+    # A reply does not name its guest, but Tom's comes before Ann types Rosa.
+    return [Records(GUESTS[: len(state["replies"])], title="told “saved”", capacity=len(GUESTS))]
 
 
 def _tag(flight: SendRecord) -> Tag | None:
@@ -122,6 +134,7 @@ OPENING = Challenge(
             reached=rosa_is_gone,
             hint="Which servers have Rosa at the moment when Ann is told “saved”?",
             solution=_crash_after_the_reply,
+            highlights=_highlight_rosa,
             turn=_prompt,
             is_lost=lambda cluster: _find_loss(cluster) is not None,
             why_lost=lambda cluster: _find_loss(cluster) or "No new leader has been elected.",

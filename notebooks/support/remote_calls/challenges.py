@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message
-from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
-from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, messages_in_flight
+from labkit.view.director import Countdown, Element, Focus, Item, NarratedStep, Records
 
-from .animations import COLUMNS, PICTOGRAMS, label_count, tag_order
+from .animations import COLUMNS, PICTOGRAMS, tag_order
 
 LATENCY = 0.03  # A round trip fits well into Ann's timeout of 0.1 s.
 SPEED = LATENCY / 1.5  # A message is on screen for a second and a half.
@@ -60,6 +60,10 @@ def paid_twice_without_loss(cluster: Cluster) -> str | None:
     return None
 
 
+def _highlight_last_charge(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("shop", PRICE)]
+
+
 def coffee_is_leaving(cluster: Cluster) -> str | None:
     orders = _arrived_orders(cluster)
     is_first_reply = bool(orders) and orders.count(orders[-1]) == 1
@@ -102,9 +106,11 @@ def describe_till(cluster: Cluster) -> str:
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "shop":
-        return [Records([PRICE] * state["paid"], title="till", capacity=COFFEES + 1)]
-    cups = [str(number) for number in range(1, state["cups"] + 1)]
-    elements: list[Element] = [Records(cups, title="coffees", capacity=COFFEES)]
+        return [Records([PRICE] * state["paid"], title="charged to Ann", capacity=COFFEES + 1)]
+    orders = [Item(f"coffee {number}") for number in range(1, state["cups"] + 1)]
+    if state["cups"] < COFFEES:
+        orders.append(Item(f"coffee {state['cups'] + 1}", tentative=True))
+    elements: list[Element] = [Records(orders, title="ordered", capacity=COFFEES)]
     if state["cups"] < COFFEES and "waiting" in state:
         elements.append(Countdown("timeout", *state["waiting"]))
     return elements
@@ -153,6 +159,7 @@ CHALLENGES = (
                 reached=paid_twice,
                 hint="Ann asks again if her timeout expires. Let that happen after she has paid.",
                 solution=drop_the_coffee,
+                highlights=_highlight_last_charge,
                 turn=coffee_is_leaving,
                 is_lost=has_finished,
                 why_lost=why_paid_once,
@@ -162,6 +169,7 @@ CHALLENGES = (
                 reached=paid_twice_without_loss,
                 hint="Ann waits for 0.1 seconds, and a round trip takes 0.06.",
                 solution=delay_the_coffee,
+                highlights=_highlight_last_charge,
                 forbids=("drop",),
                 turn=coffee_is_leaving,
                 is_lost=has_finished,
@@ -173,7 +181,7 @@ CHALLENGES = (
             title="Can Ann be charged twice for one coffee?",
             columns=COLUMNS,
             pictograms=PICTOGRAMS,
-            watch=label_count,
+            watch=lambda node, state: ("", None),
             draw=_draw,
             messages=tag_order,
             says={

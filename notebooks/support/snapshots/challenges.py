@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss
 from labkit.view.director import Focus, NarratedStep, SendRecord, Tag
 
 from .animations import ALL_COINS, PICTOGRAMS, balance_label, draw_audit, report_times
@@ -103,6 +103,10 @@ def total_is_wrong(cluster: Cluster) -> str | None:
     return f"She counts {_total(cluster)}. {cause}"
 
 
+def _highlight_total(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("auditor", f"{_total(cluster)} of {ALL_COINS}")]
+
+
 def _why_total_is_right(cluster: Cluster) -> Loss | str:
     if _total(cluster) is None:
         return "Nobody has asked the auditor to count."
@@ -130,6 +134,7 @@ CHALLENGES = (
                 reached=total_is_wrong,
                 hint="Count while coins are on their way. Which branch reports those?",
                 solution=_count_once,
+                highlights=_highlight_total,
                 turn=lambda cluster: (
                     "The auditor is ready to count." if _can_audit(cluster) else None
                 ),
@@ -137,7 +142,7 @@ CHALLENGES = (
                 why_lost=_why_total_is_right,
             ),
         ),
-        actions=(Action(AUDIT, _audit, enabled=_can_audit),),
+        actions=(Action(AUDIT, _audit, enabled=_can_audit, at="auditor"),),
         focus=Focus(
             title=f"Will the auditor count {ALL_COINS} coins?",
             ring=True,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight
 from labkit.view.director import Element, Focus, Item, NarratedStep, Records, Tag
 
 MENU = ("coffee", "tea", "cake")
@@ -71,7 +71,7 @@ def _ordering(order: str) -> Action:
         guest = cluster.nodes["guest"]
         guest.after(0, guest.write, order)
 
-    return Action(f"Order {order}", write)
+    return Action(f"Order {order}", write, at="guest")
 
 
 def _read(cluster: Cluster) -> None:
@@ -84,7 +84,8 @@ def _can_read(cluster: Cluster) -> bool:
 
 
 def _shorten(data: str) -> str:
-    return data if len(data) <= SHOWN_BYTES else f"{data[:SHOWN_BYTES]}…"
+    hidden_count = len(data) - SHOWN_BYTES
+    return f"{data[:SHOWN_BYTES]} (+{hidden_count})" if hidden_count > 0 else data
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -124,6 +125,10 @@ def unplaced_order_is_read(cluster: Cluster) -> str | None:
                 "nothing in the stream says where an order ends."
             )
     return None
+
+
+def _highlight_last_read(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("cafe", _shorten(cluster.nodes["cafe"].orders[-1]))]
 
 
 def _prompt(cluster: Cluster) -> str | None:
@@ -166,12 +171,16 @@ CHALLENGES = (
                 reached=unplaced_order_is_read,
                 hint="A read returns whatever has arrived. That may be half an order, or two.",
                 solution=_order_hastily,
+                highlights=_highlight_last_read,
                 turn=_prompt,
                 is_lost=_has_read_everything,
                 why_lost=_why_orders_are_intact,
             ),
         ),
-        actions=(*map(_ordering, MENU), Action(READ, _read, enabled=_can_read)),
+        actions=(
+            *map(_ordering, MENU),
+            Action(READ, _read, enabled=_can_read, at="cafe", text="Read"),
+        ),
         focus=Focus(
             title="Can you make the café read an order that nobody placed?",
             columns=("guest", "*"),

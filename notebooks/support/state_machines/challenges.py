@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Node
-from labkit.authoring import Action, Attempt, Challenge, Goal
-from labkit.view.director import Focus, SendRecord, Tag
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight
+from labkit.view.director import Focus, Label, SendRecord, Tag
 
-from .animations import TINTS, draw_moves, label_place
+from .animations import TINTS, draw_moves
 
 ORDERS = {"ann": "go", "bob": "turn"}
 COMPUTERS = ("n1", "n2", "n3")
@@ -40,7 +40,10 @@ def _button(label: str, *operators: str) -> Action:
             for computer in COMPUTERS:
                 cluster.send(operator, computer, cluster.nodes[operator].command())
 
-    return Action(label, send_commands)
+    if len(operators) > 1:
+        return Action(label, send_commands)
+    (operator,) = operators
+    return Action(label, send_commands, at=operator, text=ORDERS[operator])
 
 
 def _take_turns(attempt: Attempt) -> None:
@@ -62,6 +65,12 @@ def computers_disagree(cluster: Cluster) -> str | None:
     return None
 
 
+def _highlight_dissenters(cluster: Cluster) -> list[Highlight]:
+    """Mark each computer with which no other agrees."""
+    places = [cluster.nodes[id].place for id in COMPUTERS]
+    return [Highlight(id) for id in COMPUTERS if places.count(cluster.nodes[id].place) == 1]
+
+
 def _have_both_commanded(cluster: Cluster) -> bool:
     return cluster.is_idle and set(cluster.nodes["n1"].moves) == set(ORDERS.values())
 
@@ -79,6 +88,10 @@ def _command_at_once(attempt: Attempt) -> None:
     attempt.finish()
 
 
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    return f"rover at {state['place']} m" if "place" in state else "", None
+
+
 def _tag(flight: SendRecord) -> Tag:
     order = flight.message["order"]
     return Tag(order, colour=TINTS[order])
@@ -94,6 +107,7 @@ CHALLENGES = (
                 reached=computers_disagree,
                 hint="Ann's link to n3 is slow, and so is Bob's link to n1.",
                 solution=_command_at_once,
+                highlights=_highlight_dissenters,
                 turn=lambda cluster: "Who sends the next command?",
                 is_lost=_have_both_commanded,
                 why_lost=_why_computers_agree,
@@ -108,10 +122,9 @@ CHALLENGES = (
             title="Do the computers always agree where the rover is?",
             columns=("ann", "n*", "bob"),
             pictograms={"n*": "cpu", "ann bob": "user"},
-            watch=label_place,
+            watch=_watch,
             draw=draw_moves,
             messages=_tag,
-            groups={"says go": ["ann"], "says turn": ["bob"]},
             says={"Drive": "{node} applies “{order}”, and puts the rover at {place} m."},
         ),
         speed=SPEED,

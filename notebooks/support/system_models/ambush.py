@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, messages_in_flight
 
 from .animations import VALLEY_FOCUS
 from .valley import AMBUSH, CROSSING, DAWN, MAX_CAPTURES, attackers, describe_dawn, messengers
@@ -89,6 +89,7 @@ ATTACK_ALONE = Challenge(
             reached=one_attacks_alone,
             hint="Is there a moment at which only one of them intends to attack?",
             solution=_capture_the_confirmation,
+            highlights=lambda cluster: map(Highlight, attackers(cluster)),
             budget={"drop": MAX_CAPTURES},
             turn=_prompt,
             is_lost=_is_over,

@@ -6,17 +6,17 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter
-from labkit.view.director import Countdown, Element, Focus, join_names
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Parameter
+from labkit.view.director import Countdown, Element, Focus, Label, join_names
 
 from .ambush import ATTACK_ALONE
 from .animations import (
+    HOUR_COLOURS,
     PICTOGRAMS,
     deciders,
     describe_decisions,
     draw_known_hours,
     have_all_decided,
-    label_decision,
     tag_hours,
 )
 
@@ -82,6 +82,29 @@ def waits_forever(cluster: Cluster) -> str | None:
     )
 
 
+def _highlight_late_attackers(cluster: Cluster) -> list[Highlight]:
+    """Mark those who have not chosen the earliest hour, and that hour if they still lack it."""
+    earliest = min(deciders(cluster))
+    highlights = []
+    for id, general in cluster.nodes.items():
+        if general.decision in (None, earliest):
+            continue
+        if earliest in general.known:
+            highlights.append(Highlight(id))
+        else:
+            highlights.append(Highlight(id, str(earliest), is_lost=True))
+    return highlights
+
+
+def _highlight_missing_proposals(cluster: Cluster) -> list[Highlight]:
+    return [
+        Highlight(id, str(hour), is_lost=True)
+        for id, general in cluster.nodes.items()
+        for hour in PROPOSALS.values()
+        if hour not in general.known
+    ]
+
+
 def _senders(cluster: Cluster) -> list[str]:
     """Return the generals who have sent their proposals, in that order."""
     return list(dict.fromkeys(str(event.node) for event in cluster.trace.select("send")))
@@ -117,6 +140,11 @@ def _why_nobody_waits(cluster: Cluster) -> Loss:
     return Loss(reason, rewind_to=START)
 
 
+def _watch(node: str, state: Mapping[str, Any]) -> Label:
+    hour = state["decision"]
+    return ("waits", None) if hour is None else (f"attacks at {hour}", HOUR_COLOURS[hour])
+
+
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     elements = draw_known_hours(node, state)
     if state["has_deadline"]:
@@ -148,6 +176,7 @@ CHALLENGES = (
                 reached=disagreement,
                 hint="The earliest hour wins. Click a message that carries it.",
                 solution=delay_the_earliest_hour,
+                highlights=_highlight_late_attackers,
                 settings={"waits_for": "the deadline"},
                 forbids=("crash",),
                 turn=_prompt,
@@ -173,6 +202,7 @@ CHALLENGES = (
                 reached=waits_forever,
                 hint="A delayed message arrives in the end. Who has not sent a proposal yet?",
                 solution=crash_a_silent_general,
+                highlights=_highlight_missing_proposals,
                 settings={"waits_for": "all proposals"},
                 turn=_prompt,
                 is_lost=_all_have_sent,
@@ -183,6 +213,7 @@ CHALLENGES = (
                 reached=disagreement,
                 hint="Must they all know the same two?",
                 solution=delay_the_earliest_hour,
+                highlights=_highlight_late_attackers,
                 settings={"waits_for": "two proposals"},
                 forbids=("crash",),
                 turn=_prompt,
@@ -203,7 +234,7 @@ CHALLENGES = (
             title="Do they all decide, and on the same hour?",
             ring=True,
             pictograms=PICTOGRAMS,
-            watch=label_decision,
+            watch=_watch,
             draw=_draw,
             messages=tag_hours,
             says={"decision": "{node} decides to attack at {decision}."},

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, messages_in_flight
 from labkit.view.director import Focus, join_names
 
 from .animations import FIRST_TELLING, PICTOGRAMS, caption_hearing, label_villager, tag_rumour
@@ -36,6 +36,10 @@ def _crashed(cluster: Cluster) -> list[str]:
 
 def _drop_count(cluster: Cluster) -> int:
     return len(list(cluster.trace.select("drop")))
+
+
+def _highlight_uninformed(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id) for id in _uninformed(cluster)]
 
 
 def _status(cluster: Cluster) -> str:
@@ -182,6 +186,7 @@ CHALLENGES = (
                 reached=target_is_left_out,
                 hint=f"Drop n1's message to {TARGET}, and play on. Who else tells {TARGET}?",
                 solution=_block_every_route,
+                highlights=_highlight_uninformed,
                 forbids=("crash", "restart"),
                 turn=_prompt_to_drop,
                 is_lost=_target_has_heard,
@@ -192,6 +197,7 @@ CHALLENGES = (
                 reached=missed_for_good,
                 hint="Everyone tells the rumour only once. When is it safe to restart?",
                 solution=_crash_and_restart,
+                highlights=_highlight_uninformed,
                 forbids=("drop",),
                 turn=_prompt_to_crash,
                 why_lost=_why_all_know,
