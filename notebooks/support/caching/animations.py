@@ -100,7 +100,7 @@ def herd(cluster: Cluster) -> Replay:
     )
 
 
-def _tint(price: int) -> str:
+def price_tint(price: int) -> str:
     return f"tint{price % 4 + 1}"
 
 
@@ -110,7 +110,7 @@ def price_label(node: str, state: Mapping[str, Any]) -> Label:
         return "", None
     if state["price"] is None:
         return "empty", None
-    return f"€{state['price']}", _tint(state["price"])
+    return f"€{state['price']}", price_tint(state["price"])
 
 
 def draw_leases(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -138,7 +138,7 @@ def tag(flight: SendRecord) -> Tag:
     if flight.name not in ("Price", "Fetched", "Fill", "Write"):
         return Tag(flight.name.lower())
     price = flight.message["price"]
-    return Tag(f"€{price}", colour=_tint(price))
+    return Tag(f"€{price}", colour=price_tint(price))
 
 
 def caption_price(step: NarratedStep) -> str | None:

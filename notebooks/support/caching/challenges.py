@@ -103,7 +103,8 @@ def _reading(client: str) -> Action:
         f"{client} reads",
         read,
         enabled=lambda cluster: _is_idle(cluster, client),
-        at=CITIES[client],
+        at=client,
+        text="Read",
     )
 
 
@@ -227,7 +228,7 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "replies" not in state:
         return animations.draw_leases(node, state)
     prices = [f"€{reply['price']}" for reply in state["replies"]]
-    return [Records(prices, title="was told", capacity=1 if node == "Dora" else 2)]
+    return [Records(prices, title="told", capacity=1 if node == "Dora" else 2)]
 
 
 def _let_bob_read(attempt: Attempt) -> None:
@@ -333,7 +334,7 @@ CHALLENGES = (
                 _write,
                 enabled=lambda cluster: not _writes(cluster),
                 at="Dora",
-                text="Raise the price",
+                text="Raise price",
             ),
         ),
         parameters=(Parameter("design", "Design", values=tuple(DESIGNS), default="callbacks"),),

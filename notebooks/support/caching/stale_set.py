@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
@@ -16,7 +16,7 @@ from labkit.authoring import (
     Past,
     messages_in_flight,
 )
-from labkit.view.director import Focus
+from labkit.view.director import Element, Focus, Item, Records
 from notebooks.support.caching import animations
 from notebooks.support.caching.leases import FIRST_PRICE
 
@@ -120,6 +120,14 @@ def describe_cache(cluster: Cluster) -> str:
     return f"Your cache received {received}. It {content}."
 
 
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "price" not in state:
+        return []
+    price = state["price"]
+    copies = [] if price is None else [Item(f"€{price}", colour=animations.price_tint(price))]
+    return [Records(copies, title="price", capacity=1)]
+
+
 def _read_and_then_write(attempt: Attempt) -> None:
     attempt.finish()
     attempt.press(WRITE)
@@ -144,7 +152,7 @@ STALE_SET = Challenge(
             reached=is_stale_forever,
             hint="The deletion empties the cache. Where else could the old price be just then?",
             solution=_overtake_the_fill,
-            highlights=lambda cluster: [Highlight("cache")],
+            highlights=lambda cluster: [Highlight("cache", f"€{FIRST_PRICE}")],
             turn=_prompt,
             why_lost=_why_fresh,
         ),
@@ -155,7 +163,8 @@ STALE_SET = Challenge(
         title="Can an old price stay in the cache for good?",
         columns=("reader writer", "cache store"),
         pictograms=animations.PICTOGRAMS,
-        watch=animations.price_label,
+        watch=lambda node, state: ("", None),
+        draw=_draw,
         messages=animations.tag,
         says={"price": animations.caption_price},
     ),

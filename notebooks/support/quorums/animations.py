@@ -56,7 +56,7 @@ def sloppy(cluster: Cluster) -> Replay:
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         hints = [
-            Item(f"{gate} for {home}", colour=_tint(gate), tentative=True)
+            Item(f"{gate} for {home}", colour=gate_tint(gate), tentative=True)
             for home, (_, gate) in state.get("hints", {}).items()
         ]
         return [Records(hints, title="hint")] if hints else []
@@ -92,7 +92,7 @@ def chain(cluster: Cluster) -> Replay:
         if "chain" in state:
             return [Records(state["chain"], title="chain")]
         gates = state.get("store", {}).values()
-        return [Records([Item(f"gate {gate}", colour=_tint(int(gate)))]) for gate in gates]
+        return [Records([Item(f"gate {gate}", colour=gate_tint(int(gate)))]) for gate in gates]
 
     def caption_write(step: NarratedStep) -> str:
         return f"{step.node} stores gate {step.changed['store']['gate']}."
@@ -115,7 +115,7 @@ def chain(cluster: Cluster) -> Replay:
     )
 
 
-def _tint(gate: int) -> str:
+def gate_tint(gate: int) -> str:
     return "tint1" if gate == OLD_GATE else "tint2"
 
 
@@ -123,7 +123,7 @@ def gate_label(node: str, state: Mapping[str, Any]) -> Label:
     """Label a server with the gate that it stores, and a phone with the one that it shows."""
     if "gate" not in state:
         return "", None
-    return f"gate {state['gate']}", _tint(state["gate"])
+    return f"gate {state['gate']}", gate_tint(state["gate"])
 
 
 def draw_quorums(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -139,14 +139,14 @@ def tag_gate(flight: SendRecord) -> Tag | None:
     if flight.name != "Gate":
         return None
     gate = flight.message["number"]
-    return Tag(str(gate), colour=_tint(gate))
+    return Tag(str(gate), colour=gate_tint(gate))
 
 
 def _mark_gate(flight: SendRecord) -> Tag | None:
     """Only colour a message, where too many are in flight at once for a text."""
     if flight.name != "Gate":
         return None
-    return Tag(colour=_tint(flight.message["number"]))
+    return Tag(colour=gate_tint(flight.message["number"]))
 
 
 def caption_gate(step: NarratedStep) -> str:

@@ -25,7 +25,6 @@ SPEED = 0.6  # a message is on the screen for about two seconds
 DELAY = 8 * LATENCY  # outlasts a write or a read, the shout, and Bob's read
 HORIZON = 5 * DELAY  # lets a message that was delayed several times arrive
 READS = {"ann": "first read", "bob": "then read"}
-GATE_TINTS = {OLD_GATE: "tint1", NEW_GATE: "tint2"}
 
 
 def first_reply(find: Find) -> Cluster:
@@ -119,9 +118,9 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
     """Label the servers with their gates, and the phones with what they did, in that order."""
     write = state.get("phases", {}).get("write")
     if node == "dora" and write and len(write["heard"]) == write["needed"]:
-        return f"first wrote gate {NEW_GATE}", GATE_TINTS[NEW_GATE]
+        return f"first wrote gate {NEW_GATE}", animations.gate_tint(NEW_GATE)
     if node in READS and "gate" in state:
-        return f"{READS[node]} gate {state['gate']}", GATE_TINTS.get(state["gate"])
+        return f"{READS[node]} gate {state['gate']}", animations.gate_tint(state["gate"])
     return animations.gate_label(node, state)
 
 
