@@ -34,16 +34,8 @@ def _crashed(cluster: Cluster) -> list[str]:
     return [id for id in cluster.ids if not cluster.up(id)]
 
 
-def _drop_count(cluster: Cluster) -> int:
-    return len(list(cluster.trace.select("drop")))
-
-
 def _highlight_uninformed(cluster: Cluster) -> list[Highlight]:
     return [Highlight(id) for id in _uninformed(cluster)]
-
-
-def _status(cluster: Cluster) -> str:
-    return f"Messages lost: {_drop_count(cluster)}"
 
 
 # --- dropping messages
@@ -228,7 +220,6 @@ CHALLENGES = (
             says={"heard": caption_hearing},
             start=FIRST_TELLING,
         ),
-        status=_status,
         speed=SPEED,
         horizon=HORIZON,
         preview=_drop_the_direct_message,
