@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, on
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Parameter
 from labkit.protocols.three_phase_commit import (
     Abort,
     CanCommit,
@@ -129,6 +129,14 @@ def split_decision(cluster: Cluster) -> str | None:
     )
 
 
+def _describe_booking(company: str, state: str) -> str:
+    return f"{PLACES[company]}: {BOOKINGS[state]}"
+
+
+def _highlight_bookings(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id, _describe_booking(id, state)) for id, state in _states(cluster).items()]
+
+
 def _prompt(cluster: Cluster) -> str | None:
     if cluster.is_idle:
         return None  # No fault can change the outcome any more.
@@ -182,7 +190,13 @@ def _why_lost(cluster: Cluster, protocol: str) -> Loss:
 def _goal(text: str, protocol: str, **details: Any) -> Goal:
     settings = {"protocol": protocol}
     return Goal(
-        text, settings=settings, turn=_prompt, is_lost=_is_over, why_lost=_why_lost, **details
+        text,
+        settings=settings,
+        highlights=_highlight_bookings,
+        turn=_prompt,
+        is_lost=_is_over,
+        why_lost=_why_lost,
+        **details,
     )
 
 
@@ -218,7 +232,7 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         return []
     phase = state["state"]
     is_undecided = phase in UNDECIDED
-    text = f"{PLACES[node]}: {BOOKINGS[phase]}"
+    text = _describe_booking(node, phase)
     booking = Records([Item(text, colour=COLOURS.get(phase), tentative=is_undecided)])
     if is_undecided:
         return [booking, Countdown("timeout", timer="terminate")]

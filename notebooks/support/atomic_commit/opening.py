@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Node
-from labkit.authoring import Attempt, Challenge, Goal
+from labkit.authoring import Attempt, Challenge, Goal, Highlight
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 from .animations import CAPACITY, COLUMNS, PICTOGRAMS, PLACES
@@ -55,6 +55,10 @@ def trip_is_split(cluster: Cluster) -> str | None:
     )
 
 
+def _highlight_buyers(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id, str(_buyer(cluster.nodes[id].booked)).title()) for id in PLACES]
+
+
 def _why_trip_is_whole(cluster: Cluster) -> str:
     passenger, _ = _buyers(cluster)
     name = str(passenger).title()
@@ -76,9 +80,7 @@ def _deliver_crosswise(attempt: Attempt) -> None:
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    if node in TRIPS:
-        return "", TINTS[node]
-    return "full" if _buyer(state["booked"]) else "1 free", None
+    return "", TINTS.get(node)
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -106,6 +108,7 @@ OPENING = Challenge(
         Goal(
             "Leave Ann and Bob with half a trip each.",
             reached=trip_is_split,
+            highlights=_highlight_buyers,
             hint="The two companies need not hear from the same person first.",
             solution=_deliver_crosswise,
             turn=lambda cluster: "Which message arrives next?",

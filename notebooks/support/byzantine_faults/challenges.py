@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster, LabkitError, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Move
 from labkit.view.director import (
     Element,
     Focus,
@@ -87,6 +87,12 @@ def loyal_nodes_disagree(cluster: Cluster) -> str | None:
         f"{deciders['attack']} attacks and {deciders['retreat']} retreats, each with "
         f"{_quorum(cluster)} of {SIZE} votes. The two quorums share no loyal voter."
     )
+
+
+def _highlight_deciders(cluster: Cluster) -> list[Highlight]:
+    """Mark one loyal node for each of the two decisions."""
+    deciders = {cluster.nodes[id].decision: id for id in LOYAL}
+    return [Highlight(deciders[order]) for order in ORDERS]
 
 
 def _quorum(cluster: Cluster) -> int:
@@ -196,6 +202,7 @@ CHALLENGES = (
             Goal(
                 "Make one loyal node attack and another retreat.",
                 reached=loyal_nodes_disagree,
+                highlights=_highlight_deciders,
                 hint="You can vote for both sides. How many loyal votes does each side need then?",
                 solution=_tell_each_half_its_own_order,
                 turn=_ask_for_vote,
@@ -206,7 +213,7 @@ CHALLENGES = (
         actions=tuple(_vote_button(node, order) for node in LOYAL for order in ORDERS),
         focus=Focus(
             title="Can one traitor split four loyal officers?",
-            columns=("you", "n*"),
+            columns=("n1 n2", "you", "n3 n4"),
             pictograms={"you": MASK, "n*": "shield"},
             watch=_watch,
             draw=_draw,

@@ -7,7 +7,7 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Cluster, Message, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Parameter, Past
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
 
 from .choice import Choice, region_of
@@ -16,6 +16,7 @@ from .workload import BEGIN, Client, configured, deploy, one_way_delay
 REGIONS = ("virginia", "oregon", "tokyo")
 DESIGNS = {"Raft": "raft", "primary-backup": "primary-backup", "CRDT": "crdt"}
 CUSTOMERS = ("virginia-ann", "tokyo-bob")
+DISTANT_SERVERS = ("virginia-1", "oregon-2")  # as seen from Tokyo
 SPEED = 0.08  # a message then crosses the Pacific in about a second
 FAST_MILLISECONDS = 10  # too short for a message to leave Tokyo and come back
 # Every design confirms an order within this many seconds, unless a partition is in its way.
@@ -65,6 +66,8 @@ def _order_button(customer: str) -> Action:
         f"Order in {region_of(customer).title()}",
         do=lambda cluster: cluster.send(customer, customer, Click()),
         enabled=lambda cluster: cluster.up(customer) and not cluster.nodes[customer].is_waiting,
+        at=customer,
+        text="Order",
     )
 
 
@@ -76,7 +79,7 @@ def _order_in_both_regions(attempt: Attempt) -> None:
 
 def _is_tokyo_cut_off(cluster: Cluster) -> bool:
     past = Past.of(cluster.trace)
-    return not any(past.connected("tokyo-3", other) for other in ("virginia-1", "oregon-2"))
+    return not any(past.connected("tokyo-3", other) for other in DISTANT_SERVERS)
 
 
 def _bobs_order_time(cluster: Cluster) -> float | None:
@@ -93,6 +96,10 @@ def confirmed_in_isolation(cluster: Cluster, design: str) -> str | None:
         f"{server} confirms in {bob.milliseconds} ms, without asking anybody. The price is that "
         "the other regions know nothing of the order."
     )
+
+
+def _highlight_missing_order(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(server, "Bob's order", is_lost=True) for server in DISTANT_SERVERS]
 
 
 def _is_order_settled(cluster: Cluster) -> bool:
@@ -155,7 +162,7 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         count = state["confirmed"]
         return [Records([Item(f"{count} confirmed", "green" if count else None)], capacity=1)]
     count = state["writes"] if "writes" in state else len(_orders_in_raft(state))
-    return [Records([f"{count} stored"], capacity=1, durable=True)]
+    return [Records([f"orders stored: {count}"], capacity=2, durable=True)]
 
 
 def _tag(flight: SendRecord) -> Tag | None:
@@ -175,6 +182,7 @@ CHALLENGES = (
             Goal(
                 f"Cut Tokyo off, and still get Bob's order confirmed in {FAST_MILLISECONDS} ms.",
                 reached=confirmed_in_isolation,
+                highlights=_highlight_missing_order,
                 hint="Keep Bob with his server. In which design does a server need no other?",
                 solution=_order_while_cut_off,
                 turn=_prompt,

@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Move
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Move
 from labkit.shared_memory.picture import tag_access
-from labkit.view.director import Focus, Label
+from labkit.view.director import Element, Focus, Item, Label, Records
 from notebooks.support.shared_memory.stepping import (
     COLUMNS,
     PICTOGRAMS,
@@ -80,9 +80,24 @@ def _let_p1_run_alone(attempt: Attempt) -> None:
 def _label(node: str, state: Mapping[str, Any]) -> Label:
     if node not in PROCESSES:
         return "", None
-    if "result" in state:
-        return f"decides {state['result']}", TRACK_TINTS.get(state["result"])
-    return f"proposes {PROCESSES.index(node)}", None
+    return f"proposes track {PROCESSES.index(node)}", None
+
+
+def _describe_decision(track: object) -> str:
+    return f"decides on track {track}"
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    elements = draw_steps(node, state)
+    if node in PROCESSES and "result" in state:
+        track = state["result"]
+        decision = Item(_describe_decision(track), colour=TRACK_TINTS.get(track))
+        elements.append(Records([decision], capacity=1))
+    return elements
+
+
+def _highlight_decisions(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id, _describe_decision(cluster.nodes[id].result)) for id in PROCESSES]
 
 
 CHALLENGES = (
@@ -93,6 +108,7 @@ CHALLENGES = (
             Goal(
                 "Order the steps so that the two processes decide on different tracks.",
                 reached=tracks_differ,
+                highlights=_highlight_decisions,
                 hint="p0 always decides on track 0. What must p1 see to decide on track 1?",
                 solution=_let_p1_run_alone,
                 turn=ask_for_step,
@@ -106,7 +122,7 @@ CHALLENGES = (
             columns=COLUMNS,
             pictograms={**PICTOGRAMS, "p*": "train-front"},
             watch=_label,
-            draw=draw_steps,
+            draw=_draw,
             messages=tag_access,
             says={"taken_steps": caption_step},
         ),

@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Node
-from labkit.authoring import Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Parameter
 from labkit.view.director import Focus, Label, NarratedStep
 
-from .animations import SWAP_COLUMNS, SWAP_PICTOGRAMS, caption_version, draw_versions, tag_versions
+from .animations import SWAP_PICTOGRAMS, SWAP_STEPS, caption_version, draw_versions, tag_versions
 from .clocks import EPSILONS, SWAP_TIME, Ann
 from .evenings import LATENCY
 
@@ -17,13 +17,33 @@ from .evenings import LATENCY
 ERRORS_WITHIN_BOUNDS = {"a": (-30, 0, 30), "b": (-20, 0, 20)}
 LARGE_ERRORS = dict.fromkeys(EPSILONS, (-100, -50, 0, 50, 100))
 SWAP_SECONDS = 0.6  # enough for two round trips and two of the longest waits
+TICK_SECONDS = 0.01  # the last digit of a timestamp
+SPEED = 0.03  # a swap takes three seconds on screen, and about ten if the groups wait
 
 Errors = Mapping[str, tuple[int, ...]]
 
 
+def _showing_its_clock(program: Any) -> type[Node]:
+    """Return a variant of a node class that publishes its clock's reading during the swap."""
+
+    class Ticking(program):
+        def start(self) -> Any:
+            self.after(SWAP_TIME - LATENCY, self.show_clock)
+            return super().start()
+
+        def show_clock(self) -> None:
+            self.clock_reading = round(self.now, 2)
+            self.after(TICK_SECONDS, self.show_clock)
+
+    Ticking.__name__ = program.__name__
+    return Ticking
+
+
 def _two_clocks(shard: type[Node], error_a: int, error_b: int) -> Cluster:
     """Return two groups just before Ann changes seats."""
-    cluster = Cluster(nodes={"a": shard, "b": shard, "Ann": Ann}, latency=LATENCY)
+    group = _showing_its_clock(shard)
+    nodes = {"a": group, "b": group, "Ann": _showing_its_clock(Ann)}
+    cluster = Cluster(nodes=nodes, latency=LATENCY)
     cluster.clock("a", offset=error_a / 1000)
     cluster.clock("b", offset=error_b / 1000)
     cluster.run(SWAP_TIME - LATENCY / 2)
@@ -32,7 +52,7 @@ def _two_clocks(shard: type[Node], error_a: int, error_b: int) -> Cluster:
 
 def _clock_settings(errors: Errors) -> tuple[Parameter, ...]:
     return tuple(
-        Parameter(f"error_{group}", f"Clock {group} is ahead by", values, default=0, unit="ms")
+        Parameter(f"error_{group}", f"{group} is ahead by (ms)", values, default=0, at=group)
         for group, values in errors.items()
     )
 
@@ -59,6 +79,11 @@ def order_reversed(cluster: Cluster, error_b: int) -> str | None:
             f"bound of {1000 * EPSILONS['b']:.0f} ms, and nobody noticed."
         )
     return f"{_describe_timestamps(cluster)} The records have them in the wrong order."
+
+
+def _highlight_timestamps(cluster: Cluster) -> list[Highlight]:
+    steps = zip(SWAP_STEPS, cluster.nodes["Ann"].timestamps, strict=True)
+    return [Highlight("Ann", f"{step}: {timestamp:.2f}") for step, timestamp in steps]
 
 
 def _why_in_order(cluster: Cluster, error_a: int, error_b: int) -> str:
@@ -108,6 +133,7 @@ def _reversal(text: str, hint: str, errors: Errors) -> Goal:
     return Goal(
         text,
         reached=order_reversed,
+        highlights=_highlight_timestamps,
         hint=hint,
         solution=_pull_the_clocks_apart(errors),
         turn=_prompt,
@@ -117,7 +143,14 @@ def _reversal(text: str, hint: str, errors: Errors) -> Goal:
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return ("locked", "amber") if state.get("locked_since") else ("", None)
+    if "clock_reading" not in state:
+        return "", None
+    reading = f"{state['clock_reading']:.2f} s"
+    if node == "Ann":
+        return f"true time: {reading}", None
+    if state.get("locked_since"):
+        return f"clock: {reading}, locked", "amber"
+    return f"clock: {reading}", None
 
 
 def _caption_wait(step: NarratedStep) -> str | None:
@@ -128,12 +161,11 @@ def _caption_wait(step: NarratedStep) -> str | None:
 
 _FOCUS = Focus(
     title="Do the records show what happened first?",
-    columns=SWAP_COLUMNS,
+    columns=("a", "Ann", "b"),
     pictograms=SWAP_PICTOGRAMS,
     watch=_watch,
     draw=draw_versions,
     messages=tag_versions,
-    groups={"groups": ["a", "b"]},
     says={"versions": caption_version, "locked_since": _caption_wait},
 )
 
@@ -150,6 +182,7 @@ CHALLENGES = (
         ),
         parameters=_clock_settings(ERRORS_WITHIN_BOUNDS),
         focus=_FOCUS,
+        speed=SPEED,
         horizon=SWAP_SECONDS,
         preview=lambda attempt: attempt.run(until=_has_swapped),
     ),
@@ -165,6 +198,7 @@ CHALLENGES = (
         ),
         parameters=_clock_settings(LARGE_ERRORS),
         focus=_FOCUS,
+        speed=SPEED,
         horizon=SWAP_SECONDS,
     ),
 )

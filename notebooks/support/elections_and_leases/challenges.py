@@ -10,6 +10,7 @@ from labkit.authoring import (
     Attempt,
     Challenge,
     Goal,
+    Highlight,
     Loss,
     Move,
     Parameter,
@@ -91,10 +92,20 @@ def _confirmed(cluster: Cluster) -> list[str]:
     return [operation.request.value for operation in cluster.history if operation.outcome == "ok"]
 
 
+def _cheated(cluster: Cluster) -> list[str]:
+    """Return the customers whose orders have been confirmed, but are not on the list."""
+    orders = cluster.nodes["storage"].value
+    return [customer for customer in _confirmed(cluster) if customer not in orders]
+
+
+def _highlight_lost_order(cluster: Cluster) -> list[Highlight]:
+    customer = _cheated(cluster)[0]
+    return [Highlight("storage", customer, is_lost=True), Highlight(customer)]
+
+
 def order_lost(cluster: Cluster, defence: str) -> str | None:
     """Describe how a confirmed order has disappeared from the list, if one has."""
-    orders = cluster.nodes["storage"].value
-    lost = [customer for customer in _confirmed(cluster) if customer not in orders]
+    lost = _cheated(cluster)
     if not lost:
         return None
     if defence == CLOCK_CHECK:
@@ -263,6 +274,7 @@ CHALLENGES = (
             Goal(
                 "Make a confirmed order disappear from the list.",
                 reached=order_lost,
+                highlights=_highlight_lost_order,
                 hint=(
                     "Pause w1 just after it has asked for the list. What does it store when it "
                     "resumes, if Bob has been served meanwhile?"
@@ -276,6 +288,7 @@ CHALLENGES = (
             Goal(
                 "Do it again, although each worker now checks its clock just before it writes.",
                 reached=order_lost,
+                highlights=_highlight_lost_order,
                 hint="Let w1 pass its check. Then delay its write until Bob has been served.",
                 solution=_delay_the_write,
                 settings={"defence": CLOCK_CHECK},

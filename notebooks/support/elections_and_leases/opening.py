@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal
+from labkit.authoring import Attempt, Challenge, Goal, Highlight
 from labkit.protocols.bully import Bully
 from labkit.view.director import Focus, SendRecord, Tag, join_names
 
@@ -102,6 +102,7 @@ OPENING = Challenge(
         Goal(
             "Get two running servers to believe that they are in charge.",
             reached=two_in_charge,
+            highlights=lambda cluster: map(Highlight, _running_leaders(cluster)),
             hint="To the others, a pause looks like a crash. What does n3 believe afterwards?",
             solution=_pause_the_leader,
             turn=_prompt,

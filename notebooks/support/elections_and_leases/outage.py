@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Parameter
 from labkit.view.director import (
     Element,
     Focus,
@@ -23,7 +23,7 @@ OLD_PLAN = 2  # the newest at the start, when plan 1 is active
 LAST_PLAN = 4
 CLEAN_UP_AGE = 2  # a clean-up deletes the plans that are at least this much older than its own
 LATENCY = 0.4
-SPEED = 0.5  # the replayed steps are two seconds apart on screen, enough to read their captions
+SPEED = 0.5  # the replayed steps are about two seconds apart on screen, enough for a caption
 
 NO_FIX = "none"
 CHECK_TWICE = "check twice"
@@ -35,12 +35,14 @@ RECHECK = "check again"
 APPLY = "apply"
 CLEAN_UP = "clean up"
 NEW_PLAN = "Planner: new plan"
+DELETED = "plan {}: active, but deleted"
+REFUSED = "plan {}: refused"
 
 # The replayed night: when the planner makes a plan, and when each enactor takes each step.
-PLAN_TIMES = (3.0, 4.0)
+PLAN_TIMES = (1.7, 2.1)
 STEP_TIMES = {
-    "A": {CHECK: 1.0, RECHECK: 2.0, APPLY: 8.0},
-    "B": {CHECK: 5.0, RECHECK: 6.0, APPLY: 7.0, CLEAN_UP: 9.0},
+    "A": {CHECK: 0.6, RECHECK: 1.5, APPLY: 5.3},
+    "B": {CHECK: 2.6, RECHECK: 3.5, APPLY: 4.4, CLEAN_UP: 6.2},
 }
 START_TIME = 0.5
 
@@ -136,6 +138,7 @@ class Route53(Node):
     def start(self):
         self.plans = [1]
         self.active = 1
+        self.refused = None  # the last plan that came too late
 
     @on(Check)
     def check(self, msg, sender):
@@ -144,6 +147,7 @@ class Route53(Node):
     @on(Apply)
     def apply(self, msg, sender):
         if self.FIX == FENCE and msg.plan <= self.active:
+            self.refused = msg.plan
             return Reply(plan=msg.plan, ok=False)
         self.plans = sorted({*self.plans, msg.plan})
         self.active = msg.plan
@@ -198,7 +202,11 @@ def _step_of(enactor: str) -> Action:
         return cluster.is_idle and (node.next_step != CHECK or node.newest > node.plan)
 
     return Action(
-        _step_label(enactor), lambda cluster: cluster.send(enactor, enactor, Go()), enabled=can_step
+        _step_label(enactor),
+        lambda cluster: cluster.send(enactor, enactor, Go()),
+        enabled=can_step,
+        at=enactor,
+        text="Next step",
     )
 
 
@@ -210,6 +218,10 @@ def name_is_empty(cluster: Cluster) -> str | None:
         f"Plan {dns.active} overwrote a newer one after a stale check, and was then deleted as "
         "old. DynamoDB is running, but its name has no address."
     )
+
+
+def _highlight_deleted_plan(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("Route53", DELETED.format(cluster.nodes["Route53"].active))]
 
 
 def _prompt(cluster: Cluster) -> str | None:
@@ -291,26 +303,28 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
         return ("idle", None) if state["next_step"] == CHECK else (f"plan {state['plan']}", "amber")
     if state["active"] not in state["plans"]:
         return "no address", "red"
-    return f"plan {state['active']}", "green" if state["active"] == max(state["plans"]) else "red"
+    return ("up to date", "green") if state["active"] == max(state["plans"]) else ("stale", "red")
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node in ENACTORS:
         steps = [
-            Item(f"▸ {step}", colour="amber") if step == state["next_step"] else Item(step)
+            Item(step, colour="amber" if step == state["next_step"] else None, tentative=True)
             for step in state["steps"]
         ]
-        return [Records(steps, title="next step", stacked=True)]
+        return [Records(steps, title="steps", capacity=len(steps))]
     if node == "Planner":
         return []
     plans = []
     for plan in sorted({*state["plans"], state["active"]}):
         if plan not in state["plans"]:
-            plans.append(Item(f"plan {plan}: deleted", colour="red"))
+            plans.append(Item(DELETED.format(plan), colour="red"))
         elif plan == state["active"]:
             plans.append(Item(f"plan {plan}: active", colour="blue"))
         else:
             plans.append(Item(f"plan {plan}"))
+    if state["refused"]:
+        plans.append(Item(REFUSED.format(state["refused"]), tentative=True))
     return [Records(plans, title="dynamodb.us-east-1", stacked=True, capacity=LAST_PLAN)]
 
 
@@ -362,7 +376,13 @@ FOCUS = Focus(
     },
 )
 ACTIONS = (
-    Action(NEW_PLAN, lambda cluster: cluster.send("Planner", "Planner", Go()), enabled=_can_plan),
+    Action(
+        NEW_PLAN,
+        lambda cluster: cluster.send("Planner", "Planner", Go()),
+        enabled=_can_plan,
+        at="Planner",
+        text="New plan",
+    ),
     *map(_step_of, ENACTORS),
 )
 OUTAGE = Challenge(
@@ -372,6 +392,7 @@ OUTAGE = Challenge(
         Goal(
             "Cause it: get the active plan deleted.",
             reached=name_is_empty,
+            highlights=_highlight_deleted_plan,
             hint=(
                 "Let A check plan 2, and then leave it waiting. Which plan must B have for its "
                 "clean-up to delete plan 2? When must A wake up?"
@@ -385,6 +406,7 @@ OUTAGE = Challenge(
         Goal(
             "Prevent it: keep the newest plan active, although A is delayed just before it writes.",
             reached=night_survived,
+            highlights=lambda cluster: [Highlight("Route53", REFUSED.format(OLD_PLAN))],
             hint="Who can still stop a write that is already on its way?",
             solution=_fence,
             settings={"is_replayed": True},

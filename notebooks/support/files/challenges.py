@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Move
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Move
 from labkit.protocols.gfs import ChunkServer, Master, split_into_chunks
 from labkit.view.director import (
     Element,
@@ -85,8 +85,7 @@ def lost_in_two_crashes(cluster: Cluster) -> str | None:
 
 
 def _status(cluster: Cluster) -> str:
-    crashed = len(SERVERS) - len(_running_servers(cluster))
-    return f"Crashed: {crashed}. Chunks lost: {len(_lost_chunks(cluster))}."
+    return f"Chunks lost: {len(_lost_chunks(cluster))}."
 
 
 def _holders(cluster: Cluster, handle: int) -> list[str]:
@@ -205,6 +204,7 @@ CHALLENGES = (
             Goal(
                 "Crash four of the five chunk servers without losing a chunk.",
                 reached=one_server_has_everything,
+                highlights=lambda cluster: map(Highlight, _running_servers(cluster)),
                 hint="Before each crash, check that the server has no chunk's last copy.",
                 solution=_wait_for_each_repair,
                 turn=_ask_for_crash,

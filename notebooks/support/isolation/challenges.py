@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, Past
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Parameter, Past
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
 from .animations import COLUMNS, PICTOGRAMS, draw_bank
@@ -125,7 +125,9 @@ def _step_button(client: str) -> Action:
     def is_ready(cluster: Cluster) -> bool:
         return not _is_waiting(cluster, client) and not _has_finished(cluster, client)
 
-    return Action(f"{client.title()}'s next step", send_request, enabled=is_ready)
+    return Action(
+        f"{client.title()}'s next step", send_request, enabled=is_ready, at=client, text="Next step"
+    )
 
 
 def _bobs_total(cluster: Cluster) -> int | None:
@@ -145,6 +147,16 @@ def too_much(cluster: Cluster) -> str | None:
     if _bobs_total(cluster) != TOTAL + 1:
         return None
     return f"Bob counts {TOTAL + 1} euros: he has seen the same euro in both banks."
+
+
+def _describe_sum(balances: Mapping[str, int]) -> str:
+    terms = " + ".join(str(balances.get(bank, "?")) for bank in AMOUNTS["bob"])
+    total = sum(balances.values()) if len(balances) == len(AMOUNTS["bob"]) else "?"
+    return f"{terms} = {total} €"
+
+
+def _highlight_sum(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("bob", _describe_sum(cluster.nodes["bob"].balances))]
 
 
 def _prompt(cluster: Cluster) -> str | None:
@@ -179,6 +191,7 @@ def _miscount(total: int, first_users: Mapping[str, str], **details: Any) -> Goa
     """Return the goal of a wrong total, which requires that these clients use each bank first."""
     return Goal(
         f"Make Bob count {total} euros.",
+        highlights=_highlight_sum,
         settings={"locking": SHORT_LOCKS},
         turn=_prompt,
         is_lost=lambda cluster: _find_wrong_order(cluster, first_users) is not None,
@@ -212,11 +225,7 @@ def _schedule(*turns: tuple[str, int], remark: str) -> Callable[[Attempt], None]
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    if node == "bob":
-        return f"sum {sum(state['balances'].values())}", None
-    if node == "ann":
-        return "", None
-    return "", "blue" if state["holder"] else None
+    return "", "blue" if state.get("holder") else None
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -231,7 +240,11 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
             items.append(Item(text, colour="green"))
         else:
             items.append(Item(text, tentative=True))
-    return [Records(items, title="steps", stacked=True)]
+    steps = Records(items, title="steps", stacked=True)
+    if node == "ann":
+        return [steps]
+    title = f"his sum, which should be {TOTAL} €"
+    return [steps, Records([_describe_sum(state["balances"])], title=title, capacity=1)]
 
 
 def _describe_use(amount: int) -> str:

@@ -6,12 +6,14 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Past, messages_in_flight
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Past, messages_in_flight
 from labkit.view.director import Element, Focus, Label, NarratedStep, Records, SendRecord, Tag
 
-from .animations import COLUMNS, PICTOGRAMS, draw_bank
+from .animations import COLUMNS, PICTOGRAMS
 
 TINTS = {"ann": "tint1", "bob": "tint2"}
+COIN = "1 €"
+SHOWN_COINS = 4
 LATENCY = 0.02
 SPEED = 0.03  # a reply and the next request take just over a second on screen
 
@@ -40,6 +42,19 @@ def euro_has_vanished(cluster: Cluster) -> str | None:
         f"{deposits[-1].sender.title()}'s write rests on a balance that is out of date, and erases "
         "what was paid in since."
     )
+
+
+def _describe_read(balance: object) -> str:
+    return f"last read: {balance} €"
+
+
+def _highlight_lost_euros(cluster: Cluster) -> list[Highlight]:
+    """Mark the euros that the bank lacks, and the outdated read on which the last write rests."""
+    deposits = Past.of(cluster.trace).received("bank", "Euros")
+    lost_count = len(deposits) - cluster.nodes["bank"].euros
+    saver = deposits[-1].sender
+    stale_read = Highlight(saver, _describe_read(getattr(cluster.nodes[saver], "seen", "?")))
+    return [stale_read, *[Highlight("bank", COIN, is_lost=True)] * lost_count]
 
 
 def _have_taken_turns(cluster: Cluster) -> bool:
@@ -75,8 +90,9 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "bank":
-        return draw_bank(node, state)
-    return [Records([f"last read: {state.get('seen', '?')} €"])]
+        title = f"balance: {state['euros']} €"
+        return [Records([COIN] * state["euros"], title=title, capacity=SHOWN_COINS)]
+    return [Records([_describe_read(state.get("seen", "?"))])]
 
 
 def _tag(flight: SendRecord) -> Tag:
@@ -102,6 +118,7 @@ OPENING = Challenge(
         Goal(
             "Make a euro vanish, although every message arrives.",
             reached=euro_has_vanished,
+            highlights=_highlight_lost_euros,
             hint="Let both read the balance before either writes.",
             solution=_hold_back_a_write,
             turn=lambda cluster: "Which request reaches the bank next?",

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from labkit import Cluster, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Move, Parameter
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Move, Parameter
 from labkit.protocols.load_balancing import (
     Busy,
     Crowd,
@@ -71,11 +71,13 @@ def uneven_shop(load: int, policy: str) -> Cluster:
 
 
 def label(node: str, state: Mapping[str, Any]) -> Label:
-    """Mark the old server, and a full queue."""
+    """Mark the old server and a full queue, and say what share of the work each server has done."""
     if state.get("queue") == ROOM:
         return "full", "red"
     if node == "s4":
-        return "slow", None
+        return f"slow: {state['done']} done", None
+    if "queue" in state:
+        return f"{state['done']} done", None
     return animations.label(node, state)
 
 
@@ -129,6 +131,10 @@ def shop_at_its_limit(cluster: Cluster, load: int, policy: str) -> str | None:
     )
 
 
+def _highlight_old_server(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("s4")]
+
+
 def find_the_limit_of_round_robin(attempt: Attempt) -> None:
     """Run round robin at the highest load that the old server can bear."""
     attempt.set("load", ROUND_ROBIN_LIMIT)
@@ -166,9 +172,23 @@ class Regulars(Crowd):
         return seconds
 
 
+class WatchedServer(SmallServer):
+    """A server that tells the picture whether it is working on a huge order."""
+
+    def start(self):
+        super().start()
+        self.has_huge_order = False
+
+    def work(self):
+        if not self.active:
+            waiting = self._waiting_line
+            self.has_huge_order = bool(waiting) and waiting[0][0].work == HUGE_WORK
+        super().work()
+
+
 def calm_shop() -> Cluster:
     """Return a shop whose servers are busy half of the time."""
-    nodes = shop(by(RoundRobin), crowd=Regulars, server=SmallServer)
+    nodes = shop(by(RoundRobin), crowd=Regulars, server=WatchedServer)
     cluster = Cluster(nodes=nodes, seed=SEED, latency=0.4)
     cluster.run(2 * WARM_UP)
     return cluster
@@ -182,6 +202,10 @@ def _send_huge_order_on_its_way(attempt: Attempt) -> None:
     attempt.run(1.0)
     attempt.press(HUGE_ORDER)
     attempt.run(1.1)  # it is then halfway from the balancer to its server
+
+
+def _label_huge_order(node: str, state: Mapping[str, Any]) -> Label:
+    return ("huge order", "amber") if state.get("has_huge_order") else animations.label(node, state)
 
 
 def _draw_queue(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -202,8 +226,12 @@ def _idle_servers(cluster: Cluster) -> list[str]:
     return [server.id for server in _servers(cluster) if not server.active]
 
 
+def _fullest_server(cluster: Cluster) -> Any:
+    return max(_servers(cluster), key=lambda server: server.queue)
+
+
 def orders_are_stuck(cluster: Cluster) -> str | None:
-    blocked = max(_servers(cluster), key=lambda server: server.queue)
+    blocked = _fullest_server(cluster)
     idle = _idle_servers(cluster)
     if blocked.queue < animations.LONG_QUEUE or not idle:
         return None
@@ -240,6 +268,7 @@ CHALLENGES = (
             Goal(
                 f"Get {animations.LONG_QUEUE} orders stuck in a queue while a server is idle.",
                 reached=orders_are_stuck,
+                highlights=lambda cluster: [Highlight(_fullest_server(cluster).id)],
                 hint="The balancer gives every server its turn, however busy that server is.",
                 solution=_block_one_server,
                 turn=lambda cluster: (
@@ -249,12 +278,12 @@ CHALLENGES = (
                 why_lost=_why_nothing_is_stuck,
             ),
         ),
-        actions=(Action(HUGE_ORDER, _place_huge_order),),
+        actions=(Action(HUGE_ORDER, _place_huge_order, at="crowd", text="Huge order"),),
         focus=Focus(
             title="Can an order be stuck in a queue while other servers are idle?",
             columns=animations.COLUMNS,
             pictograms=animations.PICTOGRAMS,
-            watch=animations.label,
+            watch=_label_huge_order,
             draw=_draw_queue,
             messages=_tag_huge_order,
             says={"queue": animations.caption_queue},
@@ -270,6 +299,7 @@ CHALLENGES = (
             Goal(
                 "Find the highest load at which round robin turns nobody away for two minutes.",
                 reached=round_robin_at_its_limit,
+                highlights=_highlight_old_server,
                 hint="s4 needs 1.5 s for an order. What share of the orders does it get?",
                 solution=find_the_limit_of_round_robin,
                 turn=_ask_for_settings,
@@ -280,6 +310,7 @@ CHALLENGES = (
             Goal(
                 "Now choose the policy too, and find the highest load that the shop can carry.",
                 reached=shop_at_its_limit,
+                highlights=_highlight_old_server,
                 hint="Which policy notices a long queue? And how many orders a second can the "
                 "four servers do together?",
                 solution=use_least_connections,
@@ -289,8 +320,10 @@ CHALLENGES = (
             ),
         ),
         parameters=(
-            Parameter("load", "Orders a second", values=range(1, 9), default=5),
-            Parameter("policy", "Policy", values=tuple(POLICIES), default="round robin"),
+            Parameter("load", "Orders a second", values=range(1, 9), default=5, at="crowd"),
+            Parameter(
+                "policy", "Policy", values=tuple(POLICIES), default="round robin", at="balancer"
+            ),
         ),
         focus=Focus(
             title="How much can a shop with one slow server carry?",

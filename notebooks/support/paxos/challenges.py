@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster, Node
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Past, Step
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Past, Step
 from labkit.view.director import Focus, Label, NarratedStep, SendRecord, Tag, join_names
 
 from .animations import (
@@ -53,6 +53,10 @@ def _deliver(attempt: Attempt, proposer: str, kind: str, *clerks: str) -> None:
 
 def _signs(cluster: Cluster) -> set[str]:
     return {node.chosen for id, node in cluster.nodes.items() if id in PROPOSERS} - {None}
+
+
+def _highlight_proposers(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(proposer) for proposer in PROPOSERS]
 
 
 # --- the opening
@@ -220,6 +224,7 @@ def _goal(text: str, *rules: Callable[[Past], Iterator[Loss]], **details: Any) -
 
     return Goal(
         text,
+        highlights=_highlight_proposers,
         turn=_prompt,
         is_lost=lambda cluster: cluster.is_idle and first_loss(cluster) is not None,
         why_lost=lambda cluster: first_loss(cluster) or FAULTY_PROPOSER,
@@ -318,6 +323,7 @@ CHALLENGES = (
             Goal(
                 "Leave the island without a law for good, by crashing just one clerk.",
                 reached=no_law_is_possible,
+                highlights=_highlight_proposers,
                 hint="Let two clerks disagree. Who has the deciding vote then?",
                 solution=_crash_the_deciding_clerk,
                 spares=PROPOSERS,

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Move
 from labkit.view.director import Element, Focus, Item, Records, join_names
 
 from .animations import COLUMNS, PICTOGRAMS, caption_log, draw_log, label, tag
@@ -49,13 +49,25 @@ def _values(broker: Any) -> list[str]:
     return [record.value for record in broker.log]
 
 
-def leader_lacks_an_order(cluster: Cluster) -> str | None:
+def _missing_orders(cluster: Cluster, broker: Any) -> list[str]:
+    """Return the acknowledged orders that are not in a broker's log."""
     orders: list[Any] = [operation.request for operation in cluster.history if operation.reply]
+    return [order.value for order in orders if order.value not in _values(broker)]
+
+
+def leader_lacks_an_order(cluster: Cluster) -> str | None:
     for leader in _leaders(cluster):
-        missing = [order.value for order in orders if order.value not in _values(leader)]
-        if missing:
+        if missing := _missing_orders(cluster, leader):
             return f"{leader.id} leads without the {join_names(missing)} that Ann was promised."
     return None
+
+
+def _highlight_missing_orders(cluster: Cluster) -> list[Highlight]:
+    return [
+        Highlight(leader.id, order, is_lost=True)
+        for leader in _leaders(cluster)
+        for order in _missing_orders(cluster, leader)
+    ]
 
 
 # --- Before the learner has written the replication
@@ -126,6 +138,7 @@ TWO_BROKERS = Challenge(
         Goal(
             "Get a leader that lacks an order which has been acknowledged.",
             reached=leader_lacks_an_order,
+            highlights=_highlight_missing_orders,
             hint="Which disks have the order when Ann gets her acknowledgement?",
             solution=_crash_the_only_copy,
             spares=("controller",),
@@ -135,7 +148,7 @@ TWO_BROKERS = Challenge(
         ),
     ),
     controls=("crash", "restart"),
-    actions=(Action("Ann orders", _order, enabled=_can_order),),
+    actions=(Action("Ann orders", _order, enabled=_can_order, at="ann", text="Order"),),
     focus=replace(FOCUS, title="What becomes of Ann's orders if the leader crashes?"),
     speed=SPEED,
     horizon=FAILOVER_SECONDS,
@@ -204,6 +217,7 @@ LOSE_THE_FIGS = Challenge(
         Goal(
             "Ann's figs are on both disks, and acknowledged. Get a leader that lacks them.",
             reached=leader_lacks_an_order,
+            highlights=_highlight_missing_orders,
             hint="Only one of your methods removes records. When does it run, and what is the "
             "high watermark of b2 right now?",
             solution=_restart_follower_and_crash_leader,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
@@ -71,6 +71,10 @@ def backlog_is_fetched(cluster: Cluster) -> str | None:
         f"n3 has fetched all {len(prices)} prices that it missed, although only the last one, "
         f"{prices[-1]}, still matters."
     )
+
+
+def _highlight_outdated_prices(cluster: Cluster) -> list[Highlight]:
+    return [Highlight("n3", str(price)) for price in _fetched_prices(cluster)[:-1]]
 
 
 def _prompt(cluster: Cluster) -> str | None:
@@ -142,6 +146,7 @@ CHALLENGES = (
             Goal(
                 f"Make n3 fetch {LONG_BACKLOG} log entries at once, just to learn one price.",
                 reached=backlog_is_fetched,
+                highlights=_highlight_outdated_prices,
                 hint="Every price that n3 misses is one more entry. Restart it last.",
                 solution=_restart_n3_late,
                 spares=("n1", "n2"),
@@ -151,7 +156,7 @@ CHALLENGES = (
             ),
         ),
         controls=("restart",),
-        actions=(Action(RAISE, _raise_price, enabled=_can_raise_price),),
+        actions=(Action(RAISE, _raise_price, enabled=_can_raise_price, at="ann"),),
         focus=Focus(
             title="When n3 restarts, how much must it fetch to learn one price?",
             watch=_watch,

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Cluster, Fault, Node, on
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Move, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Move, Parameter
 from labkit.protocols.raft import RaftLog, RaftWithPreVote
 from labkit.protocols.sessions import Done, Put, Refused
 from labkit.view.director import (
@@ -35,6 +35,8 @@ HASTY_WAIT = 3
 ORIGINAL = "original"
 REPLAYED = "replayed"
 PRE_VOTE = "pre-vote"
+NEEDLESSLY_REPLACED = "healthy, but replaced"
+REPLACED_LATE = "replaced after {} s"
 
 # The replayed day. The switch fails for six seconds, and later the primary really fails.
 CUT_TIME = 1.65
@@ -255,7 +257,14 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
         return state["role"], colour
     if state["promoted"]:
         return ("overloaded", "red") if state["primary"] == "healthy" else ("recovered", "green")
-    return ("healthy", "green") if state["primary"] == "healthy" else ("failed", "red")
+    return ("serving", "green") if state["primary"] == "healthy" else ("unavailable", "red")
+
+
+def _draw_primary(state: Mapping[str, Any]) -> Item:
+    is_healthy = state["primary"] == "healthy"
+    if not state["promoted"]:
+        return Item(state["primary"], colour="green" if is_healthy else "red")
+    return Item(NEEDLESSLY_REPLACED if is_healthy else REPLACED_LATE.format(state["wait"]))
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -267,6 +276,7 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         replicas = Item("serving reads", colour="green")
     return [
         Gauge(state["silence"], state["wait"], "no report for", unit="s", colour="amber"),
+        Records([_draw_primary(state)], title="primary", stacked=True, capacity=1),
         Records([replicas], title="replicas", stacked=True, capacity=1),
     ]
 
@@ -326,6 +336,7 @@ FOCUS = Focus(
 CAUSE = Goal(
     "Cause it: with one fault inside etcd, get the healthy primary replaced.",
     reached=needless_promotion,
+    highlights=lambda cluster: [Highlight("database", NEEDLESSLY_REPLACED)],
     hint="Raft copes with a server that is silent. What about one that is heard, but cannot hear?",
     solution=_cut_node1_from_the_leader,
     settings={"wait": HASTY_WAIT, "variant": ORIGINAL},
@@ -342,6 +353,7 @@ OUTAGE = Challenge(
         Goal(
             "Prevent it: sit out the faulty switch, but replace a failed primary within 12 s.",
             reached=day_survived,
+            highlights=lambda cluster, wait: [Highlight("database", REPLACED_LATE.format(wait))],
             hint="The switch fails for 6 s, and then etcd needs an election.",
             solution=_wait_longer,
             settings={"variant": REPLAYED},
@@ -364,7 +376,14 @@ OUTAGE = Challenge(
     ),
     controls=("crash", "link"),
     parameters=(
-        Parameter("wait", "Promote after", (HASTY_WAIT, 5, 10, 20), default=HASTY_WAIT, unit="s"),
+        Parameter(
+            "wait",
+            "Promote after",
+            (HASTY_WAIT, 5, 10, 20),
+            default=HASTY_WAIT,
+            unit="s",
+            at="database",
+        ),
         Parameter("variant", "Variant", (ORIGINAL, REPLAYED, PRE_VOTE), default=ORIGINAL),
     ),
     focus=FOCUS,

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight
 from labkit.protocols.sessions import Done, Get, Put, Refused, Value
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag, join_names
 
@@ -56,7 +56,7 @@ def _read_button(server: str) -> Action:
     def read(cluster: Cluster) -> None:
         cluster.client("Ann").invoke(server, Get(key="x"), timeout=TIMEOUT)
 
-    return Action(f"Read at {server}", read, enabled=_is_ann_free)
+    return Action(f"Read at {server}", read, enabled=_is_ann_free, at=server, text="Read")
 
 
 def _checked_history(replies: Sequence[Mapping[str, Any]]) -> list[Item]:
@@ -85,6 +85,12 @@ def stale_value_is_read(cluster: Cluster) -> str | None:
         f"Ann reads {read.reply.value or 'nothing'}, after her write of {latest_value} was "
         f"acknowledged. {read.to} believed that it led, and answered from its own, outdated copy."
     )
+
+
+def _highlight_stale_read(cluster: Cluster) -> list[Highlight]:
+    read: Any = cluster.history[-1]
+    value = read.reply.value
+    return [Highlight("Ann", f"read {value}: stale"), Highlight(read.to, f"x = {value}")]
 
 
 def _prompt(cluster: Cluster) -> str | None:
@@ -160,6 +166,7 @@ CHALLENGES = (
             Goal(
                 "Make this store return a value that has been overwritten.",
                 reached=stale_value_is_read,
+                highlights=_highlight_stale_read,
                 hint="Cut the leader off, and write to its successor. Who has not heard of that?",
                 solution=_read_at_deposed_leader,
                 turn=_prompt,
@@ -168,7 +175,10 @@ CHALLENGES = (
             ),
         ),
         controls=("crash", "restart", "partition"),
-        actions=(Action("Write", _write, enabled=_can_write), *map(_read_button, SERVERS)),
+        actions=(
+            Action("Write", _write, enabled=_can_write, at="Ann"),
+            *map(_read_button, SERVERS),
+        ),
         focus=Focus(
             title="Can you make this store return a value that has been overwritten?",
             watch=_label,

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
 from itertools import pairwise
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move, Parameter
-from labkit.view.director import Focus
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Move, Parameter
+from labkit.view.director import Element, Focus, Label, Records
 
 from .animations import COLUMNS, PICTOGRAMS, caption_pause, draw, label, tag
 from .service import CAPACITY, LATENCY, Customers, NextRequest, Pause, Purge, TicketServer
@@ -30,6 +29,10 @@ class SteadyCustomers(Customers):
     RATE = NORMAL_RATE
     admitted = NORMAL_RATE  # how many of each second's customers may send their request
 
+    def start(self):
+        self.turned_away = 0
+        super().start()
+
     def between(self):
         return self.random.uniform(0.75, 1.25) / self.RATE
 
@@ -39,6 +42,8 @@ class SteadyCustomers(Customers):
     def ask(self, request):
         if request.number % self.RATE < self.admitted:
             super().ask(request)
+        else:
+            self.turned_away += 1
 
 
 def calm_service(choose: NextRequest) -> Cluster:
@@ -59,11 +64,32 @@ def goodput(cluster: Cluster) -> float:
     return float(sum(cluster.nodes["apps"].served_each_second[-JUDGED_SECONDS:])) / JUDGED_SECONDS
 
 
+def _label(node: str, state: Mapping[str, Any]) -> Label:
+    """Say how the customers fare at present, which a running total would hide."""
+    if node != "apps":
+        return label(node, state)
+    served = state["served_each_second"][-JUDGED_SECONDS:]
+    if sum(served) < len(served) * NORMAL_RATE / 2:
+        return "most customers fail", "red"
+    return "customers are served", "green"
+
+
+def _describe_refusals(count: int) -> str:
+    return f"customers turned away: {count}"
+
+
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    elements = draw(node, state, room=BACKLOG)
+    if state.get("turned_away"):
+        elements.append(Records([_describe_refusals(state["turned_away"])], capacity=1))
+    return elements
+
+
 FOCUS = Focus(
     columns=COLUMNS,
     pictograms=PICTOGRAMS,
-    watch=label,
-    draw=partial(draw, room=BACKLOG),
+    watch=_label,
+    draw=_draw,
     messages=tag,
     says={"pause": caption_pause, "Purge": "The queue is emptied."},
 )
@@ -132,6 +158,7 @@ def _pause_button(label: str) -> Action:
         label,
         do=lambda cluster: pause_server(cluster, PAUSES[label]),
         enabled=lambda cluster, moves: not moves,
+        at="server",
     )
 
 
@@ -154,6 +181,7 @@ START_A_STORM = Challenge(
         Goal(
             f"Pause the server, so that most customers fail even {AFTERMATH_SECONDS} s later.",
             reached=stays_down,
+            highlights=lambda cluster: [Highlight("apps"), Highlight("server")],
             hint="What does an app do when its request has waited for a second?",
             solution=_pause_for_two_timeouts,
             turn=_ask_for_pause,
@@ -205,6 +233,13 @@ def is_back_to_normal(cluster: Cluster, admitted: int) -> str | None:
     if round(goodput(cluster)) < NORMAL_RATE:
         return None
     return "Everybody is served in time again, at the very load that kept the storm going."
+
+
+def _highlight_price(cluster: Cluster) -> list[Highlight]:
+    """Mark the customers who were turned away, or else the server that dropped its queue."""
+    if count := cluster.nodes["apps"].turned_away:
+        return [Highlight("apps", _describe_refusals(count))]
+    return [Highlight("server")]
 
 
 def _ask_each_round(cluster: Cluster) -> str:
@@ -279,6 +314,7 @@ END_THE_STORM = Challenge(
             hint="The queue shrinks only while the bars are below the line. How short must it be "
             "before requests stop timing out?",
             solution=_close_until_drained,
+            highlights=_highlight_price,
             settings={"retries": 3},
             turn=_ask_each_round,
             is_lost=_is_shift_over,
@@ -298,7 +334,14 @@ END_THE_STORM = Challenge(
             why_lost=_explain_outage,
         ),
     ),
-    actions=(Action(PURGE, lambda cluster: cluster.send("server", "server", Purge()), _can_purge),),
+    actions=(
+        Action(
+            PURGE,
+            lambda cluster: cluster.send("server", "server", Purge()),
+            enabled=_can_purge,
+            at="server",
+        ),
+    ),
     parameters=(
         Parameter(
             "admitted",
@@ -306,8 +349,11 @@ END_THE_STORM = Challenge(
             values=range(NORMAL_RATE + 1),
             default=NORMAL_RATE,
             apply=_admit,
+            at="apps",
         ),
-        Parameter("retries", "Retries", values=(1, 2, 3), default=3, apply=_limit_retries),
+        Parameter(
+            "retries", "Retries", values=(1, 2, 3), default=3, apply=_limit_retries, at="apps"
+        ),
     ),
     focus=replace(FOCUS, title="What ends a retry storm?"),
     speed=SPEED,

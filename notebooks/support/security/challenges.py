@@ -9,7 +9,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Move
 from labkit.view.director import Focus, Label, join_names
 
 from .animations import COLUMNS, PICTOGRAMS, SERVERS, caption_packet, draw_ledger, tag_packet, total
@@ -59,7 +59,7 @@ def _send_button(label: str, **changes: Any) -> Action:
         genuine_packet = _packets_for_victim(cluster)[0]
         cluster.send("router", VICTIM, replace(genuine_packet, **changes))
 
-    return Action(label, send, enabled=_can_send)
+    return Action(label, send, enabled=_can_send, at="router")
 
 
 def _ask_for_packet(cluster: Cluster) -> str | None:
@@ -154,6 +154,7 @@ ROB_THE_BANK = Challenge(
         Goal(
             f"With two packets, make {VICTIM} pay you 9000 and accept you as its leader.",
             reached=is_robbed,
+            highlights=lambda cluster: [Highlight(VICTIM, THEFT)],
             hint=f"Whom does {VICTIM} obey before your first packet, and whom after it?",
             solution=_take_over_and_steal,
             turn=_ask_for_packet,
@@ -187,6 +188,11 @@ def is_overpaid(cluster: Cluster) -> str | None:
     return None
 
 
+def _highlight_last_payment(cluster: Cluster) -> list[Highlight]:
+    *earlier, payment = cluster.nodes[VICTIM].ledger
+    return [Highlight(VICTIM, f"{payment} again" if payment in earlier else payment)]
+
+
 def _is_bank_broken(cluster: Cluster) -> bool:
     """Return whether the learner's tags have crashed the victim, or stopped Ann's own payment."""
     return not cluster.up(VICTIM) or (cluster.is_idle and not cluster.nodes[VICTIM].ledger)
@@ -218,6 +224,7 @@ OVERPAY_BOB = Challenge(
         Goal(
             f"You keep a copy of Ann's payment. Use it to make {VICTIM} pay Bob over {AMOUNT}.",
             reached=is_overpaid,
+            highlights=_highlight_last_payment,
             hint="For which packet do you know the right tag?",
             solution=_repeat_the_payment,
             turn=_ask_for_packet,
@@ -229,7 +236,13 @@ OVERPAY_BOB = Challenge(
         _send_button("Send it with 950", payload="950 to Bob"),
         _send_button("Send it as number 2", number=2),
         _send_button(REPEAT),
-        Action(RESTART, lambda cluster: cluster.restart(VICTIM), enabled=_can_send),
+        Action(
+            RESTART,
+            lambda cluster: cluster.restart(VICTIM),
+            enabled=_can_send,
+            at=VICTIM,
+            text="Restart",
+        ),
     ),
     focus=dataclasses.replace(FOCUS, title="Is a valid tag enough?"),
     speed=1.0,

@@ -11,6 +11,7 @@ from labkit.authoring import (
     Attempt,
     Challenge,
     Goal,
+    Highlight,
     Loss,
     Parameter,
     Past,
@@ -26,6 +27,7 @@ RETRY_TIMEOUT = 0.15
 DELAY = 0.5  # long enough for a retry, and for the move back
 SERVERS = ("n1", "n2")
 MOVE = "Move the basket"
+BASKET = "Ann's basket"
 
 IF_EMPTY = "if it has none"
 IF_NEWER = "if it is newer"
@@ -166,13 +168,13 @@ def _delay_the_first_transfer(attempt: Attempt) -> None:
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    return ("owner", "blue") if state.get("is_owner") else ("", None)
+    return "", "blue" if state.get("is_owner") else None
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node not in SERVERS:
         return []
-    basket = Item("Ann's basket", colour="blue") if state["is_owner"] else Item("no basket")
+    basket = Item(BASKET, colour="blue") if state["is_owner"] else Item("no basket")
     return [Records([basket, f"last move: {state['last_move']}"], stacked=True)]
 
 
@@ -212,6 +214,7 @@ CHALLENGES = (
                 is_lost=_is_settled,
                 why_lost=_why_one_owner,
                 settings={"accepts": IF_EMPTY},
+                highlights=lambda cluster: [Highlight(server, BASKET) for server in SERVERS],
             ),
             Goal(
                 "Do it again, now that the servers compare the numbers of the moves.",
@@ -229,7 +232,7 @@ CHALLENGES = (
             ),
         ),
         controls=("drop", "delay"),
-        actions=(Action(MOVE, _move, enabled=lambda cluster: bool(_owners(cluster))),),
+        actions=(Action(MOVE, _move, enabled=lambda cluster: bool(_owners(cluster)), at="boss"),),
         parameters=(
             Parameter("accepts", "Accept a basket", values=(IF_EMPTY, IF_NEWER), default=IF_EMPTY),
         ),

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight
 from labkit.view.director import Element, Focus, Item, Label, Records, SendRecord, Tag
 
 from .ring import NEW_SERVER, OLD_SERVERS, Joined
@@ -120,6 +120,10 @@ def many_baskets_move(cluster: Cluster) -> str | None:
     return f"{_describe_moves(cluster)} A fair share for {NEW_SERVER} would be only a fifth."
 
 
+def _highlight_needless_moves(cluster: Cluster) -> list[Highlight]:
+    return [Highlight(id, client) for id in OLD_SERVERS for client in cluster.nodes[id].moved_here]
+
+
 def _why_few_baskets_move(cluster: Cluster) -> str:
     return f"{_describe_moves(cluster)} For {MANY_MOVES} to move, the shop needs more clients."
 
@@ -141,7 +145,10 @@ def _grow_and_add_the_server(attempt: Attempt) -> None:
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
     is_spare = node == NEW_SERVER and node not in state["servers"]
-    return "spare" if is_spare else "", None
+    if is_spare:
+        return "spare", None
+    moved_count = len(state.get("moved_here", ()))
+    return f"{moved_count} moved here" if moved_count else "", None
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
@@ -167,6 +174,7 @@ OPENING = Challenge(
         Goal(
             f"Make at least {MANY_MOVES} baskets move, by adding just one server.",
             reached=many_baskets_move,
+            highlights=_highlight_needless_moves,
             hint="Most baskets move, but not all. Let the shop grow first.",
             solution=_grow_and_add_the_server,
             turn=lambda cluster: (
@@ -177,8 +185,8 @@ OPENING = Challenge(
         ),
     ),
     actions=(
-        Action(NEW_CLIENT, _open_basket, enabled=_can_open_basket),
-        Action(JOIN, _join, enabled=_can_join),
+        Action(NEW_CLIENT, _open_basket, enabled=_can_open_basket, at="shop"),
+        Action(JOIN, _join, enabled=_can_join, at=NEW_SERVER, text="Add"),
     ),
     focus=Focus(
         title="How many baskets move when a fifth server joins?",

@@ -7,10 +7,10 @@ from itertools import pairwise, permutations
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Attempt, Challenge, Goal, Loss, Move, Parameter
+from labkit.authoring import Attempt, Challenge, Goal, Highlight, Loss, Move, Parameter, Past
 from labkit.shared_memory import CRITICAL, MEMORY, TRYING
 from labkit.shared_memory.picture import tag_access
-from labkit.view.director import Element, Focus, Label
+from labkit.view.director import Element, Focus, Item, Label, Records
 
 from .animations import phase_label
 from .stepping import (
@@ -24,12 +24,16 @@ from .stepping import (
     draw_steps,
     follow,
     has_finished,
+    highlight_last_read,
     is_between_steps,
     processes,
     stepped,
 )
 
 # --- The tills
+
+COIN = "coin"
+MAX_COINS = 4  # two for each till
 
 
 def shop(find: Callable[[str], Any], coins: int) -> Cluster:
@@ -52,6 +56,15 @@ def balance_has_fallen(cluster: Cluster) -> str | None:
         if after < before:
             return f"Paying in a coin took x from {before} to {after}: a till wrote an old sum."
     return None
+
+
+def _highlight_lost_coins(cluster: Cluster) -> list[Highlight]:
+    """Mark the coins that x lacks, and the outdated read on which the last write rests."""
+    requests = Past.of(cluster.trace).received(MEMORY)
+    writes = [request for request in requests if request["args"]]
+    lost_count = len(writes) - cluster.nodes[MEMORY].x
+    lost_coins = [Highlight(MEMORY, COIN, is_lost=True)] * lost_count
+    return [*lost_coins, highlight_last_read(cluster.nodes[writes[-1].sender])]
 
 
 def _race_is_over(cluster: Cluster) -> bool:
@@ -105,12 +118,15 @@ def _let_one_till_wait(attempt: Attempt) -> None:
 
 def _till_label(node: str, state: Mapping[str, Any]) -> Label:
     if node == MEMORY:
-        return f"x = {state['x']}", "tint1"
+        return "", None
     return "till" if state["next"] else "done", None
 
 
 def _draw_till(node: str, state: Mapping[str, Any]) -> list[Element]:
-    return [] if node == MEMORY else draw_steps(node, state)
+    if node != MEMORY:
+        return draw_steps(node, state)
+    coins = [Item(COIN, colour="tint1")] * state["x"]
+    return [Records(coins, title=f"x = {state['x']}", stacked=True, capacity=MAX_COINS)]
 
 
 LOSE_A_COIN = Challenge(
@@ -120,6 +136,7 @@ LOSE_A_COIN = Challenge(
         Goal(
             "Each till pays in one coin. Order their steps so that a coin disappears.",
             reached=coin_has_vanished,
+            highlights=_highlight_lost_coins,
             hint="A till adds 1 to the value that it has read, however long ago that was.",
             solution=_read_twice_before_writing,
             settings={"coins": 1},
@@ -130,6 +147,7 @@ LOSE_A_COIN = Challenge(
         Goal(
             "Now each till pays in two coins. Make the balance go down.",
             reached=balance_has_fallen,
+            highlights=_highlight_lost_coins,
             hint="How much can happen between one till's read and its write?",
             solution=_let_one_till_wait,
             settings={"coins": 2},
@@ -211,6 +229,12 @@ def _look_together(attempt: Attempt) -> None:
     follow(attempt, [0, 1, 0, 1])
 
 
+def _door_label(node: str, state: Mapping[str, Any]) -> Label:
+    if state.get("phase") == CRITICAL:
+        return "in the critical section", "blue"
+    return phase_label(node, state)
+
+
 PAST_THE_SIGN = Challenge(
     name="past the sign",
     cluster=door,
@@ -218,6 +242,7 @@ PAST_THE_SIGN = Challenge(
         Goal(
             "Get both processes into the critical section at the same time.",
             reached=both_are_inside,
+            highlights=lambda cluster: map(highlight_last_read, processes(cluster)),
             hint="Looking at the sign and changing it are two steps.",
             solution=_look_together,
             turn=ask_for_step,
@@ -230,7 +255,7 @@ PAST_THE_SIGN = Challenge(
         title="Does a sign on the door keep the other process out?",
         columns=COLUMNS,
         pictograms=PICTOGRAMS,
-        watch=phase_label,
+        watch=_door_label,
         draw=draw_steps,
         messages=tag_access,
         says={"taken_steps": caption_step},

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster
-from labkit.authoring import Action, Attempt
+from labkit.authoring import Action, Attempt, Highlight
 from labkit.shared_memory import CRITICAL, MEMORY, run_together, stepped_by_hand
 from labkit.shared_memory.picture import draw_memory
 from labkit.view.director import Element, Item, NarratedStep, Records
@@ -56,6 +56,8 @@ def _step_action(id: str) -> Action:
         button_of(id),
         do=lambda cluster: cluster.nodes[id].take_step(),
         enabled=lambda cluster: cluster.up(id) and cluster.nodes[id].can_step(),
+        at=id,
+        text="Step",
     )
 
 
@@ -78,6 +80,12 @@ def describe_process(process: Any, situation: str) -> str:
     if not process.taken_steps:
         return f"{process.id} {situation}."
     return f"{process.id} {situation} after {_describe_step(*process.taken_steps[-1])}."
+
+
+def highlight_last_read(process: Any) -> Highlight:
+    """Mark a process, and the last of its steps that has returned a value."""
+    reads = [_describe_step(step, result) for step, result in process.taken_steps if result]
+    return Highlight(process.id, reads[-1] if reads else None)
 
 
 def draw_steps(node: str, state: Mapping[str, Any]) -> list[Element]:
