@@ -10,11 +10,12 @@ from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, 
 from labkit.view.director import (
     Element,
     Focus,
+    Item,
     Label,
     NarratedStep,
+    Records,
     SendRecord,
     Tag,
-    Tally,
     join_names,
 )
 
@@ -176,12 +177,17 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw the votes for a loyal node's decision, or else for the order that is ahead."""
     if node not in LOYAL:
         return []
-    return [
-        Tally(state["votes"][order], needed=state["quorum"], out_of=SIZE, title=order)
-        for order in ORDERS
-    ]
+    votes = state["votes"]
+    order = state["decision"] or max(ORDERS, key=lambda order: len(votes[order]))
+    quorum = state["quorum"]
+    voters = [Item(voter, colour=TINTS[order]) for voter in votes[order][:quorum]]
+    title = (
+        f"for {order}: needs {quorum} of {SIZE}" if voters else f"needs {quorum} of {SIZE} votes"
+    )
+    return [Records(voters, title=title, capacity=quorum)]
 
 
 def _tag(flight: SendRecord) -> Tag:

@@ -88,8 +88,12 @@ def _describe_decision(track: object) -> str:
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    elements = draw_steps(node, state)
-    if node in PROCESSES and "result" in state:
+    if node not in PROCESSES:
+        return draw_steps(node, state)
+    # A read shows only its register and its result, so that three cards fit side by side.
+    steps = [(step.removesuffix(".read()"), result) for step, result in state["taken_steps"]]
+    elements = draw_steps(node, {**state, "taken_steps": steps})
+    if "result" in state:
         track = state["result"]
         decision = Item(_describe_decision(track), colour=TRACK_TINTS.get(track))
         elements.append(Records([decision], capacity=1))

@@ -35,7 +35,7 @@ RECHECK = "check again"
 APPLY = "apply"
 CLEAN_UP = "clean up"
 NEW_PLAN = "Planner: new plan"
-DELETED = "plan {}: active, but deleted"
+DELETED = "plan {}: active, deleted"
 REFUSED = "plan {}: refused"
 
 # The replayed night: when the planner makes a plan, and when each enactor takes each step.
@@ -104,10 +104,9 @@ class Enactor(Node):
     def start(self):
         self.newest = OLD_PLAN
         self.plan = 1  # the last one that it has taken
-        self.steps = list(self.STEPS)
         self.next_step = CHECK
         for step, time in self.STEP_TIMES.get(self.id, {}).items():
-            if step in self.steps:
+            if step in self.STEPS:
                 self.after(time, self.take_step)
 
     @on(Go)
@@ -126,8 +125,8 @@ class Enactor(Node):
 
     @on(Reply)
     def reply(self, msg, sender):
-        position = self.steps.index(self.next_step) + 1 if msg.ok else 0
-        self.next_step = self.steps[position % len(self.steps)]
+        position = self.STEPS.index(self.next_step) + 1 if msg.ok else 0
+        self.next_step = self.STEPS[position % len(self.STEPS)]
 
 
 class Route53(Node):
@@ -206,7 +205,7 @@ def _step_of(enactor: str) -> Action:
         lambda cluster: cluster.send(enactor, enactor, Go()),
         enabled=can_step,
         at=enactor,
-        text="Next step",
+        text="Step",
     )
 
 
@@ -308,11 +307,8 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node in ENACTORS:
-        steps = [
-            Item(step, colour="amber" if step == state["next_step"] else None, tentative=True)
-            for step in state["steps"]
-        ]
-        return [Records(steps, title="steps", capacity=len(steps))]
+        step = Item(state["next_step"], colour="amber", tentative=True)
+        return [Records([step], title="next", capacity=1)]
     if node == "Planner":
         return []
     plans = []

@@ -91,7 +91,7 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     if node == "bank":
         title = f"balance: {state['euros']} €"
-        return [Records([COIN] * state["euros"], title=title, capacity=SHOWN_COINS)]
+        return [Records([COIN] * state["euros"], title=title, stacked=True, capacity=SHOWN_COINS)]
     return [Records([_describe_read(state.get("seen", "?"))])]
 
 

@@ -40,10 +40,10 @@ def label(node: str, state: Mapping[str, Any]) -> Label:
     return "busy", "amber" if state["queue"] else None
 
 
-def draw(node: str, state: Mapping[str, Any], capacity: int | None = None) -> list[Element]:
-    """Draw each server's queue, which may have a `capacity`, and the orders that went wrong."""
+def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw each server's queue, and the orders that went wrong."""
     if "queue" in state:
-        return [Queue([Item()] * state["queue"], capacity=capacity)]
+        return [Queue([Item()] * state["queue"])]
     if "served" not in state:
         return []
     outcomes = [Item(f"{state['served']} served", colour="green")]

@@ -7,7 +7,6 @@ A test tries every setting, and confirms the highest loads that are stated here.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import partial
 from typing import Any
 
 from labkit import Cluster, on
@@ -23,7 +22,7 @@ from labkit.protocols.load_balancing import (
     by,
     shop,
 )
-from labkit.view.director import Element, Focus, Label, SendRecord, Tag, join_names
+from labkit.view.director import Element, Focus, Item, Label, Queue, SendRecord, Tag, join_names
 
 from . import animations
 
@@ -71,9 +70,11 @@ def uneven_shop(load: int, policy: str) -> Cluster:
 
 
 def label(node: str, state: Mapping[str, Any]) -> Label:
-    """Mark the old server and a full queue, and say what share of the work each server has done."""
+    """Mark the old server, a full queue and refusals, and say how much each server has done."""
     if state.get("queue") == ROOM:
         return "full", "red"
+    if state.get("refused"):
+        return f"{state['refused']} turned away", "red"
     if node == "s4":
         return f"slow: {state['done']} done", None
     if "queue" in state:
@@ -208,8 +209,10 @@ def _label_huge_order(node: str, state: Mapping[str, Any]) -> Label:
     return ("huge order", "amber") if state.get("has_huge_order") else animations.label(node, state)
 
 
-def _draw_queue(node: str, state: Mapping[str, Any]) -> list[Element]:
-    return animations.draw(node, state, capacity=ROOM) if "queue" in state else []
+def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if "queue" not in state:
+        return []
+    return [Queue([Item()] * state["queue"], title="waiting", capacity=ROOM)]
 
 
 def _tag_huge_order(flight: SendRecord) -> Tag | None:
@@ -284,7 +287,7 @@ CHALLENGES = (
             columns=animations.COLUMNS,
             pictograms=animations.PICTOGRAMS,
             watch=_label_huge_order,
-            draw=_draw_queue,
+            draw=_draw,
             messages=_tag_huge_order,
             says={"queue": animations.caption_queue},
         ),
@@ -327,10 +330,10 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="How much can a shop with one slow server carry?",
-            columns=animations.COLUMNS,
+            columns=("crowd balancer", "s*"),
             pictograms=animations.PICTOGRAMS,
             watch=label,
-            draw=partial(animations.draw, capacity=ROOM),
+            draw=_draw,
             messages=animations.tag,
             says={"refused": "A full queue turns an order away."},
             outcome=lambda cluster: f"{cluster.nodes['crowd'].served} orders have been served.",

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from labkit import Cluster
 from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Move
-from labkit.view.director import Focus, Label, join_names
+from labkit.view.director import Element, Focus, Label, Records, join_names
 
 from .animations import COLUMNS, PICTOGRAMS, SERVERS, caption_packet, draw_ledger, tag_packet, total
 
@@ -52,14 +52,14 @@ def _is_out_of_packets(cluster: Cluster) -> bool:
     return cluster.is_idle and _packets_left(cluster) == 0
 
 
-def _send_button(label: str, **changes: Any) -> Action:
+def _send_button(label: str, text: str | None = None, **changes: Any) -> Action:
     """Return a button that sends the victim the genuine packet, with these fields changed."""
 
     def send(cluster: Cluster) -> None:
         genuine_packet = _packets_for_victim(cluster)[0]
         cluster.send("router", VICTIM, replace(genuine_packet, **changes))
 
-    return Action(label, send, enabled=_can_send, at="router")
+    return Action(label, send, enabled=_can_send, at="router", text=text)
 
 
 def _ask_for_packet(cluster: Cluster) -> str | None:
@@ -217,6 +217,12 @@ def _repeat_the_payment(attempt: Attempt) -> None:
     attempt.finish()
 
 
+def _draw_with_copy(node: str, state: Mapping[str, Any]) -> list[Element]:
+    if node != "router":
+        return draw_ledger(node, state)
+    return [Records([f"no. 1: {AMOUNT} to Bob"], title="Ann's payment", capacity=1)]
+
+
 OVERPAY_BOB = Challenge(
     name="overpay Bob",
     cluster=lambda find: _bank(find, "Authenticating"),
@@ -233,9 +239,9 @@ OVERPAY_BOB = Challenge(
         ),
     ),
     actions=(
-        _send_button("Send it with 950", payload="950 to Bob"),
-        _send_button("Send it as number 2", number=2),
-        _send_button(REPEAT),
+        _send_button("Send it with 950", "Send with 950", payload="950 to Bob"),
+        _send_button("Send it as number 2", "Send as no. 2", number=2),
+        _send_button(REPEAT, "Send as it is"),
         Action(
             RESTART,
             lambda cluster: cluster.restart(VICTIM),
@@ -244,7 +250,7 @@ OVERPAY_BOB = Challenge(
             text="Restart",
         ),
     ),
-    focus=dataclasses.replace(FOCUS, title="Is a valid tag enough?"),
+    focus=dataclasses.replace(FOCUS, title="Is a valid tag enough?", draw=_draw_with_copy),
     speed=1.0,
 )
 

@@ -95,7 +95,7 @@ def draw_steps(node: str, state: Mapping[str, Any]) -> list[Element]:
     steps = [Item(_describe_step(*step)) for step in state["taken_steps"]]
     if state["next"]:
         next_step = "leave" if state["next"] == CRITICAL else state["next"]
-        steps.append(Item(f"next: {next_step}", colour="amber", tentative=True))
+        steps.append(Item(next_step, colour="amber", tentative=True))
     return [Records(steps[-SHOWN_STEPS:], title="steps", stacked=True, capacity=SHOWN_STEPS)]
 
 
