@@ -18,6 +18,8 @@ ERRORS_WITHIN_BOUNDS = {"a": (-30, 0, 30), "b": (-20, 0, 20)}
 LARGE_ERRORS = dict.fromkeys(EPSILONS, (-100, -50, 0, 50, 100))
 SWAP_SECONDS = 0.6  # enough for two round trips and two of the longest waits
 TICK_SECONDS = 0.01  # the last digit of a timestamp
+# Enough for a swap with both waits. The ticks end, because a rematch waits for an idle cluster.
+TICK_COUNT = 38
 SPEED = 0.03  # a swap takes three seconds on screen, and about ten if the groups wait
 
 Errors = Mapping[str, tuple[int, ...]]
@@ -28,12 +30,13 @@ def _showing_its_clock(program: Any) -> type[Node]:
 
     class Ticking(program):
         def start(self) -> Any:
-            self.after(SWAP_TIME - LATENCY, self.show_clock)
+            self.after(SWAP_TIME - LATENCY, self.show_clock, TICK_COUNT)
             return super().start()
 
-        def show_clock(self) -> None:
+        def show_clock(self, ticks_left: int) -> None:
             self.clock_reading = round(self.now, 2)
-            self.after(TICK_SECONDS, self.show_clock)
+            if ticks_left:
+                self.after(TICK_SECONDS, self.show_clock, ticks_left - 1)
 
     Ticking.__name__ = program.__name__
     return Ticking
