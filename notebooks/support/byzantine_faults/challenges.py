@@ -6,15 +6,16 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from labkit import Cluster, LabkitError, Message, Node, on
-from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Move
+from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss, Move
 from labkit.view.director import (
     Element,
     Focus,
+    Item,
     Label,
     NarratedStep,
+    Records,
     SendRecord,
     Tag,
-    Tally,
     join_names,
 )
 
@@ -87,6 +88,12 @@ def loyal_nodes_disagree(cluster: Cluster) -> str | None:
         f"{deciders['attack']} attacks and {deciders['retreat']} retreats, each with "
         f"{_quorum(cluster)} of {SIZE} votes. The two quorums share no loyal voter."
     )
+
+
+def _highlight_deciders(cluster: Cluster) -> list[Highlight]:
+    """Mark one loyal node for each of the two decisions."""
+    deciders = {cluster.nodes[id].decision: id for id in LOYAL}
+    return [Highlight(deciders[order]) for order in ORDERS]
 
 
 def _quorum(cluster: Cluster) -> int:
@@ -170,12 +177,17 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
+    """Draw the votes for a loyal node's decision, or else for the order that is ahead."""
     if node not in LOYAL:
         return []
-    return [
-        Tally(state["votes"][order], needed=state["quorum"], out_of=SIZE, title=order)
-        for order in ORDERS
-    ]
+    votes = state["votes"]
+    order = state["decision"] or max(ORDERS, key=lambda order: len(votes[order]))
+    quorum = state["quorum"]
+    voters = [Item(voter, colour=TINTS[order]) for voter in votes[order][:quorum]]
+    title = (
+        f"for {order}: needs {quorum} of {SIZE}" if voters else f"needs {quorum} of {SIZE} votes"
+    )
+    return [Records(voters, title=title, capacity=quorum)]
 
 
 def _tag(flight: SendRecord) -> Tag:
@@ -196,6 +208,7 @@ CHALLENGES = (
             Goal(
                 "Make one loyal node attack and another retreat.",
                 reached=loyal_nodes_disagree,
+                highlights=_highlight_deciders,
                 hint="You can vote for both sides. How many loyal votes does each side need then?",
                 solution=_tell_each_half_its_own_order,
                 turn=_ask_for_vote,
@@ -206,7 +219,7 @@ CHALLENGES = (
         actions=tuple(_vote_button(node, order) for node in LOYAL for order in ORDERS),
         focus=Focus(
             title="Can one traitor split four loyal officers?",
-            columns=("you", "n*"),
+            columns=("n1 n2", "you", "n3 n4"),
             pictograms={"you": MASK, "n*": "shield"},
             watch=_watch,
             draw=_draw,
