@@ -72,10 +72,10 @@ def half_trips(cluster: Cluster) -> Replay:
 def _half_of_trip(trip: int, place: str, booked: list[int]) -> Item:
     """Show whether a company has a place for a trip, has none, or may still find one."""
     if trip in booked:
-        return Item(f"trip {trip}: {place}", colour="green")
+        return Item(f"{trip}: {place}", colour="green")
     if len(booked) >= CAPACITY:
-        return Item(f"trip {trip}: no {place}", colour="red")
-    return Item(f"trip {trip}: ?", tentative=True)
+        return Item(f"{trip}: no {place}", colour="red")
+    return Item(f"{trip}: ?", tentative=True)
 
 
 def blocked(cluster: Cluster) -> Replay:

@@ -76,9 +76,7 @@ def _deliver_crosswise(attempt: Attempt) -> None:
 
 
 def _watch(node: str, state: Mapping[str, Any]) -> Label:
-    if node in TRIPS:
-        return "", TINTS[node]
-    return "full" if _buyer(state["booked"]) else "1 free", None
+    return "", TINTS.get(node)
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:

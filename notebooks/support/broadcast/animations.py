@@ -57,7 +57,7 @@ def _caption_delivery(step: NarratedStep) -> str | None:
 def _draw_screen(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "shown" not in state:
         return []
-    return [Records(screen_items(state), title="screen", stacked=True)]
+    return [Records(screen_items(state), title="screen")]
 
 
 def tag_post(flight: SendRecord) -> Tag | None:

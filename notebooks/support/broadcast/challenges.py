@@ -147,7 +147,7 @@ def _watch(node: str, state: Mapping[str, Any]) -> Label:
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
     waiting = [Item(text, colour=TINTS[text], tentative=True) for _, _, text in state["waiting"]]
     posts = screen_items(state) + waiting
-    return [Records(posts, title="posts", stacked=True, capacity=len(CLAIMS))]
+    return [Records(posts, title="posts", capacity=len(CLAIMS))]
 
 
 def _tag(flight: SendRecord) -> Tag:

@@ -22,6 +22,7 @@ from labkit.view.director import (
 TINTS = {"attack": "tint1", "retreat": "tint2"}  # neither order is the right one
 PAYEE_COLOURS = {"Ann": "tint1", "Mallory": "violet"}
 TRAITOR = ("traitor", "violet")
+TWINS = ("n1", "n1'")  # the two faces of one traitor
 MASK = "venetian-mask"  # the pictogram of a traitor
 HEAD_START = 0.002  # seconds in which a message gets clear of its sender
 
@@ -216,9 +217,8 @@ def _tally(votes: Mapping[str, list[str]], kind: str, value: str) -> Tally:
 
 
 def _draw_votes(node: str, state: Mapping[str, Any]) -> list[Element]:
-    if node != "n4":  # the question is about this node
-        vote = state["prevoted"]
-        return [Records([Item(vote, colour=TINTS.get(vote))])] if vote else []
+    if node in TWINS:
+        return []
     prevotes = [_tally(state["prevotes"], "prevote", value) for value in TINTS]
     precommits = [
         _tally(state["precommits"], "precommit", value)
@@ -229,4 +229,6 @@ def _draw_votes(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 
 def _officer_label(node: str, state: Mapping[str, Any]) -> Label:
-    return TRAITOR if node in ("n1", "n1'") else decision_label(state["decision"])
+    if node not in TWINS:
+        return decision_label(state["decision"])
+    return (f"says {state['prevoted']}", "violet") if state["prevoted"] else TRAITOR

@@ -25,7 +25,7 @@ from labkit.view.director import (
 from notebooks.support.caching.experiments import count_fetches
 from notebooks.support.caching.leases import CITIES, LEASE, LeaseStore
 
-GROUPS = {"caches": ["paris", "tokyo"], "data centre": ["store"]}
+GROUPS = {"caches": ["paris", "tokyo"]}
 LEASE_COLUMNS = ("Ann Bob", "paris tokyo", "store Dora")
 WEB_COLUMNS = ("Ann Dora Bob", "web*", "cache store")
 PICTOGRAMS = {

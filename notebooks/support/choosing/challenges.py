@@ -139,7 +139,7 @@ def _label(node: str, state: Mapping[str, Any]) -> Label:
         return role, "blue" if role in ("leader", "primary") else None
     if state["is_waiting"]:
         return "waiting", "amber"
-    return f"{state['milliseconds']} ms" if state["confirmed"] else "customer", None
+    return f"{state['milliseconds']} ms" if state["confirmed"] else "", None
 
 
 def _orders_in_raft(state: Mapping[str, Any]) -> set[tuple[str, str]]:

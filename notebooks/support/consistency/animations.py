@@ -130,7 +130,7 @@ class _Picture:
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         if "notes" in state:
             notes = [self._item(key, value) for key, value in state["notes"].items()]
-            return [Records(notes, stacked=True)]
+            return [Records(notes, title="notes", stacked=True)]
         # A client waits for each reply before it sends its next request.
         operations = zip(state["requests"], state["replies"], strict=False)
         reads = [

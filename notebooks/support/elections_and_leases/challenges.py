@@ -290,12 +290,11 @@ CHALLENGES = (
         ),
         focus=Focus(
             title="Does a lease protect the list?",
-            columns=("Ann Bob", "w*", "lock storage"),
+            columns=("Ann w1 w2 Bob", "lock storage"),
             pictograms={"w*": "cog", "lock": "lock", "storage": "database"},
             watch=_watch,
             draw=_draw,
             messages=_tag,
-            groups={"workers": ["w1", "w2"]},
             says={"holder": _caption_holder, "Store": _caption_store},
         ),
         speed=SPEED,

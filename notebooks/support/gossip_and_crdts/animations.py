@@ -55,8 +55,7 @@ def doors(museum: Cluster) -> Replay:
     visitor_total = sum(VISITORS.values())
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
-        visitors = state["visitors"]
-        return f"says {visitors}", "green" if visitors == visitor_total else "red"
+        return "", "green" if state["visitors"] == visitor_total else "red"
 
     def draw(node: str, state: Mapping[str, Any]) -> list[Element]:
         unit = f"of {visitor_total} who came"

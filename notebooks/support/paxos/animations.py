@@ -23,7 +23,7 @@ from labkit.view.director import (
 ACCEPTORS = ("alpha", "beta", "gamma")
 QUORUM = 2
 VALUE_COLOURS = {"left": "tint1", "right": "tint2", "middle": "tint3"}
-COLUMNS = ("ann", "alpha beta gamma", "bob cho")
+COLUMNS = ("ann", "alpha beta gamma", "bob")
 PICTOGRAMS = {"ann bob cho": "user", "alpha beta gamma": "scroll-text"}
 
 
@@ -96,7 +96,7 @@ def _replay_morning(cluster: Cluster, title: str, says: dict[str, Any]) -> Repla
     return Replay(
         cluster,
         title=title,
-        columns=COLUMNS,
+        columns=COLUMNS if len(proposers) == 2 else ("ann bob cho", "alpha beta gamma"),
         pictograms=PICTOGRAMS,
         watch=label_value,
         draw=draw_acceptances,

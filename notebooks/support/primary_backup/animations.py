@@ -36,7 +36,7 @@ def fire(cluster: Cluster) -> Replay:
         title="What does the backup know when the office fails?",
         columns=COLUMNS,
         pictograms=PICTOGRAMS,
-        watch=label_count,
+        watch=_count_tickets,
         draw=lambda node, state: draw_seats(node, state, sold_by_office=len(office_sales)),
         messages=tag_message,
         says={"crash": "The office burns down.", "sold": caption_sale, "Seat": caption_ticket},
@@ -49,10 +49,8 @@ def fire(cluster: Cluster) -> Replay:
     )
 
 
-def label_count(node: str, state: Mapping[str, Any]) -> Label:
-    if "seats" in state:
-        return f"seats: {len(state['seats'])}", None
-    return f"sold: {state['sold']}", None
+def _count_tickets(node: str, state: Mapping[str, Any]) -> Label:
+    return f"{len(state['seats'])} in all" if "seats" in state else "", None
 
 
 def draw_seats(node: str, state: Mapping[str, Any], sold_by_office: int = 0) -> list[Element]:

@@ -10,7 +10,7 @@ from labkit import Cluster
 from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
 from labkit.view.director import Focus, NarratedStep, join_names
 
-from .animations import COLUMNS, PICTOGRAMS, draw_seats, label_count, tag_message
+from .animations import COLUMNS, PICTOGRAMS, draw_seats, tag_message
 from .outage import OUTAGE
 
 FANS = ("ann", "bob")
@@ -248,7 +248,7 @@ def _caption_ticket(step: NarratedStep) -> str:
 BOX_OFFICE = Focus(
     columns=COLUMNS,
     pictograms=PICTOGRAMS,
-    watch=label_count,
+    watch=lambda node, state: ("", None),
     draw=draw_seats,
     messages=tag_message,
     says={"buys_at": _caption_failover, "seats": _caption_ticket},

@@ -57,7 +57,7 @@ def five(cluster: Cluster) -> Replay:
     return Replay(
         cluster,
         title="Can two join at once?",
-        ring=True,
+        columns=("c1 n1 n4 n5", "n2 n3"),
         draw=_draw_configuration,
         messages=tag,
         outcome=outcome,

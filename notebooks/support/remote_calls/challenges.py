@@ -9,7 +9,7 @@ from labkit import Cluster, Message
 from labkit.authoring import Attempt, Challenge, Goal, Loss, messages_in_flight
 from labkit.view.director import Countdown, Element, Focus, NarratedStep, Records
 
-from .animations import COLUMNS, PICTOGRAMS, label_count, tag_order
+from .animations import COLUMNS, PICTOGRAMS, tag_order
 
 LATENCY = 0.03  # A round trip fits well into Ann's timeout of 0.1 s.
 SPEED = LATENCY / 1.5  # A message is on screen for a second and a half.
@@ -173,7 +173,7 @@ CHALLENGES = (
             title="Can Ann be charged twice for one coffee?",
             columns=COLUMNS,
             pictograms=PICTOGRAMS,
-            watch=label_count,
+            watch=lambda node, state: ("", None),
             draw=_draw,
             messages=tag_order,
             says={

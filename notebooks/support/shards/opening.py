@@ -182,7 +182,7 @@ OPENING = Challenge(
     ),
     focus=Focus(
         title="How many baskets move when a fifth server joins?",
-        pictograms={"n*": "database"},
+        pictograms={"shop": "store", "n*": "database"},
         watch=_watch,
         draw=_draw,
         messages=_tag,

@@ -159,6 +159,7 @@ def where(cluster: Cluster) -> Replay:
         says,
         _partition_time(cluster),
         outcome,
+        watch=_label_beside_gauge,
         draw=_draw_place,
     )
 
@@ -170,6 +171,7 @@ def _replay_rover(
     start: float,
     outcome: Any,
     *,
+    watch: Callable[[str, Mapping[str, Any]], Label] | None = None,
     draw: Callable[[str, Mapping[str, Any]], list[Element]] | None = None,
 ) -> Replay:
     return Replay(
@@ -177,7 +179,7 @@ def _replay_rover(
         title=title,
         columns=COLUMNS,
         pictograms=PICTOGRAMS,
-        watch=label_place,
+        watch=watch or label_place,
         draw=draw or _draw_log,
         messages=_tag,
         says=says,
@@ -206,6 +208,12 @@ def _draw_place(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "place" not in state:
         return []
     return [Gauge(state["place"], maximum=DISTANCE, title="rover", unit="m")]
+
+
+def _label_beside_gauge(node: str, state: Mapping[str, Any]) -> Label:
+    if "place" not in state:
+        return label_place(node, state)
+    return "", "blue" if state["role"] == "leader" else None
 
 
 def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
