@@ -134,6 +134,7 @@ class ChallengeView(LiveView):
             self._marked_moves = 0
         self._focus = replace(self._focus, start=attempt.start_time)
         self._readings_sent = 0
+        self._mark_new_moves()  # before the director reads the run
 
         remarks = [
             {"time": move.time, "count": move.event_count, "text": move.args[0]}
@@ -227,16 +228,23 @@ class ChallengeView(LiveView):
         self, request: dict[str, Any], *, error: str | None = None, **extra: Any
     ) -> None:
         game = self._game
-        moves = game.attempt.moves
-        for move in moves[self._marked_moves :]:
-            self._mark(move)
-        self._marked_moves = len(moves)
+        self._mark_new_moves()
+        for highlight in game.attempt.highlights:
+            if highlight.is_lost:  # It may never have been in that card.
+                ghost = {"kind": "records", "items": [{"text": highlight.item or ""}]}
+                self._cast.reserve_elements(highlight.node, [ghost])
 
         extra["marks"] = []  # They are there for the captions only.
         extra["readings"] = [reading._asdict() for reading in game.readings[self._readings_sent :]]
         extra["turns"] = game.turn_times()
         self._readings_sent = len(game.readings)
         super()._send_events(request, error=error, **extra)
+
+    def _mark_new_moves(self) -> None:
+        moves = self._game.attempt.moves
+        for move in moves[self._marked_moves :]:
+            self._mark(move)
+        self._marked_moves = len(moves)
 
     def _mark(self, move: Move) -> None:
         """Give a move a caption and a place on the timeline. A fault has both already."""
@@ -249,7 +257,7 @@ class ChallengeView(LiveView):
         else:
             return
         mark = {"seq": move.event_count - 1, "time": move.time, "label": label, "kind": "move"}
-        self._cluster.trace.marks.append(mark)
+        self._game.attempt.cluster.trace.marks.append(mark)
 
     def _outcome(self) -> dict[str, Any] | None:
         stop = self._game.next_stop()
