@@ -50,6 +50,7 @@ class Highlight:
         node: The id of a node or client. Its card is outlined.
         item: The text of one of its records, which is marked too. Of equal ones, the last is.
         is_lost: Whether that record should be there but is not. It is drawn struck out.
+        is_good: Whether the goal was to make this go right. It is then marked in green.
 
     Example:
         >>> missing_order = Highlight("n2", "Ann's order", is_lost=True)
@@ -58,6 +59,7 @@ class Highlight:
     node: str
     item: str | None = None
     is_lost: bool = False
+    is_good: bool = False
 
 
 @dataclass(frozen=True)

@@ -227,7 +227,7 @@ export interface Tag {
 export interface DrawnItem extends Tag {
   tentative?: boolean;
   /** Set by a `Highlight`. */
-  highlight?: "wrong" | "lost";
+  highlight?: "right" | "wrong" | "lost";
   since?: number;
 }
 
@@ -345,6 +345,7 @@ export interface Highlight {
   node: string;
   item: string | null;
   is_lost: boolean;
+  is_good: boolean;
 }
 
 /** Where a room of a card is, in CSS pixels from the corner of the picture. */
@@ -619,10 +620,15 @@ export interface Emphasis {
   /** Whether the picture stands still for that, so that each needs a place and a label. */
   isChoosingMessage?: boolean;
   /**
-   * What is wrong at a violation or a reached goal: nodes, their records, and messages by the seq of
+   * What is wrong at a violation: nodes, and messages by the seq of
    * their send. `namedNodes` are those that a film's outcome mentions, which need not be wrong.
    */
-  marked: { nodes: Set<string>; items: Highlight[]; flights: Set<number>; namedNodes: Set<string> };
+  marked: {
+    nodes: Set<string>;
+    highlights: Highlight[];
+    flights: Set<number>;
+    namedNodes: Set<string>;
+  };
   /** The symbol of each message type. */
   glyphs: Map<string, Glyph>;
   /** For each node whose requested fault is not visible yet, a text such as "crashing…". */

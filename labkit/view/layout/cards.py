@@ -23,7 +23,7 @@ BUTTON_PADDING = 22
 BUTTON_HEIGHT = 27
 MIN_CELL_WIDTH = 26
 MAX_CELL_WIDTH = 300
-MAX_TEXT_WIDTH = 240  # of a name or a status
+MAX_TEXT_WIDTH = 205  # of a name or a status
 NAMELESS_SLOT_WIDTH = 10  # in a tally that has no room for its voters' names
 OVERFLOW_WIDTH = 30  # of a note such as "+12"
 MAX_INLINE_TITLE_WIDTH = 96  # a longer title stands above its element, if the form allows that
@@ -119,7 +119,7 @@ def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
     """Arrange a card. It becomes wider than allowed only if its texts need that."""
     max_width = max_card_width - PADDING - form.radius - EMBLEM_CLEARANCE
     name_width = min(contents.name_width, MAX_TEXT_WIDTH)
-    status_width = min(contents.status_width, MAX_TEXT_WIDTH, max_width)
+    status_width = min(contents.status_width, MAX_TEXT_WIDTH)
     line_width = name_width + TEXT_GAP + status_width
     demands = dict(contents.demands[: form.max_elements])
     is_below = form.elements == "below" and bool(demands)
@@ -258,7 +258,7 @@ def _element_below_title(slot: str, demand: Demand, max_width: int, max_rows: in
 def _element_beside_title(
     slot: str, demand: Demand, max_width: int, max_rows: int, title_width: int
 ) -> Stack:
-    left = title_width + TEXT_GAP if title_width else 0
+    left = title_width + TEXT_GAP if demand.title_width else 0
     note_width = demand.note_width + TEXT_GAP if demand.note_width else 0
     body = _body(slot, demand, max_width - left - note_width, max_rows)
     note_end = left + body.width + note_width

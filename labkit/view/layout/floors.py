@@ -27,17 +27,23 @@ class Space(NamedTuple):
         return round(COMFORTABLE_SHARE * self.height)
 
 
-# A cell of a notebook; the debugger or the book; a picture beside the inspector; a phone.
-WIDE = Space(width=1100, height=330, corridor=230)
-MEDIUM = Space(width=720, height=330, corridor=130)
-SMALL = Space(width=500, height=330, corridor=90)
-NARROW = Space(width=340, height=580, corridor=64)
+# Each of these fits its place when it is shrunk to `MIN_SCALE`.
+WIDE = Space(width=1120, height=330, corridor=230)  # a cell of a notebook
+NARROW = Space(width=340, height=580, corridor=64)  # a phone
+SPACES = (
+    WIDE,
+    Space(width=925, height=330, corridor=170),  # beside a prediction or the file browser
+    Space(width=750, height=330, corridor=120),  # the debugger, or a page of the book
+    Space(width=520, height=330, corridor=90),  # beside the inspector
+    NARROW,
+)
 
 MARGIN = 8  # around the floor, for the outlines of partitions
 # Gaps fill a floor only up to this share of its height, since a frame may have rows of buttons.
 COMFORTABLE_SHARE = 0.88
 MIN_CARD_GAP = 5
 MAX_CARD_GAP = 30
+SHARE_STEP = 8  # the precision with which columns share a width
 HEADING_HEIGHT = 20  # of a group's title
 MAX_STRETCH = 190  # of one corridor; on a longer link, the cards would seem unrelated
 # Every card has room for a status like this, which any node can get.
@@ -67,7 +73,7 @@ def make_plan(
 ) -> Plan:
     """Lay out a picture. The options are those of `Focus`, whose `pictograms` are the `emblems`."""
     floors: list[Floor] = []
-    for space in (WIDE, MEDIUM, SMALL, NARROW):
+    for space in SPACES:
         floor = _floor(cast, groups, space, columns=columns, is_ring=is_ring)
         # A renderer would never choose a floor that is no narrower than the one before.
         if not floors or floor["width"] < floors[-1]["width"]:
@@ -160,15 +166,20 @@ class _Column:
         return centres
 
 
+def _kind(cast: Cast, id: str) -> tuple[str, tuple[str, ...] | None]:
+    return seating.family(id), cast.programs.get(id)
+
+
 def _contents(cast: Cast, id: str, column: Party) -> Contents:
     """Return what a card holds. It has the same room as its peers, so that their slots line up."""
     own_slots = cast.demands[id].keys()
-    kin = [other for other in cast.nodes if seating.family(other) == seating.family(id)]
+    kin = [other for other in cast.nodes if _kind(cast, other) == _kind(cast, id)]
     neighbours = [other for other in column if cast.demands[other].keys() == own_slots]
     demands: dict[str, Demand] = {}
     for peer in [*kin, *neighbours]:
         for slot, demand in cast.demands[peer].items():
-            demands[slot] = demand | demands.get(slot, Demand())
+            if slot in own_slots or not slot.startswith("moves"):
+                demands[slot] = demand | demands.get(slot, Demand())
     peers = [id, *kin, *neighbours]
     return Contents(
         name_width=max(text_width(peer, NAME_SIZE, bold=True) for peer in peers) + 2,
@@ -183,10 +194,10 @@ def _rank_in_card(slot_and_demand: tuple[str, Demand]) -> int:
     return {"tally": 1, "moves": 2}.get(kind, 0)
 
 
-def _fit_column(
+def _candidates(
     cast: Cast, ids: Party, groups: Groups, max_width: int, max_height: int
-) -> _Column | None:
-    """Return the column in the form that leaves out least, or None if none is low enough."""
+) -> list[_Column]:
+    """Return a column in each form that is low enough."""
     titles = {id: title for title, members in groups.items() for id in members}
     headings = {
         id: titles[id]
@@ -198,35 +209,47 @@ def _fit_column(
         _Column(form, {id: cards.arrange(contents[id], form, max_width) for id in ids}, headings)
         for form in FORMS
     ]
+    return [column for column in columns if column.height() <= max_height]
+
+
+def _fit_column(
+    cast: Cast, ids: Party, groups: Groups, max_width: int, max_height: int
+) -> _Column | None:
+    """Return the column in the form that leaves out least, or None if none is low enough."""
 
     def shortcomings(column: _Column) -> tuple[int, float]:
         loss = sum(interior.loss for interior in column.interiors.values())
         return max(0, column.width - max_width), round(loss, 2)
 
-    fitting = [column for column in columns if column.height() <= max_height]
-    return min(fitting, key=shortcomings, default=None)
+    candidates = _candidates(cast, ids, groups, max_width, max_height)
+    return min(candidates, key=shortcomings, default=None)
 
 
 def _fit_columns(
     cast: Cast, parties: list[Party], groups: Groups, width: int, height: int
 ) -> list[_Column] | None:
-    """Share a width among columns. The modest ones come first, and leave the rest to the others."""
-    natural_widths = {}
-    for index, party in enumerate(parties):
-        column = _fit_column(cast, party, groups, width, height)
-        if column is None:
+    """Share a width evenly among columns, except where one needs more or has no use for it."""
+    limits = []
+    for party in parties:
+        widest = _fit_column(cast, party, groups, width, height)
+        if widest is None:
             return None
-        natural_widths[index] = column.width
+        squeezed = _candidates(cast, party, groups, cards.MIN_CARD_WIDTH, height)
+        complete = [column.width for column in squeezed if column.form.max_elements is None]
+        limits.append((min([widest.width, *complete]), widest.width))
+    if sum(least for least, _ in limits) > width:  # some elements must go
+        limits = [(0, most) for _, most in limits]
 
-    columns: dict[int, _Column] = {}
-    for index in sorted(natural_widths, key=natural_widths.__getitem__):
-        share = width // (len(parties) - len(columns))
-        column = _fit_column(cast, parties[index], groups, share, height)
-        if column is None:
-            return None
-        columns[index] = column
-        width -= column.width
-    return [columns[index] for index in range(len(parties))]
+    for even_share in range(width, -SHARE_STEP, -SHARE_STEP):
+        shares = [min(max(even_share, least), most) for least, most in limits]
+        if sum(shares) <= width:
+            break
+    columns = (
+        _fit_column(cast, party, groups, share, height)
+        for party, share in zip(parties, shares, strict=True)
+    )
+    fitted_columns = [column for column in columns if column is not None]
+    return fitted_columns if len(fitted_columns) == len(parties) else None
 
 
 def _columns(cast: Cast, parties: list[Party], groups: Groups, space: Space) -> Floor | None:

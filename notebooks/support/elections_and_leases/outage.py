@@ -402,7 +402,9 @@ OUTAGE = Challenge(
         Goal(
             "Prevent it: keep the newest plan active, although A is delayed just before it writes.",
             reached=night_survived,
-            highlights=lambda cluster: [Highlight("Route53", REFUSED.format(OLD_PLAN))],
+            highlights=lambda cluster: [
+                Highlight("Route53", REFUSED.format(OLD_PLAN), is_good=True)
+            ],
             hint="Who can still stop a write that is already on its way?",
             solution=_fence,
             settings={"is_replayed": True},

@@ -204,7 +204,9 @@ CHALLENGES = (
             Goal(
                 "Crash four of the five chunk servers without losing a chunk.",
                 reached=one_server_has_everything,
-                highlights=lambda cluster: map(Highlight, _running_servers(cluster)),
+                highlights=lambda cluster: [
+                    Highlight(id, is_good=True) for id in _running_servers(cluster)
+                ],
                 hint="Before each crash, check that the server has no chunk's last copy.",
                 solution=_wait_for_each_repair,
                 turn=_ask_for_crash,

@@ -431,7 +431,7 @@ OUTAGE = Challenge(
             reached=night_survived,
             hint="Which failover did the harm, and which one do you still need?",
             solution=_stay_in_the_region,
-            highlights=lambda cluster: [Highlight("east1")],
+            highlights=lambda cluster: [Highlight("east1", is_good=True)],
             settings={"is_replayed": True},
             forbids=("crash", "partition", OPEN_ISSUE),
             turn=_before_the_night,

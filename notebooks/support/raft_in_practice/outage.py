@@ -353,7 +353,9 @@ OUTAGE = Challenge(
         Goal(
             "Prevent it: sit out the faulty switch, but replace a failed primary within 12 s.",
             reached=day_survived,
-            highlights=lambda cluster, wait: [Highlight("database", REPLACED_LATE.format(wait))],
+            highlights=lambda cluster, wait: [
+                Highlight("database", REPLACED_LATE.format(wait), is_good=True)
+            ],
             hint="The switch fails for 6 s, and then etcd needs an election.",
             solution=_wait_longer,
             settings={"variant": REPLAYED},

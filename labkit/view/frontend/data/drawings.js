@@ -68,12 +68,13 @@ export function itemsOf(element) {
 }
 
 /**
- * Return a node's elements with some records marked as wrong, and the lost ones added to the first.
+ * Return a node's elements with some records marked, and the lost ones added to the first.
  * @param {DrawnElement[]} elements
- * @param {Highlight[]} highlights
+ * @param {Highlight[]} allHighlights
  * @returns {DrawnElement[]}
  */
-export function withHighlights(elements, highlights) {
+export function withHighlights(elements, allHighlights) {
+  const highlights = allHighlights.filter(({ item }) => item !== null);
   if (!highlights.length) return elements;
   // A node that is down may show no records at all.
   /** @type {DrawnElement[]} */
@@ -84,10 +85,13 @@ export function withHighlights(elements, highlights) {
   return [...standIns, ...elements].map((element) => {
     if (element.kind !== "records") return element;
     const items = itemsOf(element);
-    for (const { item: text, is_lost: isLost } of highlights) {
+    for (const { item: text, is_lost: isLost, is_good: isGood } of highlights) {
       const index = items.findLastIndex((item) => item.text === text && !item.highlight);
       if (isLost && element.slot === FIRST_RECORDS) items.push({ text, highlight: "lost" });
-      else if (!isLost && index >= 0) items[index] = { text, colour: "red", highlight: "wrong" };
+      if (isLost || index < 0) continue;
+      items[index] = isGood
+        ? { text, colour: "green", highlight: "right" }
+        : { text, colour: "red", highlight: "wrong" };
     }
     const count = element.count + items.length - (element.length ?? 0);
     return { ...element, ...splice(undefined, [0, 0, ...items]), count };

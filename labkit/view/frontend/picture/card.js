@@ -37,9 +37,9 @@ const COLOUR_BY_LOOK = { leader: "blue", candidate: "amber" };
  * @property {string | undefined} badgeName The attribute that its class wants to be shown.
  * @property {boolean} isSelected
  * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
- * @property {boolean} isMarked Whether a violation or a reached goal is about it.
+ * @property {boolean} isMarked Whether a violation is about it.
  * @property {boolean} isNamed Whether a film's outcome mentions it.
- * @property {Highlight[]} highlights Those of its records.
+ * @property {Highlight[]} highlights Those that a reached goal gives it or its records.
  * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
  * @property {string | undefined} pendingText Such as "crashing…".
  * @property {string} sideLetters Its sides of the partition, if they need names.
@@ -294,7 +294,8 @@ function stateClasses(node, context) {
     node?.paused && "lk-paused",
     node?.error && "lk-failed",
     context.isSelected && "lk-selected",
-    context.isMarked && "lk-marked",
+    (context.isMarked || context.highlights.some(({ is_good }) => !is_good)) && "lk-marked",
+    context.highlights.some(({ is_good }) => is_good) && "lk-achieved",
     context.isNamed && "lk-named",
     context.isCause && "lk-lit",
     context.isPicked && "lk-ticked",

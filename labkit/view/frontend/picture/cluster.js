@@ -251,7 +251,7 @@ export class Picture {
         isPicked: emphasis.partitionSide.has(id),
         isMarked: marked.nodes.has(id),
         isNamed: marked.namedNodes.has(id),
-        highlights: marked.items.filter((highlight) => highlight.node === id),
+        highlights: marked.highlights.filter((highlight) => highlight.node === id),
         pendingText: emphasis.pending.get(id),
         sideLetters: this._sideLetters.get(id) ?? "",
       });

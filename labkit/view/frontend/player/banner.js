@@ -13,10 +13,9 @@ import { formatSeconds } from "../base/words.js";
  */
 export function findMarked(trace, scene) {
   if (!scene.mark) {
-    const highlights = trace.film.outcomeAt(scene.time)?.highlights ?? [];
     return {
-      nodes: new Set(highlights.map(({ node }) => node)),
-      items: highlights.filter(({ item }) => item !== null),
+      nodes: new Set(),
+      highlights: trace.film.outcomeAt(scene.time)?.highlights ?? [],
       flights: new Set(),
       namedNodes: new Set(nodesInOutcome(trace, scene.time)),
     };
@@ -30,7 +29,7 @@ export function findMarked(trace, scene) {
     if (trace.kind[seq] === "send") flights.add(seq);
     else if (trace.match[seq] >= 0) flights.add(trace.match[seq]);
   }
-  return { nodes, items: [], flights, namedNodes: new Set() };
+  return { nodes, highlights: [], flights, namedNodes: new Set() };
 }
 
 /**
