@@ -39,7 +39,9 @@ def _floor_problems(plan: Plan, width: int) -> Iterator[str]:
         if _overlap(floor.seats[first], floor.seats[second]):
             yield f"{first} and {second} overlap"
 
-    cards = {id: seat.bounds.grown(-ROUNDING) for id, seat in floor.seats.items() if seat.facing}
+    cards = {
+        id: seat.bounds.grown(-ROUNDING) for id, seat in floor.seats.items() if seat.shape["box"]
+    }
     for source, target in plan["links"]:
         pieces = list(pairwise(floor.route(source, target).points))
         for id in cards.keys() - {source, target}:

@@ -119,6 +119,29 @@ def test_cards_shrink_to_discs_and_dots(size, has_elements, has_card, has_name):
         assert tuple(map(bool, parts)) == (has_elements, has_card, has_name)
 
 
+@pytest.mark.parametrize("client_count", [13, 90])
+def test_many_clients_are_dots_and_the_servers_keep_their_cards(client_count):
+    cluster = Cluster(Greeter, size=3)
+    for number in range(client_count):
+        cluster.client(f"c{number}").invoke("n1", Hello())
+    plan = plan_of(cluster, ELEMENTS["a log"])
+    assert plan_problems(plan) == []
+    floor = plan["floors"][0]
+    server, client = (floor["shapes"][floor["cards"][id]["shape"]] for id in ("n1", "c0"))
+    assert server["rooms"] and client["name"] is None
+
+
+def test_a_long_text_is_clipped_and_does_not_displace_its_element():
+    plan = plan_of(Cluster(Greeter, size=2), [Records(["x" * 300], title="long " * 50)])
+    assert all(shape["rooms"] for floor in plan["floors"][:3] for shape in floor["shapes"])
+
+
+def test_a_cut_link_is_planned_although_nothing_has_used_it():
+    cluster = Cluster(Greeter, size=20)
+    cluster.link("n7", "n3", cut=True)
+    assert plan_of(cluster)["links"] == [["n3", "n7"]]
+
+
 def test_the_logs_of_replicas_line_up_slot_under_slot():
     cluster = Cluster(Greeter, size=3)
     cluster.run(0.1)

@@ -396,7 +396,7 @@ def test_an_opening_that_ends_in_silence_rests_on_its_last_messages():
 @pytest.mark.parametrize("make", [lambda: rally(8.0), lambda: Replay(big_run(9, 0.6))])
 def test_the_pictures_of_a_long_run_stay_small(make):
     replay = make()
-    assert len(replay.opening().svg) <= 40_000
+    assert len(replay.opening().svg) <= 35_000
     assert len(replay.thumbnail().svg) <= 3000
 
 

@@ -123,8 +123,9 @@ class Director:
             "drawings": _rows_from(read, self._drawings.rows),
             "read": len(self._trace),
         }
+        previous_plan = self._plan
         self._update_plan(carries)
-        if read < self._planned_at or not read:
+        if self._plan is not previous_plan or read < self._planned_at or not read:
             update["plan"] = self._plan
         if self._watch_labels:
             changes = self._watch_labels.changes

@@ -10,7 +10,7 @@ from typing import Any
 
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.trace.trace import Trace
-from labkit.view.layout.plan import SMALL_SIZE, STATUS_SIZE
+from labkit.view.layout.plan import MAX_TITLE_WIDTH, SMALL_SIZE, STATUS_SIZE
 from labkit.view.layout.text import text_width
 
 Element = Mapping[str, Any]  # in the format of `director.drawing_rows`
@@ -56,6 +56,7 @@ class Cast:
     Attributes:
         version: Increases whenever the plan may have changed.
         contacts: The pairs between which a message was sent, each in alphabetical order.
+        cut_links: Likewise, the single links that have been cut.
         programs: The names of each node's first attributes, which tell its kind.
         demands: For each node or client, by slot.
         pictograms: The names of those that the messages show.
@@ -68,6 +69,7 @@ class Cast:
         self.clients: list[str] = []
         self.edges: list[list[str]] | None = None
         self.contacts: set[tuple[str, str]] = set()
+        self.cut_links: set[tuple[str, str]] = set()
         self.programs: dict[str, tuple[str, ...]] = {}
         self.status_widths: dict[str, int] = defaultdict(int)
         self.demands: dict[str, dict[str, Demand]] = defaultdict(dict)
@@ -79,7 +81,7 @@ class Cast:
 
     def read(self, trace: Trace, start: int) -> None:
         """Learn the nodes of a trace, and who sends to whom from the event `start` on."""
-        size_before = len(self.nodes) + len(self.contacts) + len(self.programs)
+        size_before = self._size()
         self.nodes = list(dict.fromkeys([*self.nodes, *trace.nodes]))
         self.edges = trace.edges
         events = trace.columns(start, len(trace))
@@ -89,14 +91,19 @@ class Cast:
         for kind, node, peer, data in rows:
             if kind == "send":
                 pairs[node, peer] = None
+            elif kind == "link" and data.get("cut") and {node, peer} <= set(self.ids):
+                self.cut_links.add((min(node, peer), max(node, peer)))
             elif kind == "state" and node not in self.programs:
                 self.programs[node] = tuple(sorted(data))
 
         self._add_clients(id for pair in pairs for id in pair)
         if len(self.nodes) <= MAX_NAMED_NODES:
             self.contacts |= {(min(pair), max(pair)) for pair in pairs if pair[0] != pair[1]}
-        if len(self.nodes) + len(self.contacts) + len(self.programs) > size_before:
+        if self._size() > size_before:
             self.version += 1
+
+    def _size(self) -> int:
+        return len(self.nodes) + len(self.contacts) + len(self.cut_links) + len(self.programs)
 
     def _add_clients(self, ids: Iterable[str]) -> None:
         known_ids = set(self.ids)
@@ -171,7 +178,7 @@ def demand_of(element: Element, *, is_live: bool = False) -> Demand:
     note = "00.00 s" if kind == "countdown" else note_of(element)
     return Demand(
         count=count,
-        title_width=text_width(element.get("title", ""), SMALL_SIZE),
+        title_width=min(MAX_TITLE_WIDTH, text_width(element.get("title", ""), SMALL_SIZE)),
         item_width=max((text_width(text, SMALL_SIZE, bold=True) for text in texts), default=0),
         note_width=text_width(note, SMALL_SIZE, bold=True),
         is_stacked="stacked" in element,

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import combinations
 from typing import NamedTuple
 
 from labkit.view.layout import cards, graphs, pictograms, seating
@@ -60,7 +61,13 @@ DISC_RADII = {MAX_LARGE_DISCS: 22, 30: 17, MAX_NAMED_NODES: 13}  # by the most d
 MAX_DISC_TEXT_WIDTH = 130
 MAX_DOT_RADIUS = 9
 DOT_SHARE = 0.36  # a dot's radius, relative to the distance between two
-MAX_LINKS = 70  # of a denser mesh, only the busy links are drawn
+MAX_SILENT_NODES = 9  # among more, no links are drawn until somebody speaks
+MAX_LINKS = 70  # a denser mesh is drawn without its links
+
+MAX_CLIENT_CARDS = 12  # more would leave the nodes no room for what they hold
+CROWD_HEIGHT = 270
+CROWD_PITCH = 16  # the greatest distance between two of its dots
+CROWD_ASPECT_RATIO = 12  # it is about this many times as high as wide
 
 
 def make_plan(
@@ -85,9 +92,14 @@ def make_plan(
     names = {pictograms.SERVER, *pictograms.BY_LOOK.values(), *emblem_by_id.values()}
     links = cast.contacts | {(min(edge), max(edge)) for edge in cast.edges or []}
     is_dense = len(links) > MAX_LINKS + len(cast.edges or []) or len(cast.nodes) > MAX_NAMED_NODES
+    if is_dense:
+        links = set()
+    elif not links and cast.edges is None and len(cast.nodes) <= MAX_SILENT_NODES:
+        # Until anybody has spoken, the nodes must not seem cut off from each other.
+        links = set(combinations(sorted(cast.nodes), 2))
     return Plan(
         floors=floors,
-        links=[] if is_dense else [list(link) for link in sorted(links)],
+        links=[list(link) for link in sorted(links | cast.cut_links)],
         clients=list(cast.clients),
         emblems=emblem_by_id,
         pictograms={
@@ -108,6 +120,10 @@ def _floor(
         return _discs(cast, cast.ids, space, is_ring=False)
     if not cast.ids or len(cast.nodes) > MAX_NAMED_NODES:
         return _dots(cast.ids, space)
+    if len(cast.clients) > MAX_CLIENT_CARDS and (floor := _beside_a_crowd(cast, groups, space)):
+        return floor
+    if len(cast.ids) > MAX_NAMED_NODES:
+        return _dots(cast.ids, space)
 
     circle = [*cast.clients, *(ring_order or cast.nodes)]
     parties = None
@@ -122,11 +138,32 @@ def _floor(
     else:
         floor = _columns(cast, parties, groups, space) if parties else None
         floor = floor or _ring(cast, circle, space)
-    if floor:
-        return floor
-    if len(circle) > MAX_NAMED_NODES:
-        return _dots(cast.ids, space)
-    return _discs(cast, circle, space, is_ring=True)
+    return floor or _discs(cast, circle, space, is_ring=True)
+
+
+def _beside_a_crowd(cast: Cast, groups: Groups, space: Space) -> Floor | None:
+    """Give the nodes one column of cards, and put their many clients opposite it, as dots."""
+    row_count = math.isqrt(CROWD_ASPECT_RATIO * len(cast.clients))
+    pitch = min(CROWD_PITCH, CROWD_HEIGHT // row_count)
+    crowd_width = pitch * math.ceil(len(cast.clients) / row_count)
+    floor = _columns(
+        cast, [cast.nodes], groups, space._replace(corridor=space.corridor + crowd_width)
+    )
+    if floor is None:
+        return None
+
+    extra_height = max(0, row_count * pitch + 2 * MARGIN - floor["height"])
+    floor["height"] += extra_height
+    for card in floor["cards"].values():
+        card["column"] = 1
+        card["y"] += extra_height // 2
+    top = (floor["height"] - row_count * pitch) / 2
+    dot = Shape(radius=max(1, round(DOT_SHARE * pitch)), box=None, name=None, status=None, rooms=[])
+    for index, id in enumerate(cast.clients):
+        file, row = divmod(index, row_count)
+        centre = (MARGIN + (file + 0.5) * pitch, top + (row + 0.5) * pitch)
+        floor["cards"][id] = _card(floor, dot, centre, drift=0) | {"facing": 1}
+    return floor
 
 
 @dataclass

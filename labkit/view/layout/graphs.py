@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from itertools import combinations, pairwise
 
 from labkit.view.layout.plan import Place
@@ -63,7 +64,13 @@ def on_ellipse(count: int, aspect_ratio: float) -> list[Place]:
 
 def places(nodes: Sequence[str], edges: Edges) -> dict[str, Place]:
     """Lay out a topology of at least `MIN_NODES` nodes. This takes quadratic time."""
-    neighbours = _neighbours(nodes, edges)
+    links = frozenset((min(edge), max(edge)) for edge in edges)
+    return dict(_cached_places(tuple(nodes), links))
+
+
+@lru_cache(maxsize=16)  # every floor of every new plan of a live run asks for the same
+def _cached_places(nodes: tuple[str, ...], links: frozenset[tuple[str, str]]) -> dict[str, Place]:
+    neighbours = _neighbours(nodes, links)
     hops = [_hops_from(node, neighbours) for node in nodes]
     return dict(zip(nodes, _fit_to_square(_minimize_stress(hops)), strict=True))
 

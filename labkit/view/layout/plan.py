@@ -16,6 +16,7 @@ SMALL_SIZE = 13
 MIN_SCALE = 12 / SMALL_SIZE
 MAX_SCALE = 1.3  # beyond this, the names would outweigh the title
 
+MAX_TITLE_WIDTH = 240  # of an element
 CELL_HEIGHT = 22
 CELL_GAP = 4
 QUORUM_GAP = 8  # in a tally, at the quorum
@@ -107,7 +108,8 @@ class Plan(TypedDict):
 
     Attributes:
         floors: The widest first. A renderer takes the first that fits, or else the last.
-        links: The pairs that are known to exchange messages, or to be linked by the topology.
+        links: The pairs that are known to exchange messages, to be linked by the topology, or to
+            be cut apart.
         clients: The ids that are not those of nodes.
         emblems: The name of the pictogram of each node or client that is not a plain server.
         pictograms: The SVG path of each pictogram that the run uses, in a square of 24 pixels.

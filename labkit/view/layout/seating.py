@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
 from fnmatch import fnmatchcase
+from glob import escape
 from itertools import permutations
 
 from labkit.view.layout.cast import Cast
@@ -30,7 +31,8 @@ def matching(patterns: str, ids: Sequence[str]) -> list[str]:
         >>> matching("bob n*", ["n1", "n2", "ann", "bob"])
         ['bob', 'n1', 'n2']
     """
-    matches = (id for pattern in patterns.split() for id in ids if fnmatchcase(id, pattern))
+    globs = [escape(pattern).replace("[*]", "*") for pattern in patterns.split()]
+    matches = (id for glob in globs for id in ids if fnmatchcase(id, glob))
     return list(dict.fromkeys(matches))
 
 

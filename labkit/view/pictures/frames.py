@@ -25,7 +25,7 @@ OPENING_STAGE_HEIGHT = 300
 TITLE_SIZE = 20
 CAPTION_SIZE = 15
 # An opening is stored in its notebook. These levels of `Shot.detail` are tried until it fits.
-MAX_OPENING_BYTES = 40_000
+MAX_OPENING_BYTES = 35_000
 DETAIL_LEVELS = (80, 50, 30, 16, 8, 4)
 
 

@@ -10,7 +10,15 @@ from typing import Any
 from labkit.view.director.drawing_rows import ElementData
 from labkit.view.layout.cards import stack_elements
 from labkit.view.layout.cast import by_slot, demand_of, is_blank, item_text, note_of
-from labkit.view.layout.plan import CELL_GAP, CELL_HEIGHT, KEY_HEIGHT, QUORUM_GAP, SMALL_SIZE, Room
+from labkit.view.layout.plan import (
+    CELL_GAP,
+    CELL_HEIGHT,
+    KEY_HEIGHT,
+    MAX_TITLE_WIDTH,
+    QUORUM_GAP,
+    SMALL_SIZE,
+    Room,
+)
 from labkit.view.layout.text import clipped, text_width
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Footage, Track
@@ -96,7 +104,7 @@ class Panel:
                 max(1, round(room.width * min(1, (empty_at - time) / (empty_at - full_at))))
                 for time in (since, stop)
             )
-            bar = svg.tag("rect", width=last_width, height=room.height, rx=5, fill="amber")
+            bar = svg.tag("rect", width=last_width, height=room.height, rx=5, fill="bright amber")
             stretch = f"scaleX({first_width / last_width:.2f})"
             bar = arriving(bar, stretch, shot.clock(since), shot.clock(stop))
             shapes += visible(bar, shot.second(since), shot.second(min(until, empty_at)))
@@ -122,7 +130,7 @@ def _element_shapes(element: Element, room: Room) -> list[str]:
             shapes = _bar_shapes(element, box)
     title_x, title_y = room["title"]
     note_x, note_y = room["note"]
-    title = element.get("title", "")
+    title = clipped(element.get("title", ""), MAX_TITLE_WIDTH, SMALL_SIZE)
     return [
         svg.text(title, (title_x, title_y), size=SMALL_SIZE, colour="muted", anchor="start"),
         svg.text(note, (note_x, note_y), size=SMALL_SIZE, bold=True, anchor="end"),

@@ -6,7 +6,7 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import partial
-from itertools import combinations, groupby
+from itertools import groupby
 from string import ascii_uppercase
 
 from labkit.view.layout import Place, Plan, pictograms
@@ -20,7 +20,6 @@ from labkit.view.pictures.shot import Shot, travelling, visible
 from labkit.view.pictures.svg import Box, Drawing
 
 # Beyond these numbers the picture would be too crowded to read.
-MAX_SILENT_NODES = 12  # among more, no links are drawn until somebody speaks
 MAX_TRAILS = 4
 MAX_PLAIN_LABELS = 24  # among more messages, only those with a tag have a text
 
@@ -39,14 +38,6 @@ RESTING_SHARES = (0.5, 0.3, 0.7, 0.15, 0.85)
 WAITING_SHARE = 0.6  # of its way, where a message that is held back waits
 RELEASE_SECONDS = 0.4  # for the rest of its way
 MAX_END_SHARE = 0.4  # of a short link, by which a message stays clear of each end
-
-
-def links_of(footage: Footage) -> list[tuple[str, str]]:
-    """Return the links that the plan knows. Before anybody speaks, all nodes are linked."""
-    links = [(source, target) for source, target in footage.story["plan"]["links"]]
-    if not links and len(footage.nodes) <= MAX_SILENT_NODES:
-        return list(combinations(footage.nodes, 2))
-    return links
 
 
 def pictogram_of(plan: Plan, id: str, appearance: Appearance) -> str:
@@ -128,7 +119,7 @@ class Stage:
     def _network(self, network: Connectivity) -> list[str]:
         """Draw the partition and the links."""
         paths: dict[bool, str] = defaultdict(str)
-        for source, target in links_of(self._footage):
+        for source, target in self._plan["links"]:
             paths[network.blocks(source, target)] += self._floor.route(source, target).path
         shapes = _partition(network.sides, self._floor.seats)
         if whole := paths[False]:

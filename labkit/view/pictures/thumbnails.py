@@ -10,7 +10,7 @@ from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Footage
 from labkit.view.pictures.picture import Picture
 from labkit.view.pictures.ring import Ring
-from labkit.view.pictures.stage import links_of, pictogram_of
+from labkit.view.pictures.stage import pictogram_of
 from labkit.view.pictures.svg import Box
 
 WIDTH = 120
@@ -18,6 +18,7 @@ HEIGHT = 72
 MAX_BYTES = 3000  # the start page holds one for each unit
 MESSAGE_HEIGHT = 16
 NODE_AREA = Box(18, 9, 102, 45)  # of the emblems' centres; the message is below
+MIN_SPAN = 20  # emblems that are closer than this on the floor are in line
 MIN_DIAMETER = 4
 MAX_DIAMETER = 30
 MIN_DIAMETER_FOR_PICTOGRAMS = 14
@@ -45,7 +46,9 @@ def _places(plan: Plan) -> dict[str, Place]:
     def spread(values: list[int], start: float, length: float) -> list[float]:
         lowest = min(values, default=0)
         span = max(values, default=0) - lowest
-        return [start + length * ((value - lowest) / span if span else 0.5) for value in values]
+        if span < MIN_SPAN:
+            return [start + length / 2 for _ in values]
+        return [start + length * (value - lowest) / span for value in values]
 
     xs = spread([card["x"] for card in cards.values()], NODE_AREA.left, NODE_AREA.width)
     ys = spread([card["y"] for card in cards.values()], NODE_AREA.top, NODE_AREA.height)
@@ -71,7 +74,7 @@ def _cluster_layers(footage: Footage) -> list[str]:
             paths[name] = plan["pictograms"][name]
             emblems += svg.pictogram(name, place, PICTOGRAM_SHARE * diameter, "raised")
 
-    links = [(places[source], places[target]) for source, target in links_of(footage)]
+    links = [(places[source], places[target]) for source, target in plan["links"]]
     return [
         svg.lines(links, stroke="line"),
         _message(footage),

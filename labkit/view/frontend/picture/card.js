@@ -124,7 +124,8 @@ export class Card {
    */
   draw(node, context) {
     const dot = !this.seat.shape.name && "lk-dot";
-    const isAbsent = node?.record.member === false;
+    // The plan also has the nodes that joined in another run of this view.
+    const isAbsent = this.kind === "lk-node" && !node?.record.member;
     this.body.style.display = isAbsent ? "none" : "";
     setAttribute(
       this.body,

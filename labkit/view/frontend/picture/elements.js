@@ -10,7 +10,8 @@ import { gaugeText, itemsOf, recordText } from "../data/drawings.js";
 
 /** @import { DrawnElement, DrawnItem, Room, SceneNode } from "../types.d.ts" */
 
-// Sizes in pixels. labkit/view/layout/plan.py has the first four too.
+// Sizes in pixels. labkit/view/layout/plan.py has the first five too.
+const MAX_TITLE_WIDTH = 240;
 const CELL_HEIGHT = 22;
 const CELL_GAP = 4;
 const QUORUM_GAP = 8;
@@ -47,10 +48,11 @@ const BAR_SHARE = 0.8;
 export function drawElement(element, room, moment) {
   const [x, y, width, height] = room.box;
   const { shapes, note } = BODIES[element.kind](element, { ...room, width, height }, moment);
+  const title = clipToWidth(element.title ?? "", MAX_TITLE_WIDTH, SMALL_SIZE);
   return svg(
     "g",
     { class: `lk-element lk-${element.kind}` },
-    element.title ? drawText(element.title, "lk-element-title", room.title) : null,
+    title ? drawText(title, "lk-element-title", room.title) : null,
     note ? drawText(note, "lk-element-note", room.note) : null,
     svg("g", { transform: `translate(${x} ${y})` }, shapes),
   );

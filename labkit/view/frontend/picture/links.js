@@ -40,12 +40,11 @@ export class Links {
    * @param {(event: Event, link: string) => void} onclick
    */
   constructor(trace, floor, onclick) {
+    this._clients = trace.film.plan.clients;
     const plannedLinks = trace.film.plan.links;
     const usedKeys = new Set(plannedLinks.map((link) => link.join()));
     const pairs = new Map(plannedLinks.map((link) => [link.join(), link]));
     for (const pair of unplannedPairs(trace)) pairs.set([...pair].sort().join(), pair);
-    // Until anybody has spoken, the nodes must not seem cut off from each other.
-    const isQuiet = !plannedLinks.length && !trace.sends.length;
 
     for (const [key, [a, b]] of pairs) {
       const d = floor.route(a, b)?.path;
@@ -53,7 +52,7 @@ export class Links {
       const line = svg("path", { class: "lk-link", d });
       const hitArea = svg("path", { class: "lk-link-hit", d }, svg("title", {}, `${a} – ${b}`));
       hitArea.addEventListener("click", (event) => onclick(event, `${a}>${b}`));
-      this._links.push({ a, b, isUsed: isQuiet || usedKeys.has(key), line, hitArea });
+      this._links.push({ a, b, isUsed: usedKeys.has(key), line, hitArea });
       this.lines.push(line);
       if (trace.nodes.includes(a) && trace.nodes.includes(b)) this.hitAreas.push(hitArea);
     }
@@ -91,7 +90,9 @@ export class Links {
         !isSevered && ends.some((node) => node?.look === "down") && "lk-idle",
       );
       setAttribute(line, "class", lineClasses);
-      const hasAbsentEnd = ends.some((node) => node?.record.member === false);
+      const hasAbsentEnd = [a, b].some((id) =>
+        !scene.memberIds.includes(id) && !this._clients.includes(id)
+      );
       line.toggleAttribute("hidden", hasAbsentEnd);
       hitArea.toggleAttribute("hidden", hasAbsentEnd);
     }
