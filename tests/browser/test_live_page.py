@@ -151,11 +151,11 @@ def test_a_view_that_is_paused_off_screen_or_finished_does_no_work(page: Page):
 
 def test_a_line_across_the_picture_splits_the_network(live_page: Page):
     box = live_page.locator(".lk-picture").bounding_box()
-    x = box["x"] + box["width"] * 0.42
-    live_page.mouse.move(x, box["y"] + 8)
+    y = box["y"] + box["height"] * 0.42
+    live_page.mouse.move(box["x"] + 4, y)
     live_page.mouse.down()
-    live_page.mouse.move(x, box["y"] + box["height"] / 2)
-    live_page.mouse.move(x, box["y"] + box["height"] - 8)
+    live_page.mouse.move(box["x"] + box["width"] / 2, y)
+    live_page.mouse.move(box["x"] + box["width"] - 4, y)
     expect(live_page.locator(".lk-cut-line")).to_have_count(1)
     live_page.mouse.up()
     fault = sent_messages(live_page, "fault")[0]
@@ -405,10 +405,10 @@ def test_a_partition_in_the_past_leaves_out_a_node_that_joins_later(page: Page, 
         page.click("[data-name=apply]")
     else:
         box = node.bounding_box()
-        below_node = box["y"] + box["height"] + 5
-        page.mouse.move(box["x"] - 100, below_node)
+        beside_node = box["x"] + box["width"] + 20
+        page.mouse.move(beside_node, box["y"])
         page.mouse.down()
-        page.mouse.move(box["x"] + 200, below_node, steps=4)
+        page.mouse.move(beside_node, box["y"] + 200, steps=4)
         page.mouse.up()
     (request,) = sent_messages(page, "fork")
     assert sorted(request["args"]) == [["n1"], ["n2", "n3"]]

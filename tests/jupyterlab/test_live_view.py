@@ -18,20 +18,24 @@ def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
     sizes = """view => {
       const [canvas, picture] = [".lk-flights", ".lk-picture"].map(one => view.querySelector(one));
       const {width, height} = picture.getBoundingClientRect();
-      return [picture.getAttribute("viewBox"), `0 0 ${Math.round(width)} ${Math.round(height)}`,
-        `0 0 ${canvas.width / devicePixelRatio} ${canvas.height / devicePixelRatio}`];
+      const floor = picture.viewBox.baseVal;  // It is scaled to the picture's width.
+      return [
+        [width, floor.height * width / floor.width],
+        [width, height],
+        [canvas.width / devicePixelRatio, canvas.height / devicePixelRatio],
+      ].map(size => size.map(Math.round).join());
     }"""
     view.locator(".lk-play").click()
     expect(view.locator(".lk-leader")).to_have_count(1)
     assert len(set(view.evaluate(sizes))) == 1
     view.locator(".lk-node").first.click()  # a panel opens beside the picture
-    view.evaluate("view => { view.style.setProperty('--lk-stage-height', '431px'); }")
+    view.evaluate("view => { view.style.setProperty('--lk-frame-height', '531px'); }")
     page.wait_for_function(
         "sizes => new Set(eval(sizes)(document.querySelector('.labkit-live').shadowRoot)).size "
         "=== 1",
         arg=sizes,
     )
-    view.evaluate("view => { view.style.removeProperty('--lk-stage-height'); }")
+    view.evaluate("view => { view.style.removeProperty('--lk-frame-height'); }")
     box = view.bounding_box()
     assert box["width"] < 1300 and box["height"] <= 700
 

@@ -178,12 +178,14 @@ export class Picture {
   _cardOf(id) {
     if (this.cards.has(id)) return this.cards.get(id);
     const { nodes } = this.trace;
-    const card = new Card(id, this._plan.clients.includes(id) ? null : this.handlers.onnode);
+    const isClient = this._plan.clients.includes(id);
+    const card = new Card(id, isClient ? null : this.handlers.onnode);
     if (nodes.length > MAX_TAB_STOPS && id !== nodes[0]) card.body.tabIndex = -1;
     this.cards.set(id, card);
 
     // Tab goes through the nodes in the order of their ids, wherever they stand.
-    const nextNode = nodes.slice(nodes.indexOf(id) + 1).find((other) => this.cards.has(other));
+    const laterNodes = isClient || nodes.includes(id) ? nodes.slice(nodes.indexOf(id) + 1) : [];
+    const nextNode = laterNodes.find((other) => this.cards.has(other));
     this.layers.cards.insertBefore(card.body, this.cards.get(nextNode)?.body ?? null);
     this.layers.bubbles.append(card.bubble);
     return card;
