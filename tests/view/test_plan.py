@@ -249,6 +249,16 @@ def test_a_live_player_gets_a_new_plan_only_when_the_room_runs_out():
     assert lengths_with_plan == [5, 9]
 
 
+def test_a_later_run_with_fewer_nodes_leaves_no_empty_seats():
+    cast = Cast()
+    for size in (5, 3):
+        cluster = mesh(size)
+        cluster.run(0.1)
+        plan = Director(cluster.trace, cast=cast).since()["plan"]
+    assert set(plan["floors"][0]["cards"]) == {"ann", "n1", "n2", "n3"}
+    assert plan_problems(plan) == []
+
+
 FLOORS = """
 import { Floor } from "./frontend/picture/floor.js";
 const [plan, widths, height] = INPUT;

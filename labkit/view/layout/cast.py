@@ -48,7 +48,7 @@ class Demand:
 
 
 class Cast:
-    """Collects what the plan of a picture depends on. It only grows, so several runs can share it.
+    """Collects what the plan of a picture depends on. Several runs can share it, and their room.
 
     Args:
         is_live: Whether the run may go on, so that its elements need room to spare.
@@ -81,8 +81,9 @@ class Cast:
 
     def read(self, trace: Trace, start: int) -> None:
         """Learn the nodes of a trace, and who sends to whom from the event `start` on."""
+        if list(trace.nodes) != self.nodes:
+            self._replace_nodes(list(trace.nodes))
         size_before = self._size()
-        self.nodes = list(dict.fromkeys([*self.nodes, *trace.nodes]))
         self.edges = trace.edges
         events = trace.columns(start, len(trace))
         rows = zip(events["kind"], events["node"], events["peer"], events["data"], strict=True)
@@ -102,8 +103,17 @@ class Cast:
         if self._size() > size_before:
             self.version += 1
 
+    def _replace_nodes(self, nodes: list[str]) -> None:
+        """Follow a join, or another run whose cluster has a different size."""
+        self.nodes = nodes
+        self.clients = [id for id in self.clients if id not in nodes]
+        ids = set(self.ids)
+        self.contacts = {pair for pair in self.contacts if ids.issuperset(pair)}
+        self.cut_links = {pair for pair in self.cut_links if ids.issuperset(pair)}
+        self.version += 1
+
     def _size(self) -> int:
-        return len(self.nodes) + len(self.contacts) + len(self.cut_links) + len(self.programs)
+        return len(self.contacts) + len(self.cut_links) + len(self.programs)
 
     def _add_clients(self, ids: Iterable[str]) -> None:
         known_ids = set(self.ids)
