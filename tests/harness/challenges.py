@@ -3,11 +3,13 @@
 from collections.abc import Callable
 from dataclasses import replace
 from functools import cache
+from types import ModuleType
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
 from labkit.authoring import Action, Attempt, Challenge, Goal, Loss, Parameter, messages_in_flight
 from labkit.catalog import Unit
+from labkit.catalog.importer import import_file
 from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.program import unit_code
 from labkit.course.publish.guarantees import solved_names
@@ -19,9 +21,16 @@ def find_challenge(name: str) -> Challenge:
     return challenge
 
 
-@cache
 def finder(unit: Unit) -> Callable[[str], Any]:
     """A `find` for the definitions of a unit's solved notebook."""
+    return _cached_finder(unit, import_file(unit, "challenges"))
+
+
+@cache
+def _cached_finder(unit: Unit, module: ModuleType) -> Callable[[str], Any]:
+    """The `module` is part of the key, because a test that uses another course unloads the unit's
+    modules. Definitions from before that would handle outdated classes of messages.
+    """
     return unit_code.finder(unit, solved_names(unit))
 
 

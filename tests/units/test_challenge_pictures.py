@@ -10,16 +10,16 @@ from labkit.view.director import story
 from labkit.view.director.drawing_rows import elements_after
 from labkit.view.pictures.floor import Floor
 from tests.harness.challenge_page import ViewWithoutKernel
-from tests.harness.challenges import finder
+from tests.harness.challenges import find_challenge, finder
 from tests.harness.plans import HEIGHT, plan_problems
 from tests.notebooks.executor import REPOSITORY
 
 pytestmark = [
     pytest.mark.usefixtures("slow"),
     pytest.mark.parametrize(
-        ("unit", "challenge", "goal_index"),
+        ("unit", "name", "goal_index"),
         [
-            pytest.param(unit, challenge, index, id=f"{challenge.name}-{index + 1}")
+            pytest.param(unit, challenge.name, index, id=f"{challenge.name}-{index + 1}")
             for unit in use_course(REPOSITORY).units
             for challenge in challenges_of(unit)
             for index in range(len(challenge.goals))
@@ -28,6 +28,12 @@ pytestmark = [
 ]
 # A notebook's cell, without and with JupyterLab's file browser.
 CELL_WIDTHS = (1160, 900)
+
+
+@pytest.fixture
+def challenge(name):
+    """The challenge, imported anew if a test that uses another course has unloaded it."""
+    return find_challenge(name)
 
 
 def test_the_cards_hold_their_moves_and_nothing_collides(unit, challenge, goal_index):
