@@ -1,4 +1,4 @@
-"""The animations of the unit "Broadcast".
+"""The animations of the unit "Broadcast protocols".
 
 Each is named after the cell that shows it.
 """

@@ -1,4 +1,4 @@
-"""The challenges of the unit "Broadcast". Lamport's total order either blocks or breaks."""
+"""The challenges of the unit on broadcast. Lamport's total order either blocks or breaks."""
 
 from __future__ import annotations
 

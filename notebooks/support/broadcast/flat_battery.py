@@ -1,4 +1,4 @@
-"""The opening of the unit "Broadcast": a phone that dies in the middle of a broadcast."""
+"""The opening of the unit "Broadcast protocols": a phone that dies in the middle of a broadcast."""
 
 from __future__ import annotations
 

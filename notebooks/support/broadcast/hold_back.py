@@ -1,4 +1,4 @@
-"""The hold-back queue of the unit "Broadcast"."""
+"""The hold-back queue of the unit "Broadcast protocols"."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Broadcast".
+"""Checks for the tasks of the unit "Broadcast protocols".
 
 The tasks: reliable broadcast, an attack on FIFO broadcast, and Lamport's total order.
 """

@@ -1,4 +1,4 @@
-"""The guarantees of the unit "Broadcast"."""
+"""The guarantees of the unit "Broadcast protocols"."""
 
 from labkit.authoring import Activity, Adversary, Past, Rule, Scenario, Step, Violation
 from labkit.explore import Delays, NodeLoss, SystemModel
