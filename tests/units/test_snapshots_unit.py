@@ -5,6 +5,7 @@ import pytest
 from labkit import Cluster
 from tests.harness.suites import lab_suite
 from tests.harness.units import solved
+from notebooks.support.snapshots import diagrams
 from notebooks.support.snapshots.steps import Transfer
 
 
@@ -63,3 +64,9 @@ def test_the_design_question_has_one_consistent_cut():
     in_flight = solved("snapshots")["in_flight"]
     assert in_flight({"A": a1 + 0.5, "B": b2 + 0.5, "C": c3 + 0.5}, messages) is None
     assert in_flight({"A": a2 + 0.5, "B": b1 + 0.5, "C": c1 + 0.5}, messages) == 2**2 + 2**4
+
+
+def test_the_drawn_snapshot_records_what_the_text_says():
+    reports = diagrams.run().nodes["n1"].snapshots["n1 audit"]
+    assert (reports["n1"].money, reports["n1"].channels) == (90, {"n2": [30]})
+    assert (reports["n2"].money, reports["n2"].channels) == (80, {"n1": []})
