@@ -1,4 +1,4 @@
-"""The animations of the unit "Caching".
+"""The animations of the unit "Caching and leases".
 
 Each is named after the cell that shows it.
 """

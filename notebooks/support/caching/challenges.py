@@ -1,4 +1,4 @@
-"""The challenges of the unit "Caching". Three flawed designs of leases each allow a stale read."""
+"""The challenges of the unit on caching. Three flawed designs of leases each allow a stale read."""
 
 from __future__ import annotations
 

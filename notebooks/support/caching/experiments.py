@@ -1,4 +1,4 @@
-"""The measurements behind the predictions of the unit "Caching"."""
+"""The measurements behind the predictions of the unit "Caching and leases"."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Leases on one price, for the unit "Caching". Nothing is retried: a lost request times out."""
+"""Leases on one price, for the unit on caching. Nothing is retried: a lost request times out."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The opening of the unit "Caching": an old price that stays in a look-aside cache."""
+"""The opening of the unit "Caching and leases": an old price that stays in a look-aside cache."""
 
 from __future__ import annotations
 

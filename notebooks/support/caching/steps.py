@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Caching".
+"""Checks for the tasks of the unit "Caching and leases".
 
 The tasks: a stale set in a look-aside cache, and tokens that prevent it.
 """

@@ -1,4 +1,4 @@
-"""The guarantees of the unit "Caching": tokens prevent stale sets, and leases are linearizable."""
+"""The guarantees of the unit on caching: tokens prevent stale sets, and leases are linearizable."""
 
 from itertools import count
 
