@@ -77,7 +77,7 @@ class Mover(Server):
     @on(Basket)
     def take_over(self, msg, sender):
         {}self.basket = msg.things
-        return Thanks()
+        return Ack()
 """
 SEND = """while True:
             try:
@@ -85,13 +85,16 @@ SEND = """while True:
             except TimeoutError:
                 pass"""
 ARRANGE = """
-class Careful(Agency):
+class TwoPhaseAgency(Agency):
     async def arrange(self, trip):
-        airline = await self.call("airline", CanYou(trip=trip), timeout=None)
-        hotel = await self.call("hotel", CanYou(trip=trip), timeout=None)
+        airline = await self.call("airline", Prepare(trip=trip), timeout=None)
+        hotel = await self.call("hotel", Prepare(trip=trip), timeout=None)
         """
-DECIDE = "class Cooperative(Cooperative):\n    def decide(self, theirs):\n        return "
-GO = "self.broadcast(Decided(trip=trip, go=True))"
+DECIDE = """
+class ThreePhaseCompany(ThreePhaseCompany):
+    def decide(self, theirs):
+        return """
+GO = "self.broadcast(Decision(trip=trip, commit=True))"
 LOCK = """
 class LockedBank(PiggyBank):
     holder = None
@@ -378,13 +381,13 @@ HONEST = (
         (
             "atomic-commit",
             "both or none",
-            ARRANGE + "self.broadcast(Decided(trip=trip, go=airline == Yes()))",
+            ARRANGE + "self.broadcast(Decision(trip=trip, commit=airline == Yes()))",
             "but no room",
         ),
         (
             "atomic-commit",
             "both or none",
-            ARRANGE + "self.send('hotel', Decided(trip=trip, go=False))",
+            ARRANGE + "self.send('hotel', Decision(trip=trip, commit=False))",
             "still holds a seat",
         ),
         (

@@ -1,22 +1,25 @@
 """The guarantees and the problems of the unit atomic-commit."""
 
+from itertools import product
+
 import pytest
 
 from labkit import Cluster
 from labkit.check import Past
+from labkit.protocols.three_phase_commit import Coordinator, Participant
 from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, solved, violations
 
 DECIDES_ALONE = """
-class Cooperative(Cooperative):
+class ThreePhaseCompany(ThreePhaseCompany):
     def decide(self, theirs):
         return "committed" if self.state == "ready" else "aborted"
 """
 ONE_TRIP = """
 class OneTrip(Node):
     async def start(self):
-        votes = [await self.call(peer, CanYou(trip=1), timeout=None) for peer in self.peers]
-        self.broadcast(Decided(trip=1, go=No() not in votes))
+        votes = [await self.call(peer, Prepare(trip=1), timeout=None) for peer in self.peers]
+        self.broadcast(Decision(trip=1, commit=No() not in votes))
 
 class Full(Holding):
     def start(self):
@@ -24,10 +27,10 @@ class Full(Holding):
         self.booked = [0] * 80
 """
 FINITE_TIMEOUT = """
-class Careful(Agency):
+class TwoPhaseAgency(Agency):
     async def arrange(self, trip):
-        votes = [await self.call(peer, CanYou(trip=trip), timeout=1.0) for peer in self.peers]
-        self.broadcast(Decided(trip=trip, go=No() not in votes))
+        votes = [await self.call(peer, Prepare(trip=trip), timeout=1.0) for peer in self.peers]
+        self.broadcast(Decision(trip=trip, commit=No() not in votes))
 """
 
 
@@ -41,6 +44,81 @@ def test_the_partition_does_not_crash_an_agency_that_was_accepted(capsys):
 @pytest.mark.usefixtures("slow")
 def test_a_participant_cannot_go_by_its_own_state_alone():
     assert "aborted" in violations("atomic-commit", DECIDES_ALONE)
+
+
+def three_phases_until_the_airline_is_ready(participant):
+    nodes = {"agency": Coordinator, "airline": participant, "hotel": participant}
+    cluster = Cluster(nodes=nodes, latency=0.01)
+    cluster.run(0.045)
+    cluster.crash("agency")
+    cluster.run(0.01)
+    assert [cluster.nodes[id].state for id in ("airline", "hotel")] == ["ready", "uncertain"]
+    return cluster
+
+
+def test_the_shortcut_does_not_survive_a_crash_after_the_first_timeout():
+    cluster = three_phases_until_the_airline_is_ready(solved("atomic-commit")["ThreePhaseCompany"])
+    cluster.run(until=lambda _: cluster.nodes["airline"].state == "committed", limit=1.0)
+    cluster.crash("airline")
+    cluster.run(1.0)
+    assert cluster.nodes["hotel"].state == "aborted"
+
+
+def test_a_ready_participant_follows_an_abort():
+    for participant in (Participant, solved("atomic-commit")["ThreePhaseCompany"]):
+        cluster = three_phases_until_the_airline_is_ready(participant)
+        assert cluster.nodes["airline"].decide("aborted") == "aborted"
+
+
+def orders_of_a_new_coordinator(states, running, repeats_pre_commit):
+    """Return what the box's new coordinator sends, as pairs of a receiver and its new state."""
+    reported = {states[id] for id in running}
+    if decisions := reported & {"committed", "aborted"}:
+        return [(id, min(decisions)) for id in running]
+    if reported == {"uncertain"}:
+        return [(id, "aborted") for id in running]
+    pre_commits = [(id, "ready") for id in running] if repeats_pre_commit else []
+    return pre_commits + [(id, "committed") for id in running]
+
+
+def endings(states, running, orders=(), *, repeats_pre_commit=True):
+    """Yield the final states, for crashes at any moments. The first running participant leads."""
+    if not orders:
+        if all(states[id] in ("committed", "aborted") for id in running):
+            yield states
+            return
+        orders = orders_of_a_new_coordinator(states, running, repeats_pre_commit)
+    for victim in running:
+        survivors = [id for id in running if id != victim]
+        remaining = () if victim == running[0] else orders
+        yield from endings(states, survivors, remaining, repeats_pre_commit=repeats_pre_commit)
+    (receiver, state), *remaining = orders
+    if receiver in running:
+        states = (*states[:receiver], state, *states[receiver + 1 :])
+    yield from endings(states, running, remaining, repeats_pre_commit=repeats_pre_commit)
+
+
+@pytest.mark.parametrize("repeats_pre_commit", [True, False])
+def test_termination_survives_all_crashes_only_if_it_repeats_pre_commit(repeats_pre_commit):
+    # The first coordinator can crash in the middle of any of its three broadcasts.
+    mixtures = [("uncertain", "aborted"), ("uncertain", "ready"), ("ready", "committed")]
+    is_split = any(
+        {"committed", "aborted"} <= set(ending)
+        for mixture in mixtures
+        for states in product(mixture, repeat=3)
+        for ending in endings(states, [0, 1, 2], repeats_pre_commit=repeats_pre_commit)
+    )
+    assert is_split != repeats_pre_commit
+
+
+def test_problem_2_a_partition_splits_three_phase_commit():
+    nodes = {"agency": Coordinator} | dict.fromkeys(["airline", "hotel", "rental"], Participant)
+    cluster = Cluster(nodes=nodes, latency=0.01)
+    cluster.run(0.055)
+    cluster.partition({"airline", "hotel"})
+    cluster.run(1.0)
+    states = [cluster.nodes[id].state for id in ("airline", "hotel", "rental")]
+    assert states == ["aborted", "aborted", "committed"]
 
 
 def trip_after_the_hotels_vote(**further_roles):
@@ -67,9 +145,9 @@ def test_problem_2_a_majority_sees_the_same_under_both_decisions(rental, commits
     cluster.partition({"airline", "hotel"})
     cluster.run(1.0)
     past = Past.of(cluster.trace)
-    assert past.received("rental", "Decided")[0]["go"] == commits
+    assert past.received("rental", "Decision")[0]["commit"] == commits
     for company in ("airline", "hotel"):
-        assert [message.kind for message in past.received(company)] == ["CanYou"]
+        assert [message.kind for message in past.received(company)] == ["Prepare"]
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ when the coordinator has crashed.
 
 Limitations: a silent node counts as crashed. If the network splits, or a message takes longer than
 the timeout, each side decides by itself, and they may disagree. The termination protocol has a
-single round, so it does not tolerate the crash of a participant while it runs.
+single round and elects no new coordinator. So crashed nodes must stay down, and no participant may
+crash after the first participant's timeout has expired.
 """
 
 from labkit import Message, Node, on
@@ -122,10 +123,12 @@ class Participant(Node):
     def decide(self, theirs):
         """Return the final state, given the other participant's state or "crashed".
 
-        If either has reached "ready", neither has aborted, so it is safe to commit. Otherwise
-        neither has committed, so it is safe to abort.
+        A decision of the other participant is final. Without one, "ready" shows that both have
+        voted yes, so it is safe to commit. If neither is ready, neither has committed.
         """
-        if {"ready", "committed"} & {self.state, theirs}:
+        if theirs in ("committed", "aborted"):
+            return theirs
+        if "ready" in (self.state, theirs):
             return "committed"
         return "aborted"
 

@@ -1,4 +1,4 @@
-"""The animations of the unit "All or nothing".
+"""The animations of the unit "Two-phase and three-phase commit".
 
 Each is named after the cell that shows it.
 """

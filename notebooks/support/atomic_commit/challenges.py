@@ -1,4 +1,7 @@
-"""The challenge of the unit "All or nothing": one trip, under two-phase and three-phase commit."""
+"""The challenge of the unit "Two-phase and three-phase commit".
+
+One trip, under two-phase and three-phase commit.
+"""
 
 from __future__ import annotations
 

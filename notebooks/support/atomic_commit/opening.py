@@ -1,4 +1,7 @@
-"""The opening of the unit "All or nothing": two bookings race for the last seat and room."""
+"""The opening of the unit "Two-phase and three-phase commit".
+
+Two bookings race for the last seat and room.
+"""
 
 from __future__ import annotations
 

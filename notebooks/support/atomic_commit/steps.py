@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "All or nothing".
+"""Checks for the tasks of the unit "Two-phase and three-phase commit".
 
 The tasks: a coordinator, a counterexample, and a termination protocol.
 """
@@ -42,7 +42,7 @@ def summer(s: Scenario) -> None:
     """
     cluster = s.cluster
     for number in range(5):
-        booking = request(cluster, "CanYou", trip=TRIPS.stop + number)
+        booking = request(cluster, "Prepare", trip=TRIPS.stop + number)
         cluster.client(f"guest{number + 1}").invoke("hotel", booking)
     cluster.run(1.0)
 
@@ -101,7 +101,7 @@ def _find_undecided_trip(past: Past) -> Violation | None:
         return Violation(
             text,
             ["agency"],
-            "If both companies say Yes(), send both Decided(trip=trip, go=True)",
+            "If both companies say Yes(), send both Decision(trip=trip, commit=True)",
             evidence=cite_stall(past, "agency"),
         )
     return None
@@ -117,10 +117,10 @@ def _patient_agency(find: Callable[[str], Any]) -> type:
 
     class PatientAgency(find("Agency")):  # type: ignore[misc]
         async def arrange(self, trip):
-            question = find("CanYou")(trip=trip)
+            question = find("Prepare")(trip=trip)
             votes = [await self.call(company, question, timeout=None) for company in COMPANIES]
-            go = all(isinstance(vote, find("Yes")) for vote in votes)
-            self.broadcast(find("Decided")(trip=trip, go=go))
+            commit = all(isinstance(vote, find("Yes")) for vote in votes)
+            self.broadcast(find("Decision")(trip=trip, commit=commit))
 
     return PatientAgency
 
@@ -260,28 +260,32 @@ def report_termination(trace: Trace) -> str:
 STEPS = (
     StepCheck(
         "both or none",
-        ("Careful",),
+        ("TwoPhaseAgency",),
         Part(
             "both or none",
             "Nobody has half a trip",
             points=1,
             scenario=summer,
             rules=(both_or_none, decided),
-            roles={"agency": "Careful", "airline": "Holding", "hotel": "Holding"},
+            roles={"agency": "TwoPhaseAgency", "airline": "Holding", "hotel": "Holding"},
         ),
         report_bookings,
     ),
     StepCheck("bad luck", ("bad_luck",), check_counterexample),
     StepCheck(
         "three phases",
-        ("Cooperative",),
+        ("ThreePhaseCompany",),
         Part(
             "three phases",
             "The participants agree without the coordinator",
             points=1,
             scenario=crash_coordinator,
             rules=(one_decision, all_decide),
-            roles={"agency": "ThreePhaseAgency", "airline": "Cooperative", "hotel": "Cooperative"},
+            roles={
+                "agency": "ThreePhaseAgency",
+                "airline": "ThreePhaseCompany",
+                "hotel": "ThreePhaseCompany",
+            },
         ),
         report_termination,
         seeds=range(6 * COORDINATOR_SENDS),
