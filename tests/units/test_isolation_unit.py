@@ -1,10 +1,14 @@
 """The tasks and the problems of the unit isolation."""
 
+from itertools import combinations
+
 import pytest
 
+from labkit import Cluster
 from labkit.check import History, serializable
 from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, rejection, violations
+from notebooks.support.isolation import diagrams
 
 MOVE = "class Orderly(Mover):\n    async def move(self, source, target):"
 ONE_LOCK_AT_A_TIME = """
@@ -17,7 +21,7 @@ BOB_STARTS_LATE = """
         await self.sleep(1 if self.id == "bob" else 0)
         await super().move(source, target)
 """
-DECIDE = "class Careful(Doctor):\n    def decide(self, colleague, status):\n        return "
+DECIDE = "class CollidingDoctor(Doctor):\n    def decide(self, colleague, status):\n        return "
 
 
 @pytest.mark.usefixtures("slow")
@@ -64,7 +68,40 @@ def holds(level, transactions, order):
     for index, name in enumerate(order):
         kind = "ok" if name in order[:index] else "invoke"
         lines.append({"process": name, "f": "txn", "type": kind, "value": transactions[name]})
-    return bool(serializable(History(lines, initial={"x": 0, "y": 0}), consistency=level))
+    return bool(serializable(History(lines, initial=dict.fromkeys("xyz", 0)), consistency=level))
+
+
+RING = {"1": ("x", "y"), "2": ("y", "z"), "3": ("z", "x")}  # the row read, and the row written
+
+
+def test_the_worked_problem_is_write_skew_although_each_pair_is_serializable():
+    transactions = {
+        name: [["r", source, 0], ["w", target, 1]] for name, (source, target) in RING.items()
+    }
+    assert holds("snapshot-isolation", transactions, "123123")
+    assert not holds("serializable", transactions, "123123")
+    for pair in combinations(RING, 2):
+        assert holds("serializable", transactions, 2 * pair)
+
+
+def test_the_worked_problem_deadlocks_until_the_youngest_gives_way():
+    cluster = Cluster(nodes={"database": diagrams.LockingDatabase}, latency=0.01)
+    cluster.run(0.01)
+    cluster.nodes["database"].rows = dict.fromkeys("xyz", 0)
+
+    def request(name, message):
+        operation = cluster.client(f"T{name}").invoke("database", message, timeout=None)
+        cluster.run(0.05)
+        return operation
+
+    for name, (source, _) in RING.items():
+        request(name, diagrams.Get(source))
+    writes = [request(name, diagrams.Add(target, 1)) for name, (_, target) in RING.items()]
+    assert [write.outcome for write in writes] == 3 * ["pending"]
+    request("3", diagrams.Release())
+    assert [write.outcome for write in writes[:2]] == ["pending", "ok"]
+    request("2", diagrams.Release())
+    assert writes[0].outcome == "ok"
 
 
 @pytest.mark.parametrize(("x", "y", "is_serial"), [(1, 2, True), (2, 1, True), (1, 1, False)])

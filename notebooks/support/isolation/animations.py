@@ -1,4 +1,4 @@
-"""The animations of the unit "Isolation".
+"""The animations of the unit "Transactions and isolation".
 
 Each is named after the cell that shows it.
 """
@@ -143,7 +143,7 @@ def doctors(cluster: Cluster) -> Replay:
         watch=_count_doctors,
         draw=_draw_versions,
         messages=_tag_roster,
-        says={"Look": caption_read, "versions": caption_commit},
+        says={"ReadRow": caption_read, "versions": caption_commit},
         outcome="The hospital has a doctor." if staying else "No doctor is on call.",
     )
 
@@ -168,10 +168,10 @@ def _tag_roster(flight: SendRecord) -> Tag | None:
     message = flight.message
     if flight.name == "Snapshot":
         return Tag(f"snapshot {message['number']}")
-    if flight.name == "Look":
+    if flight.name == "ReadRow":
         return Tag(f"{message['row']}?")
     if flight.name == "Row":
         return Tag(message["value"])
-    if flight.name == "Change" and message["writes"]:
+    if flight.name == "Commit" and message["writes"]:
         return Tag(f"{flight.sender} goes home", colour="amber")
     return None

@@ -1,4 +1,7 @@
-"""The challenge of the unit "Isolation": the learner interleaves a transfer and a report."""
+"""The challenge of the unit "Transactions and isolation".
+
+The learner interleaves a transfer and a report.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The opening of the unit "Isolation": the learner orders the reads and writes of two savers."""
+"""The opening of the unit "Transactions and isolation".
+
+The learner orders the reads and writes of two savers.
+"""
 
 from __future__ import annotations
 

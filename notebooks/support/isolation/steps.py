@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Isolation".
+"""Checks for the tasks of the unit "Transactions and isolation".
 
 The tasks: a lock, a transfer that cannot deadlock, and a transaction that avoids write skew.
 """
@@ -26,7 +26,7 @@ EUROS = 100  # that Ann and Bob put in together
 FUNDS = ("holiday", "bicycle")
 TRANSFERS = {"ann": {"holiday": -1, "bicycle": 1}, "bob": {"holiday": 1, "bicycle": -1}}
 TRANSFER_ROLES = dict.fromkeys(FUNDS, "Fund") | dict.fromkeys(TRANSFERS, "Orderly")
-FRIDAY_ROLES = {"roster": "Roster"} | dict.fromkeys(DOCTORS, "Careful")
+FRIDAY_ROLES = {"roster": "Roster"} | dict.fromkeys(DOCTORS, "CollidingDoctor")
 
 
 def save(s: Scenario) -> None:
@@ -219,7 +219,7 @@ STEPS = (
             points=1,
             scenario=save,
             rules=(one_holder, nothing_lost),
-            roles={"bank": "LockedBank", "ann": "Polite", "bob": "Polite"},
+            roles={"bank": "LockedBank", "ann": "LockingSaver", "bob": "LockingSaver"},
         ),
         report_savings,
         seeds=(1, 2),
@@ -241,7 +241,7 @@ STEPS = (
     ),
     StepCheck(
         "make them collide",
-        ("Careful",),
+        ("CollidingDoctor",),
         Part(
             "make them collide",
             "One doctor stays",

@@ -21,7 +21,7 @@ class Snapshot(Message):
     number: int
 
 
-class Look(Message):
+class ReadRow(Message):
     """Reads a row as it was in a snapshot."""
 
     snapshot: int
@@ -29,12 +29,12 @@ class Look(Message):
 
 
 class Row(Message):
-    """The reply to `Look`."""
+    """The reply to `ReadRow`."""
 
     value: str
 
 
-class Change(Message):
+class Commit(Message):
     """Asks to commit a transaction's writes."""
 
     snapshot: int
@@ -57,9 +57,9 @@ def transactions(trace: Trace) -> History:
     for doctor in DOCTORS:
         begin = past.sent(doctor, "Begin")[-1]
         commit = past.received(doctor, "Done")[-1]
-        read_row = past.sent(doctor, "Look")[-1]["row"]
+        read_row = past.sent(doctor, "ReadRow")[-1]["row"]
         read_value = past.received(doctor, "Row")[-1]["value"]
-        change = past.sent(doctor, "Change")[-1]
+        change = past.sent(doctor, "Commit")[-1]
         writes = [["w", row, value] for row, value in change["writes"].items()]
 
         line = {"process": doctor, "f": "txn"}

@@ -1,4 +1,7 @@
-"""The guarantees of the unit "Isolation": any timing, but no crash and no lost message."""
+"""The guarantees of the unit "Transactions and isolation".
+
+Any timing, but no crash and no lost message.
+"""
 
 from collections.abc import Callable, Iterator, Mapping
 from itertools import combinations
@@ -8,7 +11,7 @@ from labkit import Cluster
 from labkit.authoring import Adversary, Rule, Scenario
 from labkit.explore import Delays, Pauses, SystemModel
 from notebooks.support.isolation import steps
-from notebooks.support.isolation.transactions import DOCTORS, Begin, Change, Conflict, Look
+from notebooks.support.isolation.transactions import DOCTORS, Begin, Commit, Conflict, ReadRow
 
 
 def any_timing(s: Scenario) -> None:
@@ -29,11 +32,11 @@ def _sign_both_rows(cluster: Cluster, name: str, signers: list[str]) -> Iterator
     values = []
     for row in DOCTORS:
         yield
-        values.append(client.call("roster", Look(snapshot, row)).value)
+        values.append(client.call("roster", ReadRow(snapshot, row)).value)
     assert values[0] == values[1], f"{name} sees half of a transaction: {values}"
     yield
     writes = dict.fromkeys(DOCTORS, f"{values[0]} {name}")
-    if client.call("roster", Change(snapshot, writes)) != Conflict():
+    if client.call("roster", Commit(snapshot, writes)) != Conflict():
         signers.append(name)
 
 
@@ -50,7 +53,7 @@ def snapshot_isolation(find: Callable[[str], Any]) -> None:
         assert newest == " ".join(["on call", *signers]), f"{signers} commit, but leave {newest!r}"
 
 
-SAVERS = {"bank": "LockedBank", "ann": "Polite", "bob": "Polite"}
+SAVERS = {"bank": "LockedBank", "ann": "LockingSaver", "bob": "LockingSaver"}
 GUARANTEES = (
     _search(steps.FRIDAY_ROLES, steps.one_stays, steps.both_commit, runs=500),
     _search(steps.TRANSFER_ROLES, steps.two_phases, steps.transfers_finish, runs=500),
