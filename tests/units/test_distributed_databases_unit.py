@@ -7,6 +7,7 @@ from labkit.course.publish.guarantees import search_guarantees
 from tests.harness.plays import play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
+from notebooks.support.distributed_databases import diagrams
 
 UNIT = "distributed-databases"
 VOTE = "class SteadySeat(SteadySeat):\n    def vote(self, name):\n        return "
@@ -111,6 +112,12 @@ def test_a_sale_counts_although_the_leader_crashes_while_it_confirms():
     seeds = range(64, 65)  # in this run, b2 crashes in the step that applies Ann's Finish
     for outcome in search_guarantees(COURSE.unit(UNIT), solved(UNIT), seeds, depth=0.001):
         assert not outcome.failures
+
+
+def test_the_text_has_the_timestamps_of_the_diagram_and_of_the_model_answer():
+    for shard in (diagrams.WaitingGroup, solved(UNIT)["OrderedShard"]):
+        timestamps = diagrams.swap_seats(shard).nodes["Ann"].timestamps
+        assert [round(timestamp, 2) for timestamp in timestamps] == [1.21, 1.27]
 
 
 def test_problem_1_an_office_that_gives_up_splits_a_booking():

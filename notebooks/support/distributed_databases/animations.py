@@ -1,4 +1,4 @@
-"""The animations of the unit "Spanner: a distributed database".
+"""The animations of the unit "Distributed databases".
 
 Each is named after the cell that shows it.
 """

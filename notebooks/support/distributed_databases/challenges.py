@@ -1,4 +1,4 @@
-"""The challenges of the unit "Spanner: a distributed database": clocks that reverse two writes."""
+"""The challenges of the unit "Distributed databases": clocks that reverse two writes."""
 
 from __future__ import annotations
 

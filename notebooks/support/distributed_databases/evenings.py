@@ -1,4 +1,4 @@
-"""The runs about which the unit "Spanner: a distributed database" asks for predictions."""
+"""The runs about which the unit "Distributed databases" asks for predictions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Spanner: a distributed database".
+"""Checks for the tasks of the unit "Distributed databases".
 
 The tasks: votes that any coordinator can collect, and externally consistent timestamps.
 """

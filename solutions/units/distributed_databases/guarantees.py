@@ -1,4 +1,4 @@
-"""The guarantees of the unit "Spanner: a distributed database"."""
+"""The guarantees of the unit "Distributed databases"."""
 
 from labkit.authoring import Activity, Adversary, Past, Rule, Scenario, Violation
 from labkit.explore import (
