@@ -12,14 +12,14 @@ class Mover(Mover):
     @on(Basket)
     def take_over(self, msg, sender):
         self.basket = msg.things
-        return Thanks()
+        return Ack()
 """
 RETRIES_SLOWLY = """
 class Mover(Mover):
     def call(self, to, msg, *, timeout):
         return super().call(to, msg, timeout=0.5)
 """
-READS_UNTIL_THANKED = """
+READS_UNTIL_ACKNOWLEDGED = """
 class Look(Message):
     pass
 
@@ -34,7 +34,7 @@ class Reading(Mover):
 
     @on(Look)
     def look(self, msg, sender):
-        return Elsewhere() if self.copy is None else Basket(things=self.copy)
+        return NotOwner() if self.copy is None else Basket(things=self.copy)
 """
 
 
@@ -81,7 +81,7 @@ def test_problem_1_shares_and_copies():
 
 
 def test_problem_2_the_old_owner_serves_a_stale_read():
-    names = solved("shards", READS_UNTIL_THANKED)
+    names = solved("shards", READS_UNTIL_ACKNOWLEDGED)
     server = names["Reading"]
     cluster = Cluster(nodes={"old": server, "new": server, "boss": names["Boss"]})
     cluster.link("new", "old", one_way=True, clog=True)
@@ -98,18 +98,18 @@ MOVE = [("press", "Move the basket"), NEXT]
     [
         (0, [*MOVE, NEXT, *MOVE], "No transfer arrived while the other"),
         (0, [*MOVE, ("drop", "n1 Basket n2"), NEXT, NEXT, *MOVE], "No transfer arrived"),
-        (0, [*MOVE, NEXT, ("drop", "n2 Thanks n1")], "so it ignored the copy"),
+        (0, [*MOVE, NEXT, ("drop", "n2 Ack n1")], "so it ignored the copy"),
         (1, [*MOVE, ("delay", "n1 Basket n2", 0.5)], "so it ignored the copy"),
         (0, [*MOVE, ("delay", "n1 Basket n2", 2.0), NEXT, NEXT, *MOVE], "Your delay is so long"),
         (0, [*MOVE, ("delay", "n1 Basket n2", 0.5)], "n2 had the basket when a copy of move 1"),
-        (1, [*MOVE, NEXT, ("drop", "n2 Thanks n1")], "n2 had the basket when a copy of move 1"),
-        (1, [*MOVE, NEXT, ("drop", "n2 Thanks n1"), *MOVE], "it remembers move 2"),
+        (1, [*MOVE, NEXT, ("drop", "n2 Ack n1")], "n2 had the basket when a copy of move 1"),
+        (1, [*MOVE, NEXT, ("drop", "n2 Ack n1"), *MOVE], "it remembers move 2"),
     ],
 )
 def test_a_wrong_attempt_is_told_why_it_failed(goal, moves, reason):
     assert reason in play("shards", "there and back", goal, moves).loss.reason
 
 
-def test_the_picture_pauses_at_the_retry_after_lost_thanks():
-    moves = [*MOVE, NEXT, ("drop", "n2 Thanks n1"), NEXT, ("delay", "n1 Basket n2", 0.5), *MOVE]
+def test_the_picture_pauses_at_the_retry_after_a_lost_ack():
+    moves = [*MOVE, NEXT, ("drop", "n2 Ack n1"), NEXT, ("delay", "n1 Basket n2", 0.5), *MOVE]
     assert play("shards", "there and back", 0, moves).achievement

@@ -1,4 +1,4 @@
-"""The animations of the unit "Shards".
+"""The animations of the unit "Sharding".
 
 Each is named after the cell that shows it.
 """

@@ -1,4 +1,4 @@
-"""The challenge of the unit "Shards": a transfer that arrives after its shard has moved back."""
+"""The challenge of the unit "Sharding": a transfer that arrives after its shard has moved back."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Basket(Message):
     move: int
 
 
-class Thanks(Message):
+class Ack(Message):
     """The reply to `Basket`."""
 
 
@@ -70,11 +70,11 @@ class Server(Node):
             return
 
     @on(Basket)
-    def take_over(self, msg: Basket, sender: str) -> Thanks:
+    def take_over(self, msg: Basket, sender: str) -> Ack:
         if self.accepts(msg):
             self.is_owner = True
             self.last_move = msg.move
-        return Thanks()
+        return Ack()
 
     def accepts(self, basket: Basket) -> bool:
         return not self.is_owner
@@ -124,7 +124,7 @@ def _prompt(cluster: Cluster) -> str | None:
     latest = transfers[-1]
     copy_count = sum(transfer.data == latest.data for transfer in transfers)
     if copy_count > 1:
-        return f"{latest.node} has not been thanked, and sends copy {copy_count} of the basket."
+        return f"{latest.node} has had no Ack, and sends copy {copy_count} of the basket."
     return f"{latest.node} has sent the basket to {latest.peer}."
 
 
@@ -183,7 +183,7 @@ def _tag(flight: SendRecord) -> Tag:
         return Tag(
             f"basket, move {flight.message['move']}", colour="amber", pictogram="shopping-basket"
         )
-    return Tag("thanks" if flight.name == "Thanks" else "hand over")
+    return Tag("ack" if flight.name == "Ack" else "hand over")
 
 
 def _caption_departure(step: NarratedStep) -> str:

@@ -1,4 +1,4 @@
-"""The opening of the unit "Shards": a fifth server joins, and the notebook's `home` changes."""
+"""The opening of the unit "Sharding": a fifth server joins, and the notebook's `home` changes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Shards".
+"""Checks for the tasks of the unit "Sharding".
 
 The tasks: placing servers on a ring, and migrating a shard.
 """
@@ -151,8 +151,8 @@ def _find_endless_retries(past: Past, message: Envelope) -> Violation | None:
             "How does old find out that the basket has arrived? To reply, return a message from "
             "the handler"
         )
-        if past.sent("new", "Thanks"):
-            hint = "new has sent Thanks. Does old wait long enough for it, and does it then stop?"
+        if past.sent("new", "Ack"):
+            hint = "new has sent Ack. Does old wait long enough for it, and does it then stop?"
         return Violation(
             f"old has sent the basket {sent} times, and is still retrying",
             ["old", "new"],

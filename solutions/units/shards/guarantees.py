@@ -1,4 +1,4 @@
-"""The guarantees of the unit "Shards"."""
+"""The guarantees of the unit "Sharding"."""
 
 from labkit.authoring import Adversary, Past, Rule, Scenario, Violation
 from labkit.explore import Delays, Duplicates, MessageLoss, Partitions, SystemModel
