@@ -1,4 +1,4 @@
-"""The animations of the unit "Files larger than any disk".
+"""The animations of the unit "Distributed file systems and MapReduce".
 
 Each is named after the cell that shows it.
 """

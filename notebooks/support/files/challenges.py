@@ -1,4 +1,7 @@
-"""The challenge of the unit "Files larger than any disk": a race between crashes and repair."""
+"""The challenge of the unit "Distributed file systems and MapReduce".
+
+A race between crashes and repair.
+"""
 
 from __future__ import annotations
 

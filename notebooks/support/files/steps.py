@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Files larger than any disk".
+"""Checks for the tasks of the unit "Distributed file systems and MapReduce".
 
 The tasks: two placements of replicas, and a MapReduce job.
 """

@@ -1,4 +1,4 @@
-"""The guarantees of the unit "Files larger than any disk"."""
+"""The guarantees of the unit "Distributed file systems and MapReduce"."""
 
 from labkit.authoring import Adversary, Scenario
 from labkit.explore import NodeLoss, SystemModel
@@ -17,7 +17,8 @@ def count_through_crashes(s: Scenario) -> None:
     s.wait(0.2)
     Files(s.cluster).write("jabberwocky.txt", POEM)
     job = s.invoke("reader", "coordinator", Run("jabberwocky.txt"), timeout=JOB_TIMEOUT)
-    s.attack(seconds=1.0)
+    # A crash prolongs the job, so the longer attack can also strike while tasks are repeated.
+    s.attack(seconds=s.random.choice([1.0, 2.5]))
     s.wait_until(lambda: job.completed, JOB_TIMEOUT, expecting="the job ends")
 
 
