@@ -2,9 +2,11 @@
 
 import pytest
 
-from labkit.shared_memory import Array, Lock, Process, Register, search
+from labkit.shared_memory import CRITICAL, Array, Lock, Process, Register, search
+from labkit.shared_memory import play as play_schedule
 from tests.harness.plays import play, presses
 from tests.harness.units import rejection, rematch, violations
+from notebooks.support.shared_memory import diagrams
 
 
 class Alternating(Lock):
@@ -26,6 +28,38 @@ class WriteThenRead(Process):
         if self.input == "fence":
             await self.fence()
         return await self.register[1 - self.me].read()
+
+
+class BothGiveWay(Lock):
+    flag = Array(Register(False))
+
+    async def acquire(self):
+        while True:
+            await self.flag[self.me].write(True)
+            if not await self.flag[1 - self.me].read():
+                return
+            await self.flag[self.me].write(False)
+
+    async def release(self):
+        await self.flag[self.me].write(False)
+
+
+def test_the_lock_of_the_worked_problem_is_safe_but_has_a_livelock():
+    assert search(BothGiveWay, 2).holds == {
+        "Mutual exclusion": True,
+        "Deadlock freedom": False,
+        "Starvation freedom": False,
+    }
+    start = play_schedule(BothGiveWay, 2, [0, 1])  # Both leave their remainder sections.
+    cycle = play_schedule(BothGiveWay, 2, [0, 1] + 3 * [0, 1])
+    assert cycle.memory == start.memory
+    assert [steps[-1] for steps in cycle.steps] == [steps[-1] for steps in start.steps]
+    assert cycle.phases == ["trying", "trying"]
+
+
+def test_in_the_run_of_petersons_algorithm_p1_enters_before_p0():
+    rows = diagrams.peterson().rows
+    assert [row.process for row in rows if row.phases[row.process] == CRITICAL] == [1, 0]
 
 
 def test_taking_turns_is_safe_but_not_live():

@@ -1,4 +1,4 @@
-"""The animations of the unit "Locks from reads and writes".
+"""The animations of the unit "Mutual exclusion in shared memory".
 
 Each is named after the cell that shows it.
 """

@@ -1,4 +1,7 @@
-"""The challenges of the unit "Locks from reads and writes": the learner chooses the schedule."""
+"""The challenges of the unit "Mutual exclusion in shared memory".
+
+The learner chooses the schedule.
+"""
 
 from __future__ import annotations
 

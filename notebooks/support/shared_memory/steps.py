@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Locks from reads and writes".
+"""Checks for the tasks of the unit "Mutual exclusion in shared memory".
 
 The tasks: the worst schedule of a race, and a lock from two flags.
 """

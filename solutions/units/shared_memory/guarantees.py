@@ -1,4 +1,4 @@
-"""The guarantees of the unit "Locks from reads and writes". The search is exhaustive."""
+"""The guarantees of the unit "Mutual exclusion in shared memory". The search is exhaustive."""
 
 from notebooks.support.shared_memory.steps import check_lock
 
