@@ -1,4 +1,4 @@
-"""The animations of the unit "Consensus numbers".
+"""The animations of the unit "Consensus in shared memory".
 
 Each is named after the cell that shows it.
 """

@@ -1,4 +1,7 @@
-"""The challenge of the unit "Consensus numbers": a schedule in which two processes disagree."""
+"""The challenge of the unit "Consensus in shared memory".
+
+A schedule in which two processes disagree.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks for the tasks of the unit "Consensus numbers".
+"""Checks for the tasks of the unit "Consensus in shared memory".
 
 The tasks: consensus from fetch-and-add, and a wait-free log from consensus.
 """

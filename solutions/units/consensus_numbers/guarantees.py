@@ -1,4 +1,4 @@
-"""The guarantees of the unit "Consensus numbers". The searches are exhaustive.
+"""The guarantees of the unit "Consensus in shared memory". The searches are exhaustive.
 
 Wait-freedom covers crashes: a process must finish even if no other takes another step.
 """
