@@ -98,7 +98,8 @@ def test_the_worked_problem_deadlocks_until_the_youngest_gives_way():
         request(name, diagrams.Get(source))
     writes = [request(name, diagrams.Add(target, 1)) for name, (_, target) in RING.items()]
     assert [write.outcome for write in writes] == 3 * ["pending"]
-    request("3", diagrams.Release())
+    cluster.nodes["database"].release(diagrams.Release(), "T3")  # The database aborts T3.
+    cluster.run(0.05)
     assert [write.outcome for write in writes[:2]] == ["pending", "ok"]
     request("2", diagrams.Release())
     assert writes[0].outcome == "ok"
