@@ -310,6 +310,11 @@ class Course:
         advice = f"Its {kind}s are: {', '.join(names)}." if names else how_to_add
         raise CourseError(f"{self.file} has no {kind} {name!r}.{suggestion} {advice}")
 
+    @property
+    def default_plan(self) -> CoursePlan | None:
+        """The plan that a learner follows until they choose another: the first, if there is any."""
+        return self.plans[0] if self.plans else None
+
     def following(self, plan: CoursePlan) -> Course:
         """Return the course with only the units and labs of a plan, in the plan's weeks."""
         return replace(self, units=plan.units, labs=plan.labs, plans=())

@@ -35,16 +35,17 @@ from labkit.display import Card, markup
 from labkit.engine.trace.descriptions import count_of
 from labkit.view.kernel import main_loop
 
-LEGEND = (
-    "A unit is complete when you have passed its tasks or, if it has none, made its predictions. "
-    "A lab shows the points from the latest check of each part."
+NOTE_ON_UNITS = (
+    "A unit is complete when you have passed its tasks or, if it has none, made its predictions."
 )
+NOTE_ON_LABS = "A lab shows the points from the latest check of each part."
 NOTE_ON_GRADED_UNITS = (
     "In a graded unit, predictions and challenges count too: its section “Hand in” shows your "
     "points, and writes the file to hand in."
 )
 NOTE_ON_PLANS = (
-    "The links at the end of a notebook follow the whole course, so return here for your next step."
+    "Your plan does not need the electives. The links at the end of a notebook follow the whole "
+    "course, so return here for your next step."
 )
 
 
@@ -177,37 +178,33 @@ def course_map(
         folder: The folder to which links are relative.
         records: The learner's progress. A handout's map has none, and also reaches learners who
             have earned points. So it never says that they have none.
-        plan: The plan to show instead of the whole course.
+        plan: The plan that the learner follows. The map marks everything else as an elective.
     """
     followed_course = course.following(plan) if plan else course
-    status_of = {}
-    future_entries = []
-    for entry in followed_course.working_order:
-        # The course's own entry has the week in which it is handed out, whatever the plan says.
-        listed_entry = course.lab(entry.name) if isinstance(entry, Lab) else course.unit(entry.name)
-        if listed_entry in notebooks:
-            status_of[entry] = _status(entry, notebooks[listed_entry], records)
-        else:
-            future_entries.append(listed_entry)
-
-    statuses = list(status_of.values())
-    if not statuses:
-        empty_notice = "This folder has no units or labs yet."
+    # A plan has its own copies of the entries, with other weeks, so the key is the package.
+    status_of = {
+        entry.package: _status(entry, notebooks[entry], records)
+        for entry in course.working_order
+        if entry in notebooks
+    }
+    planned_entries = [
+        entry for entry in followed_course.working_order if entry.package in status_of
+    ]
+    statuses = [status_of[entry.package] for entry in planned_entries]
+    if not status_of:
+        empty_notice = "This folder has nothing to work on yet."
         return Card(f"<p>{empty_notice}</p>", empty_notice)
 
     upcoming = _next_to_work_on(statuses)
-    headline = _headline(upcoming, statuses)
+    headline = _headline(upcoming, statuses, plan)
     totals = _totals(statuses)
     if plan:
         totals = f"{plan.title}: {totals}"
-    sentences = (LEGEND, _note_on_future(future_entries))
-    notes = " ".join(filter(None, sentences))
-    if any(status.grading for status in statuses):
-        notes += f" {NOTE_ON_GRADED_UNITS}"
-    if plan:
-        notes += f" {NOTE_ON_PLANS}"
-    weeks = [week for week in weeks_of(followed_course) if status_of.keys() & week.entries]
-    cards = _cards(statuses)
+    future_entries = [entry for entry in course.entries if entry not in notebooks]
+    notes = _notes(list(status_of.values()), future_entries, plan)
+    weeks = [week for week in weeks_of(followed_course) if set(week.entries) & set(planned_entries)]
+    electives = [status for status in status_of.values() if status not in statuses]
+    cards = _cards(list(status_of.values()))
     upcoming_cards = (card for card in cards if upcoming in (card.status, *card.labs))
     html = markup(
         Path(__file__).with_name("start_page.html.j2").read_text("utf-8"),
@@ -216,6 +213,7 @@ def course_map(
         featured=next(upcoming_cards, cards[0]).status,
         totals=totals,
         parts=groupby(cards, key=_part_of),
+        electives=electives,
         notes=notes,
         workload=describe_workload(followed_course),
         weeks=weeks,
@@ -225,11 +223,30 @@ def course_map(
     )
 
     rows = []
-    for status in statuses:
-        rows.append(f"{status.label}  {status.summary}" if status.updated else status.label)
+    for status in [*statuses, *electives]:
+        label = f"{status.label} (elective)" if status in electives else status.label
+        rows.append(f"{label}  {status.summary}" if status.updated else label)
         rows += [f"  {line}" for line in (status.grading, status.deadline) if line]
         rows += [f"  ★ {goal}" for goal in status.won_goals]
     return Card(str(html), "\n".join([headline, totals, *rows, notes]))
+
+
+def _notes(
+    statuses: Sequence[EntryProgress], future_entries: Sequence[Unit | Lab], plan: CoursePlan | None
+) -> str:
+    """Explain what the map has, and nothing that it lacks."""
+    notes = []
+    if not all(status.is_lab for status in statuses):
+        notes.append(NOTE_ON_UNITS)
+    if any(status.is_lab for status in statuses):
+        notes.append(NOTE_ON_LABS)
+    if future_entries:
+        notes.append(_note_on_future(future_entries))
+    if any(status.grading for status in statuses):
+        notes.append(NOTE_ON_GRADED_UNITS)
+    if plan:
+        notes.append(NOTE_ON_PLANS)
+    return " ".join(notes)
 
 
 def _cards(statuses: Sequence[EntryProgress]) -> list[MapCard]:
@@ -308,6 +325,8 @@ def _url(entry: Unit | Lab, folder: Path) -> str:
 
 def _next_to_work_on(statuses: Sequence[EntryProgress]) -> EntryProgress | None:
     """Return the first incomplete entry from the latest work onwards, or else a skipped one."""
+    if not statuses:  # only electives have been handed out
+        return None
     update_times = [status.updated for status in statuses]
     latest_index = update_times.index(max(update_times))
     # An entry without counts can never be completed, so the learner is not sent back to it.
@@ -318,7 +337,11 @@ def _next_to_work_on(statuses: Sequence[EntryProgress]) -> EntryProgress | None:
     return None
 
 
-def _headline(upcoming: EntryProgress | None, statuses: Sequence[EntryProgress]) -> str:
+def _headline(
+    upcoming: EntryProgress | None, statuses: Sequence[EntryProgress], plan: CoursePlan | None
+) -> str:
+    if upcoming is None and plan:
+        return "You have completed everything in your plan that has been handed out."
     if upcoming is None:
         return "You have completed everything that has been handed out."
     if any(status.updated for status in statuses):
@@ -441,10 +464,6 @@ def _totals(statuses: Sequence[EntryProgress]) -> str:
 
 
 def _note_on_future(entries: Sequence[Unit | Lab]) -> str:
-    if not entries:
-        return ""
     first_week = min(entry.week for entry in entries)
-    return (
-        f"Units and labs that are not in this folder yet: {len(entries)}, from week {first_week} "
-        "onwards."
-    )
+    count = count_of(len(entries), "more notebook")
+    return f"The course has {count}, from week {first_week} onwards."

@@ -44,11 +44,12 @@ def choose_plan(course: Course, name: str) -> str:
 
 
 def chosen_plan(course: Course) -> CoursePlan | None:
-    """Return the learner's plan, or None for the whole course or a plan that has been removed."""
+    """Return the plan that the learner chose, or else the default. None is the whole course."""
     record = progress.load(ChosenPlan, _RECORD_NAME)
-    if record is None:
+    name = record.plan if record else None
+    if name == WHOLE_COURSE:
         return None
-    return next((plan for plan in course.plans if plan.name == record.plan), None)
+    return next((plan for plan in course.plans if plan.name == name), course.default_plan)
 
 
 def describe_plans(course: Course, heading: str) -> str:
@@ -95,10 +96,9 @@ class PlanChooser:
         self._show(warning=choose_plan(self._course, self._names_by_title[title]))
 
     def _show(self, warning: str = "") -> None:
-        if plan := chosen_plan(self._course):
-            heading = f"Your plan is “{plan.title}”. You can change it, and keep your progress."
-        else:
-            heading = "Choose a plan. You can change it later, and keep your progress."
+        plan = chosen_plan(self._course)
+        title = plan.title if plan else WHOLE_COURSE_TITLE
+        heading = f"Your plan is “{title}”. You can change it, and keep your progress."
         calls = " or ".join(f'overview("{name}")' for name in self._names_by_title.values())
         advice = f"To choose a plan without the buttons, run {calls}."
         question = Question(

@@ -17,6 +17,7 @@ from labkit.course.updates.notebooks import Notebook, parse_notebook
 from labkit.display import Card
 
 _MAP_ID = "overview"  # of the cell that shows the map
+_UNITS_ID = "progress-in-units"  # of the cell that a course without units does not need
 
 
 def start_notebook(course: Course, files: Files) -> Files:
@@ -29,10 +30,12 @@ def start_notebook(course: Course, files: Files) -> Files:
     template = (Path(__file__).parents[1] / "template" / "start.ipynb").read_text("utf-8")
     escaped_title = json.dumps(course.title, ensure_ascii=False)[1:-1]  # without the quotes
     start = json.loads(template.replace("COURSE_TITLE", escaped_title))
+    if not course.units:
+        start["cells"] = [cell for cell in start["cells"] if cell["id"] != _UNITS_ID]
 
     names = {entry: entry.notebook.relative_to(course.root).as_posix() for entry in course.entries}
     notebooks = {entry: files[name] for entry, name in names.items() if name in files}
-    card = course_map(course, notebooks, (course.root / START).parent)
+    card = course_map(course, notebooks, (course.root / START).parent, plan=course.default_plan)
     return {START: _with_map(start, card, course)}
 
 
@@ -69,7 +72,7 @@ def _with_map(start: Notebook, card: Card, course: Course) -> bytes:
 def _as_output(card: Card, course: Course) -> dict[str, Any]:
     html = card.html
     if course.plans:
-        html += describe_plans(course, "To choose a plan, click here and press Shift+Enter.")
+        html += describe_plans(course, "To choose another plan, click here and press Shift+Enter.")
     # Line by line, so that two changes to the course can be merged.
     html_lines = html.replace("</div>", "</div>\n").replace("</tr>", "</tr>\n")
     data = {

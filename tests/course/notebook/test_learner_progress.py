@@ -175,13 +175,21 @@ def test_overview_of_a_handout_shows_only_what_it_contains(course: Course, tmp_p
     assert "\n1 lab\n" in overview().text and "from week 2" in overview().text
 
 
+@pytest.mark.usefixtures("subprocesses")
+def test_the_start_page_of_a_course_without_units_does_not_speak_of_them(course: Course) -> None:
+    labkit("release")
+    page = (course.root / START).read_text("utf-8")
+    assert "A lab shows" in page
+    assert not re.findall(r"\b(?:unit|prediction)s?\b", page, re.IGNORECASE)
+
+
 def test_progress_follows_a_unit_whose_number_changes(tmp_path: Path) -> None:
     progress.save(PassedStep(name="retry"))
     (tmp_path / "course.toml").write_text('units = [{name = "remote-calls"}]')
     unit = use_course(tmp_path).unit("remote-calls")
     unit.notebook.parent.mkdir()
     unit.notebook.write_bytes(COURSE.unit("remote-calls").notebook.read_bytes())
-    assert overview().text.startswith("Continue → Unit 1: Ask")
+    assert overview().text.startswith("Continue → Unit 1: Remote")
 
 
 def test_resetting_an_unknown_unit_is_an_error() -> None:

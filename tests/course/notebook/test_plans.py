@@ -1,5 +1,6 @@
 """Plans: reading them, their hours, and choosing one as a learner or as an instructor."""
 
+import re
 import statistics
 from dataclasses import replace
 from pathlib import Path
@@ -75,15 +76,25 @@ def test_a_learners_plan_is_remembered_and_decides_what_follows_a_lab() -> None:
     overview("build-a-store")
     with pytest.raises(CourseError, match="Did you mean 'survey'"):
         overview("Survey")
-    assert "sockets.ipynb" not in overview().html
+    assert re.search(r"Unit 3: .* \(elective\)", overview().text)
     assert link_after(COURSE.lab("rpc"))[1].endswith("failure-detection.ipynb")
 
-    overview("all")
+    assert "elective" not in overview("all").html.lower()
     assert link_after(COURSE.lab("rpc"))[1].endswith("sockets.ipynb")
 
 
-def test_a_learner_whose_plan_was_removed_follows_the_whole_course() -> None:
-    choose_plan(COURSE, "survey")
+@pytest.mark.usefixtures("slow")
+def test_the_start_page_shows_the_survey_and_marks_the_rest_as_electives() -> None:
+    survey = COURSE.plan("survey")
+    for page in (overview().html, (COURSE.root / START).read_text("utf-8")):
+        assert f"Survey: {len(survey.units)} units" in page
+        assert page.count(">Elective<") == len(COURSE.units) - len(survey.units)
+        assert page.count("Elective lab:") == len(COURSE.labs) - len(survey.labs)
+
+
+def test_a_learner_whose_plan_was_removed_follows_the_default() -> None:
+    choose_plan(COURSE, "build-a-store")
+    assert chosen_plan(replace(COURSE, plans=COURSE.plans[:1])) == COURSE.plan("survey")
     assert chosen_plan(replace(COURSE, plans=())) is None
 
 
@@ -93,7 +104,7 @@ def test_only_a_handout_for_self_study_offers_plans(self_study: bool, course: Co
         file.write('[[plans]]\nname = "short"\nweeks = [{labs = ["first"]}]\n')
     files = handout.build(use_course(course.root), self_study=self_study)
     assert bool(read_course(Path(), files["course.toml"].decode()).plans) == self_study
-    assert (b"choose a plan" in files[START]) == self_study
+    assert (b"choose another plan" in files[START]) == self_study
 
 
 @pytest.mark.parametrize("options", [["--stock", "--plan", "tour"], ["--plan", "survey"]])
