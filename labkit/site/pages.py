@@ -11,7 +11,7 @@ import hashlib
 import json
 import posixpath
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from html import unescape
 from pathlib import Path
 from typing import Any
@@ -146,11 +146,10 @@ class Page:
             elif cell.id in model_answers:
                 # Its outputs are those of the model answer, so "try it" has none.
                 yield from _task_blocks(cell.source, model_answers[cell.id])
-                yield _container("read-only no-search", [_output_to_read(cell, outputs)])
+                yield _container("read-only no-search", [_output_to_read(cell, outputs, ())])
             else:
                 yield _container("try-only", self._blocks(cell))
-                code = _fenced_block("ipython3", cell.source) if _is_worth_reading(cell) else ""
-                yield _container("read-only no-search", [code, _output_to_read(cell, outputs)])
+                yield _container("read-only no-search", _blocks_to_read(cell, outputs))
 
     def _blocks(self, cell: Any) -> Iterator[str]:
         if cell.cell_type == "markdown":
@@ -203,18 +202,36 @@ def _is_folded(cell: Any) -> bool:
     return bool(cell.metadata.get("jupyter", {}).get("source_hidden"))
 
 
-def _is_worth_reading(cell: Any) -> bool:
-    """Return whether a reader needs the code of a cell."""
+def _is_plain_text(output: Any) -> bool:
+    return "text" in output or list(output.get("data", ())) == ["text/plain"]
+
+
+def _blocks_to_read(cell: Any, outputs: reading.Outputs) -> Iterator[str]:
+    """Yield the code and the outputs of a cell that a reader needs."""
     functions = ("step", "challenge", "run_prediction", "draw_history")
-    calls_course = any(cell_calls(name, cell) for name in functions)
-    return not (calls_course or _is_folded(cell) or reading.has_only_imports(cell.source))
+    is_hidden = _is_folded(cell) or any(cell_calls(name, cell) for name in functions)
+    # Code that uses real sockets or processes drives no simulation: it is the subject itself.
+    is_program = "needs-os" in cell.metadata.get("tags", ())
+    has_driver = not is_program and any(map(_output_html, cell.outputs))
+    code = "" if is_hidden else reading.listing(cell.source, has_driver=has_driver)
+    if code:
+        yield _fenced_block("ipython3", code)
+
+    if is_program:
+        yield _output_to_read(cell, outputs, ("stream", "execute_result"))
+    elif code:
+        yield _output_to_read(cell, outputs, ())
+    else:  # The cell exists for what it prints, such as a table that the text goes on to discuss.
+        yield _output_to_read(cell, outputs, ("stream",))
 
 
 def _task_blocks(task: str, model_answer: str) -> Iterator[str]:
     """Yield a task's code and its model answer. A reader needs the former only if it has a bug."""
-    code = _fenced_block("ipython3", task)
-    yield _container("try-only", [code]) if cells.unwritten(task) else code
+    yield _container("try-only", [_fenced_block("ipython3", task)])
+    if not cells.unwritten(task):
+        yield _container("read-only no-search", [_fenced_block("ipython3", reading.listing(task))])
 
+    model_answer = reading.listing(model_answer)
     options = ":caption: Model answer\n"
     if lines := reading.written_lines(task, model_answer):
         options += f":emphasize-lines: {','.join(map(str, lines))}\n"
@@ -222,10 +239,16 @@ def _task_blocks(task: str, model_answer: str) -> Iterator[str]:
     yield _container("read-only no-search", [answer])
 
 
-def _output_to_read(cell: Any, outputs: reading.Outputs) -> str:
+def _output_to_read(cell: Any, outputs: reading.Outputs, text_types: Collection[str]) -> str:
+    """Return a cell's outputs for a reader, with plain text only from outputs of `text_types`."""
     if markdown := _markdown_output(cell):
         return markdown
-    html = outputs.rewrite(cell, "".join(map(_output_html, cell.outputs)))
+    shown_outputs = [
+        output
+        for output in cell.outputs
+        if output.output_type in text_types or not _is_plain_text(output)
+    ]
+    html = outputs.rewrite(cell, "".join(map(_output_html, shown_outputs)))
     return _raw_block(f'<div class="cell-output">{html}</div>') if html else ""
 
 

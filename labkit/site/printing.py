@@ -10,19 +10,23 @@ import posixpath
 import sys
 import tempfile
 from dataclasses import dataclass
-from html import escape
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 from bs4 import BeautifulSoup, Tag
 
+from labkit import __version__
 from labkit.catalog import Course, CourseError
+from labkit.engine.trace.descriptions import join_names
 from labkit.site import book, tools
 
 PDF = "course.pdf"
 GLOSSARY = "docs/glossary.html"
-# The last of these is the item that leads from the end of a unit to the start page.
-_SCREEN_ONLY = ".try-only, .modes, .headerlink, li:has(a[href='index.html'])"
+# The last two lead from the end of a unit to its lab and to the start page.
+_SCREEN_ONLY = ".try-only, .modes, .headerlink, section#next, li:has(a[href='index.html'])"
+_PARAGRAPHS = ":is(section, .challenge, .answer, details) > p"
+# The contents list topics, and not what every unit has.
+_UNLISTED_HEADINGS = ("Your turn", "Challenge", "Summary", "Problems", "Papers")
 
 
 @dataclass(frozen=True)
@@ -53,8 +57,8 @@ class Chapter:
         """The headings of its sections, by id."""
         return {
             str(heading.parent["id"]): heading.get_text()
-            for heading in self.body.select("section[id] > h2")
-            if heading.parent
+            for heading in self.body.select("section[id] > :is(h2, h3)")
+            if heading.parent and not heading.get_text().startswith(_UNLISTED_HEADINGS)
         }
 
 
@@ -74,7 +78,13 @@ def write_pdf(course: Course, site: Path, browser: str) -> None:
     head = _read_page(site / "index.html").select("head > :is(link[rel=stylesheet], style)")
     template = book.templates().get_template("whole-book.html.jinja")
     styles = "".join(map(str, head))
-    context = {"course": course, "chapters": chapters, "styles": styles, "ord": ord}
+    context = {
+        "course": course,
+        "chapters": chapters,
+        "styles": styles,
+        "ord": ord,
+        "version": __version__,
+    }
 
     # A browser cannot tell a style sheet on which page a link ends, but it tells the PDF. The
     # numbers have columns of their own, so adding them moves nothing.
@@ -109,6 +119,7 @@ def _read_chapter(site: Path, page: str, part: str, number: int | None) -> Chapt
     for element in body.select(_SCREEN_ONLY):
         element.extract()
     _prepare_page_breaks(body)
+    _refer_to_figures(body)
     for section in body.select("section:has(> h2)"):
         if len(list(section.stripped_strings)) == 1:  # only its heading is left
             section.extract()
@@ -121,25 +132,35 @@ def _read_chapter(site: Path, page: str, part: str, number: int | None) -> Chapt
     if page == GLOSSARY:
         _list_definitions(body)
     heading = body.select_one("h1")
+    for line in body.select("h1 ~ p:first-of-type:has(> em)"):
+        if len(line.contents) == 1:  # all of it is in italics
+            line["class"] = "subtitle"
     title = heading.get_text() if heading else page
     return Chapter(page=page, part=part, number=number, title=title, body=body)
 
 
 def _prepare_page_breaks(body: Tag) -> None:
-    """Clear invisible elements away from headings, and mark the figures' places in the text."""
+    """Clear invisible elements away from headings."""
     # A heading stays with the next paragraph, which is no use if that is empty.
     for paragraph in body.select("p:empty"):
         paragraph.extract()
     # Sphinx puts further ids before a heading. If a page ended there, the contents would name it.
     for heading in body.select("section > span[id] + :is(h1, h2, h3, h4)"):
         heading.extend(heading.find_previous_siblings("span"))
-    for label in body.select("figure.numbered > figcaption > strong"):
-        reference = f'<p class="figure-reference">See {label.decode_contents()}</p>'
-        label.find_parents("figure")[0].insert_before(BeautifulSoup(reference, "html.parser"))
-        title = label.find_previous(["h1", "h2", "h3", "h4"])
-        if title and label.parent:
-            origin = f'<span class="origin"> (From “{escape(title.get_text())}”.)</span>'
-            label.parent.append(BeautifulSoup(origin, "html.parser"))
+
+
+def _refer_to_figures(body: Tag) -> None:
+    """Name each figure at the end of the paragraph before it, since the figure may float away."""
+    numbers: list[str] = []
+    for block in reversed(body.select(f"h2, h3, figure.numbered, {_PARAGRAPHS}")):
+        if block.name == "figure":
+            numbers.insert(0, str(block["data-number"]))
+            continue
+        if numbers and block.name == "p":
+            noun = "Figure" if len(numbers) == 1 else "Figures"
+            reference = f" (See {noun}\N{NO-BREAK SPACE}{join_names(numbers)}.)"
+            block.append(reference)
+        numbers = []
 
 
 def _list_definitions(glossary: Tag) -> None:

@@ -10,6 +10,7 @@ import re
 import string
 from pathlib import Path
 from typing import Any
+from xml.dom import minidom
 
 import msgspec
 from bs4 import BeautifulSoup, Tag
@@ -29,42 +30,65 @@ _CONTROLS = (
 _DATA_ADDRESS = re.compile(r"data:(?P<type>image/[\w+]+);base64,(?P<data>.*)", re.DOTALL)
 # The description of a picture begins with its title.
 _FIRST_SENTENCE = re.compile(r".+?[.?!]”?(?= |$)")
+# An outcome may begin with a reply to its still's question, which a book leaves out. A name such
+# as n1 keeps its small letter.
+_REPLY = re.compile(r"^(Yes|No)[:,.] (?P<initial>[a-z](?!\d)|)")
 
 _PREDICTION = """
 <div class="prediction">
   {% if options %}
     <ol class="options">{% for option in options %}<li>{{ option }}</li>{% endfor %}</ol>
   {% endif %}
-  {{ run|safe }}
   <div class="answer"><p><strong>Answer: {{ answer }}.</strong></p>{{ explanation|safe }}</div>
+  {{ run|safe }}
 </div>
 """
 _CHALLENGE = """
 {% for goal in goals %}
   <div class="challenge">
     <p><strong>Challenge.</strong> {{ goal.text }}</p>
-    {% if goal.impossible %}<p><em>This is impossible.</em> {{ goal.impossible }}</p>{% endif %}
+    {% if goal.impossible %}
+      <p><em>This is impossible.</em> {{ goal.impossible }}</p>
+    {% elif goal.remarks %}
+      <p><em>Solution.</em> {{ goal.remarks|join(" ") }}</p>
+    {% endif %}
   </div>
-  {% set run = "The closest attempt." if goal.impossible else "A solution." %}
-  <div data-caption="{{ run }} {{ goal.remarks|join(' ') }}">{{ goal.still|safe }}</div>
+  {{ goal.still|safe }}
 {% endfor %}
 """
-_VERDICT = '<p class="verdict"><strong>Result.</strong> {{ verdict|safe }}</p>{{ still|safe }}'
 _FIGURE = """
-<figure class="numbered">
+<figure class="numbered{{ " still" if is_still }}" data-number="{{ number }}">
   <div><img alt="{{ description }}" loading="lazy" src="{{ address }}"></div>
   <figcaption><strong>Figure {{ number }}.</strong> {{ caption }}</figcaption>
 </figure>
 """
 
 
-def has_only_imports(source: str) -> bool:
-    """Return whether a cell's code does nothing but import."""
+def listing(source: str, *, has_driver: bool = False) -> str:
+    """Return the code of a cell without its imports, and with single blank lines.
+
+    Args:
+        source: The code.
+        has_driver: Whether the cell shows a run. The code after its last definition then only
+            produces that run, and is left out too.
+    """
     try:
         statements = ast.parse(cells.python_only(source)).body
     except SyntaxError:  # a cell with the tag raises-exception
-        return False
-    return all(isinstance(statement, ast.Import | ast.ImportFrom) for statement in statements)
+        return source
+
+    lines = dict(enumerate(source.splitlines(), start=1))
+    end_of_definitions = 0
+    for statement in statements:
+        last_line = statement.end_lineno or statement.lineno
+        if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+            end_of_definitions = last_line
+        elif isinstance(statement, ast.Import | ast.ImportFrom):
+            for number in range(statement.lineno, last_line + 1):
+                lines.pop(number, None)
+    if has_driver:
+        lines = {number: line for number, line in lines.items() if number <= end_of_definitions}
+    return re.sub(r"\n{3,}", "\n\n", "\n".join(lines.values())).strip("\n")
 
 
 def written_lines(task: str, model_answer: str) -> list[int]:
@@ -101,34 +125,42 @@ class Outputs:
         if cell_calls("challenge", cell):
             output = _parse(_solved_challenge(cell))
         elif cell_calls("step", cell):
-            output = _parse(_verdict(output))
+            output = _parse(_contents(output, ".labkit-still"))  # The verdict addresses a player.
         else:
             for question in output.select(".labkit-question:has([data-answer])"):
                 question.replace_with(_parse(_answered_prediction(question)))
 
         for image in output.select("img[src^='data:']"):
-            caption = _caption(image, cell)
-            heading = image.find_previous("p")
-            if heading and heading.get_text().strip() == caption:
-                heading.extract()
-            image.replace_with(_parse(self._figure(image, caption)))
+            image.replace_with(_parse(self._figure(image, cell)))
         return str(output)
 
-    def _figure(self, image: Tag, caption: str) -> str:
+    def _figure(self, image: Tag, cell: Any) -> str:
         content = _DATA_ADDRESS.fullmatch(str(image["src"]))
         if content is None or content["type"] not in IMAGE_SUFFIXES:
             return str(image)
-        data = base64.b64decode(content["data"])
+        data, outcome = _crop_still(base64.b64decode(content["data"]))
+        description = str(image.get("alt", ""))
+        first_sentence = _FIRST_SENTENCE.match(description)
+        caption = (
+            outcome
+            or cell.metadata.get("labkit", {}).get("caption")
+            or (first_sentence[0] if first_sentence else description)
+        )
+        heading = image.find_previous("p")
+        if heading and heading.get_text().strip() == caption:
+            heading.extract()
+
         name = f"figure-{hashlib.sha256(data).hexdigest()[:12]}.{IMAGE_SUFFIXES[content['type']]}"
         (self._media / name).write_bytes(data)
 
         self._figure_count += 1
         html = markup(
             _FIGURE,
-            description=image.get("alt") or caption,
+            description=description or caption,
             address=f"{self._media_url}/{name}",
             number=f"{self._unit_number}.{self._figure_count}",
             caption=caption,
+            is_still=bool(outcome),
         )
         return str(html)
 
@@ -143,15 +175,22 @@ def _contents(parent: Tag, selector: str) -> str:
     return element.decode_contents() if element else ""
 
 
-def _caption(image: Tag, cell: Any) -> str:
-    if solution := image.find_parent(attrs={"data-caption": True}):
-        return str(solution["data-caption"])
-    if description := str(image.get("alt", "")):
-        title = _FIRST_SENTENCE.match(description)
-        caption = title[0] if title else description
-        # A run without a title of its own is named after its program's class.
-        return f"A run of {caption}" if caption.removesuffix(".").isidentifier() else caption
-    return str(cell.metadata.get("labkit", {}).get("caption", ""))  # a plot has no description
+def _crop_still(picture: bytes) -> tuple[bytes, str]:
+    """Return a still without its question and its outcome, and the outcome as its caption.
+
+    Any other picture is returned as it is, with an empty caption.
+    """
+    if b"<view " not in picture:
+        return picture, ""
+    document = minidom.parseString(picture)
+    root = document.getElementsByTagName("svg")[0]
+    view = document.getElementsByTagName("view")[0]
+    area = view.getAttribute("viewBox")
+    *_, height = area.split()
+    root.setAttribute("viewBox", area)
+    root.setAttribute("height", height)
+    outcome = _REPLY.sub(lambda reply: reply["initial"].upper(), view.getAttribute("aria-label"))
+    return root.toxml().encode(), outcome
 
 
 def _solved_challenge(cell: Any) -> str:
@@ -160,14 +199,6 @@ def _solved_challenge(cell: Any) -> str:
         if solved := output.get("data", {}).get(MIME_TYPE):
             goals += msgspec.convert(solved["goals"], list[SolvedGoal])
     return str(markup(_CHALLENGE, goals=goals))
-
-
-def _verdict(output: Tag) -> str:
-    """Return what the check of a task says about the model answer, with its run if it has one."""
-    verdict = _contents(output, ".said.holds > strong").removeprefix("✓ ")
-    if not verdict:
-        return ""
-    return str(markup(_VERDICT, verdict=verdict, still=_contents(output, ".labkit-still")))
 
 
 def _answered_prediction(question: Tag) -> str:

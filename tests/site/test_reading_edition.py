@@ -68,6 +68,8 @@ FIRST_UNIT = [
     ),
     new_code_cell("from labkit.course import challenge, predict, step"),
     new_code_cell('challenge("stop")'),
+    new_code_cell("import math\n\ndef root(x):\n    return math.sqrt(x)\n\nprint(root(1522756))"),
+    new_code_cell('print("A printed", "table")\n7 * 1111'),
     new_code_cell('predict("How many?", 17, 40, answer=42)'),
     new_markdown_cell("<!-- answer -->\nBecause $6 \\times \\ln n$ says so."),
     new_code_cell("def double(x):\n    # BEGIN SOLUTION\n    return x + x\n    # END SOLUTION"),
@@ -105,7 +107,7 @@ ONLY_FOR_READERS = (
     "Answer: (b) 40; measured: 42.",
     "says so.",
     "return x + x",
-    "Twice 4 is 8.",
+    "n1 is down.",
     "Unfolded.",
 )
 SCAFFOLDING = ("Click it.", "Open this after", "import challenge", "YOUR CODE", "in your browser")
@@ -207,10 +209,29 @@ def test_on_a_phone_the_site_leads_to_the_book(host: Host, page: Page) -> None:
 
 def test_the_pdf_has_the_answers_of_units_and_no_scaffolding(sheets: list[str]) -> None:
     text = " ".join(sheets)
-    for expected in (*ONLY_FOR_READERS, "Rules: Doubling", "One computer."):
+    for expected in (
+        *ONLY_FOR_READERS,
+        "Rules: Doubling",
+        "One computer.",
+        "def root",
+        "A printed table",
+    ):
         assert expected in text
     for unwanted in (*SCAFFOLDING, "A nudge.", "step(", "prediction(", "\\times", "Knoten"):
         assert unwanted not in text
+
+
+def test_the_pdf_has_no_imports_driver_code_raw_output_or_verdicts(sheets: list[str]) -> None:
+    text = " ".join(sheets)
+    for unwanted in ("import math", "print(", "1234.0", "7777", "Twice 4 is 8."):
+        assert unwanted not in text
+
+
+def test_the_caption_of_a_run_is_its_outcome(sheets: list[str]) -> None:
+    text = " ".join(sheets)
+    assert "Solution. Pull the plug. (See Figure 1.1.)" in text
+    assert "Figure 1.1. n1 is down." in text
+    assert text.count("n1 is down.") == 1  # The picture does not repeat it.
 
 
 def test_the_contents_and_the_links_of_the_pdf_lead_to_the_right_pages(
@@ -223,7 +244,7 @@ def test_the_contents_and_the_links_of_the_pdf_lead_to_the_right_pages(
         assert str(number) in sheet.split()
 
     reader = PdfReader(host.folder / "course.pdf")
-    (link,) = reader.pages[2].annotations or ()
+    (link,) = reader.pages[3].annotations or ()
     destination = reader.named_destinations[link.get_object()["/Dest"]]
     assert reader.get_destination_page_number(destination) == len(sheets) - 1  # the glossary
 
@@ -233,7 +254,7 @@ def test_figures_float_in_order_and_boxes_split_so_that_no_page_is_half_empty(
 ) -> None:
     start = next(index for index, sheet in enumerate(sheets) if "Figure 2.1. So tall." in sheet)
     first, second, third = sheets[start : start + 3]
-    assert re.findall(r"See Figure (\d\.\d)", " ".join(sheets)) == ["2.2", "2.3"]
+    assert "(See Figures 2.1, 2.2, 2.3 and 2.4.)" in first
     assert "Paragraph 1." in first
     assert re.search(r"Figure 2\.2\. So tall\. Paragraph", second)
     assert re.search(r"Figure 2\.3\. So tall\..* Rules: Many", third)

@@ -20,6 +20,7 @@ from labkit.view.pictures.svg import BADGE_SIZE, Box, Drawing
 from labkit.view.scene import SceneNode, moment
 
 WIDTH = 820
+GAP = 10
 TEXT_WIDTH = WIDTH - 2 * MARGIN
 FRAME_HEIGHT = 240
 TITLE_SIZE = 17
@@ -38,15 +39,22 @@ def still(footage: Footage) -> Picture:
     title = _title(footage)
     beats = key_beats(footage)
     outcome = _outcome(footage)
-    parts = [
-        svg.paragraph(title, MARGIN, TEXT_WIDTH, TITLE_SIZE, bold=True),
-        _diagram(footage, beats),
-        _legend(beats),
-        _outcome_box(outcome, "red" if footage.violation else "muted"),
-    ]
+    heading = svg.paragraph(title, MARGIN, TEXT_WIDTH, TITLE_SIZE, bold=True)
+    body = svg.stack([_diagram(footage, beats), _legend(beats)], gap=GAP)
+    box = _outcome_box(outcome, "red" if footage.violation else "muted")
+    whole = svg.stack([heading, body, box], gap=GAP)
+    view = _book_view(heading, body, outcome)
     sentences = [title, *(beat.sentence for beat in beats), *outcome, *_elements(footage)]
     alt = " ".join(map(_with_full_stop, sentences))
-    return svg.card(svg.stack(parts, gap=10), WIDTH, alt)
+    return svg.card(Drawing(whole.shapes + view, whole.height), WIDTH, alt)
+
+
+def _book_view(heading: Drawing, body: Drawing, outcome: list[str]) -> str:
+    """Mark the part between the heading and the outcome, which a book prints above a caption."""
+    top = svg.CARD_MARGIN + heading.height
+    height = body.height + 2 * GAP - 2  # without the outline of the outcome's box
+    caption = " ".join(map(_with_full_stop, outcome))
+    return svg.tag("view", viewBox=f"0 {top:g} {WIDTH} {height:g}", aria_label=caption)
 
 
 def _title(footage: Footage) -> str:

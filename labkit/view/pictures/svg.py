@@ -29,6 +29,7 @@ CHIP_PADDING = 5
 # A program's text can have any length. These numbers of characters are about 5 and 20 lines.
 MAX_PARAGRAPH_LENGTH = 500
 MAX_ALT_LENGTH = 2000
+CARD_MARGIN = 14  # above and below the drawing
 _FORBIDDEN_IN_XML = re.compile("[\x00-\x1f\ud800-\udfff\ufffe\uffff]")
 
 # The player's colours, on a light and on a dark page.
@@ -338,10 +339,9 @@ def card(drawing: Drawing, width: int, alt: str, css: str = "") -> Picture:
     where the browser says that the page is dark.
     """
     alt = brief(alt, MAX_ALT_LENGTH)
-    margin = 14
-    height = round(drawing.height) + 2 * margin
+    height = round(drawing.height) + 2 * CARD_MARGIN
     shapes = rectangle(Box(0, 0, width, height), rx=12, fill="page")
-    shapes += tag("g", drawing.shapes, transform=f"translate(0 {margin})", fill="text")
+    shapes += tag("g", drawing.shapes, transform=f"translate(0 {CARD_MARGIN})", fill="text")
     dark_rules = "".join(
         f'[data-lk] [{attribute}="{light}"]{{{attribute}:{dark}}}'
         for light, dark in _PALETTE.values()

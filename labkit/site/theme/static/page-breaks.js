@@ -8,11 +8,10 @@
 const MAX_GAP_BEFORE_FIGURE = 0.15;
 const MAX_GAP_BEFORE_BOX = 0.25;
 
-const BOXES = ".rules, .labkit-shared, table";
+const BOXES = ".rules, .labkit-shared, .literal-block-wrapper, table";
 /* A figure may be put before any of these, since they do not belong to what precedes them. */
 const BLOCKS = `:is(section > *, .cell-output > *, .answer > p + p + p):not(:first-child,
-  :has(.verdict), .verdict,
-  :is(h1, h2, h3, h4, .labkit-predict, .challenge, .figure-reference) + *)`;
+  :is(h1, h2, h3, h4, .labkit-predict) + *)`;
 
 function applyPrintStyles() {
   for (const rule of [...document.styleSheets].flatMap((sheet) => [...sheet.cssRules])) {
@@ -42,50 +41,40 @@ function locate(chapter, block) {
 const precedes = (first, second) =>
   Boolean(first.compareDocumentPosition(second) & Node.DOCUMENT_POSITION_FOLLOWING);
 
-/** A figure that has left its section says so, lest it be taken for one of the next.
- * @param {Element} figure
- * @param {Element} reference */
-function markIfAstray(figure, reference) {
-  figure.classList.toggle("astray", figure.closest("section") !== reference.closest("section"));
-}
-
 /** Moves a figure behind the following blocks until it leaves no gap, but by one page at most.
  * @param {Element} chapter
  * @param {Element} figure
- * @param {Element} reference Its place in the text.
  * @param {Element} earliest The element that it must follow. */
-function placeFigure(chapter, figure, reference, earliest) {
-  const moveToEarliest = () => {
-    earliest.after(figure);
-    markIfAstray(figure, reference);
-  };
-  moveToEarliest();
+function placeFigure(chapter, figure, earliest) {
+  earliest.after(figure);
   const first = locate(chapter, figure);
   if (first.gap <= MAX_GAP_BEFORE_FIGURE) return;
   const blocks = [...chapter.querySelectorAll(BLOCKS)].filter((block) => precedes(figure, block));
   for (const block of blocks) {
     block.before(figure);
-    markIfAstray(figure, reference);
     const { page, gap } = locate(chapter, figure);
     if (page > first.page + 1) break;
     if (gap <= MAX_GAP_BEFORE_FIGURE) return;
   }
-  moveToEarliest();
+  earliest.after(figure);
 }
 
 /** @param {Element} chapter */
 function breakPages(chapter) {
-  const figures = [...chapter.querySelectorAll(".figure-reference + figure")];
-  for (const figure of figures) figure.remove();
+  const figures = [...chapter.querySelectorAll("figure.numbered")];
+  for (const figure of figures) {
+    figure.insertAdjacentHTML("beforebegin", '<div class="figure-place"></div>');
+    figure.remove();
+  }
   chapter.classList.add("in-columns");
   let previousFigure = chapter;
-  for (const block of chapter.querySelectorAll(`.figure-reference, ${BOXES}`)) {
+  for (const block of chapter.querySelectorAll(`.figure-place, ${BOXES}`)) {
     if (block.matches(BOXES)) {
       if (locate(chapter, block).gap > MAX_GAP_BEFORE_BOX) block.classList.add("split");
       continue;
     }
     const figure = figures.shift();
-    placeFigure(chapter, figure, block, precedes(block, previousFigure) ? previousFigure : block);
+    placeFigure(chapter, figure, precedes(block, previousFigure) ? previousFigure : block);
     previousFigure = figure;
   }
   chapter.classList.remove("in-columns");
