@@ -131,36 +131,32 @@ class Outputs:
                 question.replace_with(_parse(_answered_prediction(question)))
 
         for image in output.select("img[src^='data:']"):
-            image.replace_with(_parse(self._figure(image, cell)))
+            caption = _caption(image, cell)
+            heading = image.find_previous("p")
+            if heading and heading.get_text().strip() == caption:
+                heading.extract()
+            image.replace_with(_parse(self._figure(image, caption)))
         return str(output)
 
-    def _figure(self, image: Tag, cell: Any) -> str:
+    def _figure(self, image: Tag, caption: str) -> str:
         content = _DATA_ADDRESS.fullmatch(str(image["src"]))
         if content is None or content["type"] not in IMAGE_SUFFIXES:
             return str(image)
-        data, outcome = _crop_still(base64.b64decode(content["data"]))
-        description = str(image.get("alt", ""))
-        first_sentence = _FIRST_SENTENCE.match(description)
-        caption = (
-            outcome
-            or cell.metadata.get("labkit", {}).get("caption")
-            or (first_sentence[0] if first_sentence else description)
-        )
-        heading = image.find_previous("p")
-        if heading and heading.get_text().strip() == caption:
-            heading.extract()
-
+        data = base64.b64decode(content["data"])
+        is_still = image.has_attr("data-body")
+        if is_still:  # Its heading is a question to the player, and its outcome is the caption.
+            data = _cropped(data, str(image["data-body"]))
         name = f"figure-{hashlib.sha256(data).hexdigest()[:12]}.{IMAGE_SUFFIXES[content['type']]}"
         (self._media / name).write_bytes(data)
 
         self._figure_count += 1
         html = markup(
             _FIGURE,
-            description=description or caption,
+            description=image.get("alt") or caption,
             address=f"{self._media_url}/{name}",
             number=f"{self._unit_number}.{self._figure_count}",
             caption=caption,
-            is_still=bool(outcome),
+            is_still=is_still,
         )
         return str(html)
 
@@ -175,22 +171,24 @@ def _contents(parent: Tag, selector: str) -> str:
     return element.decode_contents() if element else ""
 
 
-def _crop_still(picture: bytes) -> tuple[bytes, str]:
-    """Return a still without its question and its outcome, and the outcome as its caption.
-
-    Any other picture is returned as it is, with an empty caption.
-    """
-    if b"<view " not in picture:
-        return picture, ""
-    document = minidom.parseString(picture)
-    root = document.getElementsByTagName("svg")[0]
-    view = document.getElementsByTagName("view")[0]
-    area = view.getAttribute("viewBox")
-    *_, height = area.split()
-    root.setAttribute("viewBox", area)
+def _cropped(svg: bytes, view_box: str) -> bytes:
+    """Return a horizontal band of a picture."""
+    root = minidom.parseString(svg).getElementsByTagName("svg")[0]
+    *_, height = view_box.split()
+    root.setAttribute("viewBox", view_box)
     root.setAttribute("height", height)
-    outcome = _REPLY.sub(lambda reply: reply["initial"].upper(), view.getAttribute("aria-label"))
-    return root.toxml().encode(), outcome
+    return root.toxml().encode()
+
+
+def _caption(image: Tag, cell: Any) -> str:
+    """Return the author's caption, or the outcome of a run, or the start of a description."""
+    if caption := cell.metadata.get("labkit", {}).get("caption"):
+        return str(caption)
+    if outcome := str(image.get("data-outcome", "")):
+        return _REPLY.sub(lambda reply: reply["initial"].upper(), outcome)
+    description = str(image.get("alt", ""))
+    title = _FIRST_SENTENCE.match(description)
+    return title[0] if title else description
 
 
 def _solved_challenge(cell: Any) -> str:

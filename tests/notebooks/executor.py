@@ -43,6 +43,8 @@ REPLAY = re.compile(
     r"<p>[^<]*</p></div></div></div>",
     re.DOTALL,
 )
+# Only the book reads these attributes of a still, and it executes the units itself.
+FOR_THE_BOOK = re.compile(r' data-outcome="[^"]*" data-body="[^"]*"')
 FIGURE = re.compile(r'<img class="figure"[^>]*>')  # a figure inside a prediction's card
 ADDRESS = re.compile(r"\b0x[0-9a-f]{6,}\b")
 
@@ -154,7 +156,7 @@ def _tidy_outputs(outputs: list[NotebookNode]) -> Iterator[NotebookNode]:
             {kind: output.data[kind] for kind in KEPT if kind in output.data}
         )
         if "text/html" in output.data:
-            html = PLAYER.sub("", output.data["text/html"])
+            html = FOR_THE_BOOK.sub("", PLAYER.sub("", output.data["text/html"]))
             output.data["text/html"] = REPLAY.sub(r"\1</div>", html)
         if output.data:
             yield output

@@ -254,7 +254,7 @@ def test_figures_float_in_order_and_boxes_split_so_that_no_page_is_half_empty(
 ) -> None:
     start = next(index for index, sheet in enumerate(sheets) if "Figure 2.1. So tall." in sheet)
     first, second, third = sheets[start : start + 3]
-    assert "(See Figures 2.1, 2.2, 2.3 and 2.4.)" in first
+    assert "(See Figures 2.1, 2.2 and 2.3.)" in first
     assert "Paragraph 1." in first
     assert re.search(r"Figure 2\.2\. So tall\. Paragraph", second)
     assert re.search(r"Figure 2\.3\. So tall\..* Rules: Many", third)

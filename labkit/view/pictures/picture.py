@@ -9,7 +9,12 @@ from markupsafe import Markup
 
 from labkit.display import markup
 
-_IMAGE = '<img alt="{{ alt }}" src="data:image/svg+xml;base64,{{ data }}">'
+_IMAGE = (
+    '<img alt="{{ picture.alt }}" src="data:image/svg+xml;base64,{{ data }}"'
+    "{% if picture.outcome %}"
+    ' data-outcome="{{ picture.outcome }}" data-body="{{ picture.body }}"'
+    "{% endif %}>"
+)
 
 
 @dataclass(frozen=True)
@@ -19,14 +24,18 @@ class Picture:
     Attributes:
         svg: The SVG document.
         alt: What it shows, in words.
+        outcome: How the run of a still ended. A book prints this as the caption.
+        body: The part of a still between its heading and its outcome, as an SVG `viewBox`.
     """
 
     svg: str
     alt: str
+    outcome: str = ""
+    body: str = ""
 
     def html(self) -> Markup:
         """Return an <img>, which JupyterLab keeps even in a notebook that is not trusted."""
-        return markup(_IMAGE, alt=self.alt, data=base64.b64encode(self.svg.encode()).decode())
+        return markup(_IMAGE, picture=self, data=base64.b64encode(self.svg.encode()).decode())
 
     def _repr_mimebundle_(self, include: object = None, exclude: object = None) -> dict[str, str]:
         return {"text/html": str(self.html()), "text/plain": self.alt}

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from labkit.engine.trace.descriptions import join_names
 from labkit.view.director import say, short
 from labkit.view.director.drawing_rows import describe_nodes
@@ -40,21 +42,17 @@ def still(footage: Footage) -> Picture:
     beats = key_beats(footage)
     outcome = _outcome(footage)
     heading = svg.paragraph(title, MARGIN, TEXT_WIDTH, TITLE_SIZE, bold=True)
-    body = svg.stack([_diagram(footage, beats), _legend(beats)], gap=GAP)
     box = _outcome_box(outcome, "red" if footage.violation else "muted")
-    whole = svg.stack([heading, body, box], gap=GAP)
-    view = _book_view(heading, body, outcome)
+    whole = svg.stack([heading, _diagram(footage, beats), _legend(beats), box], gap=GAP)
     sentences = [title, *(beat.sentence for beat in beats), *outcome, *_elements(footage)]
     alt = " ".join(map(_with_full_stop, sentences))
-    return svg.card(Drawing(whole.shapes + view, whole.height), WIDTH, alt)
 
-
-def _book_view(heading: Drawing, body: Drawing, outcome: list[str]) -> str:
-    """Mark the part between the heading and the outcome, which a book prints above a caption."""
-    top = svg.CARD_MARGIN + heading.height
-    height = body.height + 2 * GAP - 2  # without the outline of the outcome's box
-    caption = " ".join(map(_with_full_stop, outcome))
-    return svg.tag("view", viewBox=f"0 {top:g} {WIDTH} {height:g}", aria_label=caption)
+    body_height = whole.height - heading.height - box.height - 2  # 2 for the box's outline
+    return replace(
+        svg.card(whole, WIDTH, alt),
+        outcome=" ".join(map(_with_full_stop, outcome)),
+        body=f"0 {svg.CARD_MARGIN + heading.height:g} {WIDTH} {body_height:g}",
+    )
 
 
 def _title(footage: Footage) -> str:
