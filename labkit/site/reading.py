@@ -181,11 +181,11 @@ def _cropped(svg: bytes, view_box: str) -> bytes:
 
 
 def _caption(image: Tag, cell: Any) -> str:
-    """Return the author's caption, or the outcome of a run, or the start of a description."""
-    if caption := cell.metadata.get("labkit", {}).get("caption"):
-        return str(caption)
+    """Return the outcome of a run, or the author's caption, or the start of a description."""
     if outcome := str(image.get("data-outcome", "")):
         return _REPLY.sub(lambda reply: reply["initial"].upper(), outcome)
+    if caption := cell.metadata.get("labkit", {}).get("caption"):
+        return str(caption)
     description = str(image.get("alt", ""))
     title = _FIRST_SENTENCE.match(description)
     return title[0] if title else description
