@@ -22,7 +22,7 @@ from labkit.errors import (
 from labkit.message import Error, Message, Signed
 from labkit.node import Node, on
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 
 __all__ = [
     "BudgetExceeded",
