@@ -10,7 +10,7 @@ from matplotlib.text import Annotation
 
 from labkit import Cluster, Message, Node, on
 from labkit.errors import LabkitError
-from labkit.view.figures import event_diagram
+from labkit.view.figures import event_diagram, message_name
 
 
 class Ball(Message):
@@ -98,6 +98,38 @@ def test_a_textbook_diagram_names_its_lanes_messages_phases_and_marks(trace):
     assert texts == {"ball 0", "ball 1", "serves", "waits", "rally"}
 
 
-def test_a_note_for_a_node_that_is_not_drawn_is_refused(trace):
-    with pytest.raises(LabkitError, match="no line for 'n3'"):
-        event_diagram(trace, notes=[("n3", 0.0, "serves")])
+def test_a_note_moves_aside_from_the_arrows_at_its_mark(trace):
+    *_, arrival = trace.select("deliver", node="n1")
+    figure = event_diagram(
+        trace,
+        lanes={"idle": "idle", "n1": "n1", "n2": "n2"},
+        notes=[("n1", 0.0, "serves"), ("n2", 0.1, "returns"), ("n1", arrival.time, "catches")],
+    )
+    alignments = {note.get_text(): note.get_horizontalalignment() for note in notes(figure)}
+    assert alignments["serves"] == "right"
+    assert alignments["returns"] == "center"
+    assert alignments["catches"] == "left"
+
+
+def test_the_names_of_a_broadcast_are_far_from_its_sender():
+    class Caller(Node):
+        def start(self):
+            if self.id == "n3":
+                self.broadcast(Ball(n=0))
+
+        @on(Ball)
+        def ball(self, msg, sender):
+            pass
+
+    cluster = Cluster(Caller, size=3, latency=0.1)
+    cluster.run(0.2)
+    figure = event_diagram(cluster.trace, name=message_name)
+    plt.close(figure)
+    names = [text for text in figure.axes[0].texts if text.get_text() == "Ball"]
+    assert sorted(text.get_position()[1] for text in names) == [1.5, 2.5]
+
+
+@pytest.mark.parametrize("node", ["n3", None])
+def test_a_note_for_a_node_that_is_not_drawn_is_refused(trace, node):
+    with pytest.raises(LabkitError, match=f"no line for {node!r}"):
+        event_diagram(trace, notes=[(node, 0.0, "serves")])

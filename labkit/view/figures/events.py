@@ -7,7 +7,8 @@ Distributed System", 1978.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labkit.engine.trace.trace import Event, Trace
@@ -26,6 +27,18 @@ class _EventStyle(NamedTuple):
     size: float = 5.5
 
 
+class _Point(NamedTuple):
+    time: float
+    row: int
+
+
+class _Arrow(NamedTuple):
+    tail: _Point
+    head: _Point
+    style: str
+    name: str
+
+
 # The styles differ in shape or filling too, so that their meaning does not depend on colour.
 _EVENT_STYLES = {
     "plain": _EventStyle("o", COLOURS[0]),
@@ -42,6 +55,19 @@ _ARROW_STYLES = {
 # A cut extends this far beyond the first and the last node's line, in rows.
 _CUT_OVERHANG = 0.4
 _TEXT_SIZE = 9
+# This fades a line that passes behind a text.
+_TEXT_BACKGROUND = {"facecolor": "white", "edgecolor": "none", "alpha": 0.8, "pad": 0}
+# A name is this many points away from its arrow, so that it does not touch a strong one.
+_NAME_OFFSET = 1.2
+
+
+def message_name(send: Event) -> str:
+    """Return the name of a message's class, such as "Ping".
+
+    Args:
+        send: The event in which the message was sent.
+    """
+    return type(send.data).__name__
 
 
 def event_diagram(
@@ -52,8 +78,8 @@ def event_diagram(
     arrow: Callable[[Event], str] = lambda event: "plain",
     name: Callable[[Event], object] = lambda event: None,
     lanes: Mapping[str, str] | None = None,
-    notes: Iterable[tuple[str, float, str]] = (),
-    spans: Iterable[tuple[str, float, float, str]] = (),
+    notes: Iterable[tuple[str | None, float, str]] = (),
+    spans: Iterable[tuple[str | None, float, float, str]] = (),
     phases: Mapping[str, tuple[float, float]] | None = None,
     cut: Mapping[str, float] | None = None,
     since: float = 0.0,
@@ -68,9 +94,11 @@ def event_diagram(
         look: Returns how to draw such an event: "plain", "here", "past", "future" or "neither".
         arrow: Returns how to draw a message, given its send event: "plain", "strong" or "dotted".
         name: Returns what to write along a message's arrow, given its send event, or None.
+            `message_name` is such a function.
         lanes: The nodes and clients to draw, from the top, each with its heading. The default is
             all nodes.
-        notes: What nodes do at an instant, each as (node, time, text).
+        notes: What nodes do at an instant, each as (node, time, text). The node may be the `node`
+            of an event. The text moves aside from the arrows that begin or end at its mark.
         spans: Periods to shade on a node's line, each as (node, start, end, text).
         phases: Periods to name above the diagram, as the start and the end for each name.
         cut: A virtual time for each node. A line is drawn through these points.
@@ -98,22 +126,21 @@ def event_diagram(
         _draw_cut(axes, cut, rows)
     for text, (start, end) in (phases or {}).items():
         _draw_phase(axes, text, start, end)
-    _draw_marks(axes, notes, spans, rows)
 
-    sends: dict[Any, tuple[Event, int]] = {}  # by message id, the send event and its row
+    sends: dict[Any, tuple[Event, _Point]] = {}  # by message id
+    arrows = []
     for event in trace.select("send", "deliver"):
         if event.node not in rows or event.peer not in rows or not since <= event.time <= until:
             continue
-        row = rows[str(event.node)]
+        point = _Point(event.time, _row_of(event.node, rows))
         if event.kind == "send":
-            sends[event.id] = (event, row)
+            sends[event.id] = (event, point)
         elif event.id in sends:
-            send, send_row = sends[event.id]
-            style = {"arrowstyle": "->", "shrinkA": 3, "shrinkB": 3, **_ARROW_STYLES[arrow(send)]}
-            axes.annotate("", (event.time, row), (send.time, send_row), arrowprops=style, zorder=3)
-            if message_name := name(send):
-                _write_on_arrow(axes, str(message_name), (send.time, send_row), (event.time, row))
-        _draw_event(axes, event, row, _EVENT_STYLES[look(event)], label(event))
+            send, tail = sends[event.id]
+            arrows.append(_Arrow(tail, point, style=arrow(send), name=str(name(send) or "")))
+        _draw_event(axes, event, point.row, _EVENT_STYLES[look(event)], label(event))
+    _draw_arrows(axes, arrows)
+    _draw_marks(axes, notes, spans, rows, arrows)
 
     axes.set(
         xlim=(since, until),
@@ -127,26 +154,38 @@ def event_diagram(
     return figure
 
 
-def _draw_marks(
-    axes: Axes,
-    notes: Iterable[tuple[str, float, str]],
-    spans: Iterable[tuple[str, float, float, str]],
-    rows: Mapping[str, int],
-) -> None:
-    for node, start, end, text in spans:
-        row = _row_of(node, rows)
-        axes.hlines(row, start, end, color=COLOURS[1], linewidth=9, alpha=0.3, zorder=2)
-        _write_beside_line(axes, text, (start + end) / 2, row, len(rows))
-    for node, time, text in notes:
-        row = _row_of(node, rows)
-        axes.plot([time], [row], marker="s", color=COLOURS[1], markersize=6.5, zorder=5)
-        _write_beside_line(axes, text, time, row, len(rows))
-
-
-def _row_of(node: str, rows: Mapping[str, int]) -> int:
-    if node not in rows:
+def _row_of(node: str | None, rows: Mapping[str, int]) -> int:
+    if node is None or node not in rows:
         raise LabkitError(f"the diagram has no line for {node!r}: choose from {', '.join(rows)}")
     return rows[node]
+
+
+def _draw_marks(
+    axes: Axes,
+    notes: Iterable[tuple[str | None, float, str]],
+    spans: Iterable[tuple[str | None, float, float, str]],
+    rows: Mapping[str, int],
+    arrows: Sequence[_Arrow],
+) -> None:
+    top_row = len(rows)
+    for node, start, end, text in spans:
+        middle = _Point((start + end) / 2, _row_of(node, rows))
+        axes.hlines(middle.row, start, end, color=COLOURS[1], linewidth=9, alpha=0.3, zorder=2)
+        _write_beside_line(axes, text, middle, top_row, alignment="center")
+    for node, time, text in notes:
+        mark = _Point(time, _row_of(node, rows))
+        axes.plot([time], [mark.row], marker="s", color=COLOURS[1], markersize=6.5, zorder=5)
+        alignment = "center" if mark.row == top_row else _alignment_below(mark, arrows)
+        _write_beside_line(axes, text, mark, top_row, alignment)
+
+
+def _alignment_below(mark: _Point, arrows: Sequence[_Arrow]) -> str:
+    """Return the alignment that keeps a text below a mark clear of the mark's own arrows."""
+    is_left_taken = any(arrow.head == mark and arrow.tail.row < mark.row for arrow in arrows)
+    is_right_taken = any(arrow.tail == mark and arrow.head.row < mark.row for arrow in arrows)
+    if is_left_taken == is_right_taken:
+        return "center"
+    return "left" if is_left_taken else "right"
 
 
 def _draw_phase(axes: Axes, text: str, start: float, end: float) -> None:
@@ -166,15 +205,15 @@ def _draw_phase(axes: Axes, text: str, start: float, end: float) -> None:
     )
 
 
-def _write_beside_line(axes: Axes, text: str, time: float, row: int, top_row: int) -> None:
+def _write_beside_line(axes: Axes, text: str, point: _Point, top_row: int, alignment: str) -> None:
     """Write above the first line, where no arrows are, and below the others."""
-    is_above = row == top_row
+    is_above = point.row == top_row
     axes.annotate(
         text,
-        (time, row),
+        point,
         textcoords="offset points",
         xytext=(0, 7 if is_above else -8),
-        ha="center",
+        ha=alignment,
         va="bottom" if is_above else "top",
         fontsize=_TEXT_SIZE,
         fontstyle="italic",
@@ -182,28 +221,44 @@ def _write_beside_line(axes: Axes, text: str, time: float, row: int, top_row: in
     )
 
 
-def _write_on_arrow(
-    axes: Axes, text: str, tail: tuple[float, int], head: tuple[float, int]
-) -> None:
-    """Write along an arrow, in the last gap between two lines that it crosses going down.
+def _draw_arrows(axes: Axes, arrows: Sequence[_Arrow]) -> None:
+    # Of the arrows that coincide, equal ones are drawn once, and a strong one is drawn on top.
+    distinct_arrows = sorted(dict.fromkeys(arrows), key=lambda arrow: arrow.style == "strong")
+    tails = Counter(arrow.tail for arrow in distinct_arrows)
+    heads = Counter(arrow.head for arrow in distinct_arrows)
+    for arrow in distinct_arrows:
+        style = {"arrowstyle": "->", "shrinkA": 3, "shrinkB": 3, **_ARROW_STYLES[arrow.style]}
+        axes.annotate("", arrow.head, arrow.tail, arrowprops=style, zorder=3)
+        if not arrow.name:
+            continue
+        # The arrows of a broadcast, or of its replies, are farthest apart at the end that they do
+        # not share. Without such an end, the name is at the lower one.
+        ends = [(tails[arrow.tail], arrow.tail), (heads[arrow.head], arrow.head)]
+        (_, near), (_, far) = sorted(ends, key=lambda end: (end[0], end[1].row))
+        _write_on_arrow(axes, arrow, near, far)
 
-    The arrows of a broadcast from above, and of the replies, are farthest apart there.
-    """
-    upper, lower = sorted([tail, head], key=lambda point: -point[1])
-    share = 0.5 / max(1, upper[1] - lower[1])
-    time = lower[0] + share * (upper[0] - lower[0])
-    row = lower[1] + share * (upper[1] - lower[1])
+
+def _write_on_arrow(axes: Axes, arrow: _Arrow, near: _Point, far: _Point) -> None:
+    """Write an arrow's name along it, in the gap between two lines that is next to `near`."""
+    from matplotlib.transforms import ScaledTranslation
+
+    share = 0.5 / max(1, abs(far.row - near.row))
+    rise = arrow.head.row - arrow.tail.row
+    inches = _NAME_OFFSET / 72
+    offset = ScaledTranslation(-math.copysign(inches, rise), inches, axes.figure.dpi_scale_trans)
     axes.text(
-        time,
-        row,
-        text,
-        rotation=math.degrees(math.atan2(head[1] - tail[1], head[0] - tail[0])),
+        near.time + share * (far.time - near.time),
+        near.row + share * (far.row - near.row),
+        arrow.name,
+        rotation=math.degrees(math.atan2(rise, arrow.head.time - arrow.tail.time)),
         rotation_mode="anchor",
+        transform=axes.transData + offset,
         transform_rotates_text=True,
         ha="center",
         va="bottom",
         fontsize=_TEXT_SIZE,
-        zorder=5,
+        bbox=_TEXT_BACKGROUND,
+        zorder=3.5,  # in front of the arrows, and behind the events
     )
 
 
@@ -237,7 +292,7 @@ def _draw_event(axes: Axes, event: Event, row: int, style: _EventStyle, label: o
         textcoords="offset points",
         xytext=(0, offset),
         ha="center",
-        fontsize=8.5,
-        bbox={"facecolor": "white", "edgecolor": "none", "alpha": 0.8, "pad": 0.4},
+        fontsize=_TEXT_SIZE,
+        bbox=_TEXT_BACKGROUND,
         zorder=5,
     )

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 
 from labkit import Cluster, Message, Trace
+from labkit.engine.data.kinds import EventKind
 from labkit.protocols import three_phase_commit as three_phase
 from labkit.protocols import two_phase_commit as two_phase
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 LATENCY = 0.01  # so that the acknowledgements arrive before the decision is repeated
 MARGIN = LATENCY / 3
@@ -36,11 +37,11 @@ class ConcurrentCoordinator(three_phase.Coordinator):
 
 
 def _name(event) -> str:
-    kind = type(event.data).__name__
+    kind = message_name(event)
     return NAMES.get(kind, kind)
 
 
-def _times(trace: Trace, kind: str, node: str) -> dict[str, float]:
+def _times(trace: Trace, kind: EventKind, node: str) -> dict[str, float]:
     """Return when a node has sent or received each type of message."""
     names = {send.id: _name(send) for send in trace.select("send")}
     return {names[event.id]: event.time for event in trace.select(kind, node=node)}

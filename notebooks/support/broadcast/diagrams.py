@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labkit import Cluster, Message, Node, on
-from labkit.engine.trace.trace import Event
+from labkit import Cluster, Event, Message, Node, on
 from labkit.view.figures import event_diagram, use_style
 
 if TYPE_CHECKING:

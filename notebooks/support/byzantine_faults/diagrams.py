@@ -58,7 +58,7 @@ def signed_messages(lieutenant: type[Node], signed_order: Any) -> Figure:
         def start(self) -> None:
             self.broadcast(self.sign(signed_order("attack")))
 
-    nodes = {"general": Commander, "ann": lieutenant, "bob": lieutenant}
+    nodes: dict[str, type[Node]] = {"general": Commander, "ann": lieutenant, "bob": lieutenant}
     cluster = Cluster(nodes=nodes, seed=1, latency=0.025)
     cluster.run(0.115)
 

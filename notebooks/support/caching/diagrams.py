@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labkit import Cluster, Node
-from labkit.engine.trace.trace import Event
-from labkit.view.figures import event_diagram, use_style
+from labkit import Cluster, Event, Node
+from labkit.view.figures import event_diagram, message_name, use_style
 from notebooks.support.caching import leases
 
 if TYPE_CHECKING:
@@ -15,7 +14,7 @@ if TYPE_CHECKING:
 
 def _name(send: Event) -> str:
     """Name a message. A price is shown as a number, and an acknowledgement as "Ack"."""
-    kind = type(send.data).__name__
+    kind = message_name(send)
     if kind == "Invalidated" or (kind, send.node) == ("Delete", "cache"):
         return "Ack"
     if kind == "Fetched":

@@ -6,9 +6,8 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from labkit import Cluster, Message, Node, on
-from labkit.engine.trace.trace import Event
 from labkit.protocols import ntp
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -75,7 +74,7 @@ def stamp(arrows: Sequence[Arrow]) -> tuple[Cluster, dict[float, Stamps]]:
             self.send(receiver, Stamped(self.lamport, tuple(self.vector)))
 
         @on(Stamped)
-        def receive(self, msg: Stamped, sender: str) -> None:
+        def merge(self, msg: Stamped, sender: str) -> None:
             self.lamport = max(self.lamport, msg.lamport)
             self.vector = list(map(max, self.vector, msg.vector))
             self.tick()
@@ -92,12 +91,9 @@ def stamp(arrows: Sequence[Arrow]) -> tuple[Cluster, dict[float, Stamps]]:
 def _draw(arrows: Sequence[Arrow], describe: Callable[[Stamps], str]) -> Figure:
     cluster, stamps = stamp(arrows)
     use_style()
-    figure = event_diagram(
+    return event_diagram(
         cluster.trace, label=lambda event: describe(stamps[event.time]), height=2.8
     )
-    for text in figure.axes[0].texts:
-        text.set_fontsize(10)
-    return figure
 
 
 def happens_before() -> Figure:
@@ -146,14 +142,11 @@ def ntp_exchange() -> Figure:
         ("client", reply_arrival.time, reply_arrival.time),
     ]
 
-    def name(send: Event) -> str:
-        return type(send.data).__name__
-
     use_style()
     return event_diagram(
         cluster.trace,
         lanes={"client": "client", "n1": "server"},
-        name=name,
+        name=message_name,
         notes=[
             (node, time, f"t{number} = {1000 * reading:.0f} ms")
             for number, (node, time, reading) in enumerate(readings, 1)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from labkit import Cluster, Node, on
-from labkit.view.figures import event_diagram, use_style
+from labkit.engine.data.kinds import EventKind
+from labkit.view.figures import event_diagram, message_name, use_style
 
 from .clocks import SWAP_TIME, Ann, Clocked, Write, Written
 from .evenings import CLOCK_ERRORS, LATENCY, leader_of, theatre
@@ -17,7 +18,7 @@ MARGIN = LATENCY / 2
 def _name_command(event) -> str:
     if isinstance(event.data, Applied):
         return event.data.vote or "done"
-    return type(event.data).__name__
+    return message_name(event)
 
 
 def commit_between_groups(seat: type[Node], office: Any) -> None:
@@ -36,7 +37,7 @@ def commit_between_groups(seat: type[Node], office: Any) -> None:
     start = cluster.nodes["office1"].began
     leaders = {leader_of(cluster, group).id: f"leader of\ngroup {group}" for group in GROUPS}
 
-    def exchanges(kind: str) -> list[Any]:
+    def exchanges(kind: EventKind) -> list[Any]:
         events = cluster.trace.select(kind)
         recent = [event for event in events if event.time > start and event.node in leaders]
         return [event for event in recent if event.peer == "office1"]
@@ -100,7 +101,7 @@ def commit_wait() -> None:
     use_style()
     figure = event_diagram(
         trace,
-        name=lambda event: type(event.data).__name__,
+        name=message_name,
         lanes={"a": "group a", "Ann": "Ann", "b": "group b"},
         notes=notes,
         spans=spans,

@@ -5,15 +5,13 @@ from labkit.protocols.bully import Bully
 from labkit.protocols.lease_lock import Add, Fetch, Fetched, LockServer, Store, Stored, Worker
 from labkit.protocols.lease_lock.nodes import LEASE, MARGIN
 from labkit.protocols.ring_election import ChangRoberts
-from labkit.view.figures import event_diagram, use_style
-
-
-def _kind(send):
-    return type(send.data).__name__
+from labkit.view.figures import event_diagram, message_name, use_style
 
 
 def _sends(trace, kind, since=0.0):
-    return [send for send in trace.select("send") if _kind(send) == kind and send.time >= since]
+    return [
+        send for send in trace.select("send") if message_name(send) == kind and send.time >= since
+    ]
 
 
 def bully():
@@ -33,10 +31,17 @@ def bully():
     starts = _sends(trace, "Election", crashes)[0].time
     asks_n4 = next(send.time for send in _sends(trace, "Election", crashes) if send.node == "n3")
     wins = _sends(trace, "Coordinator", crashes)[0].time
+
+    def name(send):
+        # Other arrows would run through the names of these two.
+        crowded = {("Answer", "n1"), ("Coordinator", "n2")}
+        is_crowded = send.node == "n3" and (message_name(send), send.peer) in crowded
+        return None if is_crowded else message_name(send)
+
     use_style()
     return event_diagram(
         trace,
-        name=lambda send: None if (send.node, send.peer) == ("n3", "n1") else _kind(send),
+        name=name,
         lanes={"n1": "n1", "n2": "n2", "n3": "n3", "n4": "n4 (crashed)"},
         notes=[("n1", starts, "suspects n4"), ("n3", wins, "leader")],
         spans=[("n3", asks_n4, wins, "waits for T: no Answer from n4")],
@@ -58,13 +63,18 @@ def ring():
     wins = _sends(trace, "Elected")[0]
 
     def name(send):
-        return f"{send.data.number} is elected" if _kind(send) == "Elected" else send.data.number
+        number = send.data.number
+        return f"{number} is elected" if message_name(send) == "Elected" else number
+
+    def arrow(send):
+        is_winning = message_name(send) == "Election" and send.data.number == max(Numbered.NUMBERS)
+        return "strong" if is_winning else "plain"
 
     use_style()
     return event_diagram(
         trace,
         name=name,
-        arrow=lambda send: "strong" if _kind(send) == "Election" and name(send) == 7 else "plain",
+        arrow=arrow,
         lanes={id: f"node {node.number}" for id, node in cluster.nodes.items()},
         notes=[(wins.node, wins.time, "gets its own number: leader")],
     )
@@ -100,8 +110,8 @@ def _workers():
 
 
 def _name_with_token(send):
-    is_request = _kind(send) in ("Fetch", "Store")
-    return f"{_kind(send)}({send.data.token})" if is_request else None
+    is_request = message_name(send) in ("Fetch", "Store")
+    return f"{message_name(send)}({send.data.token})" if is_request else None
 
 
 def lease():
@@ -115,7 +125,7 @@ def lease():
     use_style()
     return event_diagram(
         trace,
-        name=_kind,
+        name=message_name,
         lanes={"lock": "lock server", "w1": "worker", "storage": "storage"},
         spans=[
             (

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from labkit import Cluster, Event, Message, Node, Trace, on
-from labkit.view.figures import event_diagram, use_style
+from labkit import Cluster, Message, Node, Trace, on
+from labkit.view.figures import event_diagram, message_name, use_style
 
 INTERVAL = 1.0  # between two heartbeats
 FIRST_TIMEOUT = 1.5
@@ -123,10 +123,6 @@ def run_probes() -> Trace:
     return cluster.trace
 
 
-def _name(send: Event) -> str:
-    return type(send.data).__name__
-
-
 def probes() -> None:
     """Draw a direct probe, and an indirect one."""
     use_style()
@@ -135,7 +131,7 @@ def probes() -> None:
     notes = [(note.node, note.time, note.data) for note in trace.select("note")]
     event_diagram(
         trace,
-        name=_name,
+        name=message_name,
         notes=[*notes, ("n1", lost_ping.time, "Ping to n3 is lost")],
         phases={
             "period 1: n1 probes n2": (first_ping.time, lost_ping.time),

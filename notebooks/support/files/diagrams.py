@@ -6,10 +6,11 @@ from collections.abc import Mapping
 from typing import Any
 
 from labkit import Cluster, Node
+from labkit.engine.data.kinds import EventKind
 from labkit.protocols.gfs import ChunkServer, Files, Master
 from labkit.protocols.gfs.nodes.mapreduce import Coordinator, Worker
 from labkit.protocols.gfs.nodes.messages import CHUNK
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 LATENCY = 0.002  # so short that an operation fits between two heartbeats
 MARGIN = LATENCY / 3
@@ -40,14 +41,10 @@ def _stored(text: str, nodes: Mapping[str, type[Node]]) -> tuple[Cluster, Files]
     return cluster, files
 
 
-def _kind(event) -> str:
-    return type(event.data).__name__
-
-
-def _first(cluster: Cluster, event_kind: str, message: str) -> Any:
+def _first(cluster: Cluster, event_kind: EventKind, message: str) -> Any:
     """Return the first send or delivery of a type of message since the file was stored."""
     sends = cluster.trace.select("send")
-    send = next(event for event in sends if event.time >= START and _kind(event) == message)
+    send = next(event for event in sends if event.time >= START and message_name(event) == message)
     return next(event for event in cluster.trace.select(event_kind) if event.id == send.id)
 
 
@@ -67,7 +64,7 @@ def read() -> None:
     use_style()
     event_diagram(
         cluster.trace,
-        name=lambda event: names.get(_kind(event)),
+        name=lambda event: names.get(message_name(event)),
         lanes={"master": "master", "c1": "client", request.peer: "chunk server"},
         phases={"metadata": (start, request.time), "data": (request.time, end)},
         since=start - MARGIN,
@@ -88,7 +85,7 @@ def append() -> None:
     def name(event) -> str | None:
         # The primary's exchange with the last secondary is too narrow for its names.
         is_narrow = {event.node, event.peer} == {push.peer, push.data.then[-1]}
-        return None if is_narrow else _kind(event)
+        return None if is_narrow else message_name(event)
 
     use_style()
     event_diagram(
@@ -119,7 +116,7 @@ def mapreduce() -> None:
 
     def name(event) -> str | None:
         # The two workers' arrows cross, so a name on either would be ambiguous.
-        return _kind(event) if "coordinator" in (event.node, event.peer) else None
+        return message_name(event) if "coordinator" in (event.node, event.peer) else None
 
     use_style()
     event_diagram(

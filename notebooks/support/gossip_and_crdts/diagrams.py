@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from labkit import Cluster, Message, Node
-from labkit.engine.trace.trace import Event
+from labkit import Cluster, Event, Message
 from labkit.view.figures import event_diagram, use_style
 
 if TYPE_CHECKING:
@@ -16,6 +15,7 @@ INCREMENTS = {"A": (0.3, 0.6), "B": (0.6,), "C": ()}
 SENDS = {"A": ((1.6, "B"), (5.2, "C")), "B": ((3.4, "C"),), "C": ((7.4, "A"),)}
 PUSH_NODES = 6
 PUSH_SEED = 1
+PUSH_LATENCY = 0.7  # shorter than a round, so that the rounds are drawn apart
 
 
 def counter(door: Any, visitor: Message, state: Any) -> Figure:
@@ -56,16 +56,16 @@ def counter(door: Any, visitor: Message, state: Any) -> Figure:
     )
 
 
-def push(guide: type[Node], rumour: Any) -> Figure:
+def push(guide: Any, rumour: Any) -> Figure:
     """Draw the notebook's push gossip, until all nodes know."""
 
-    class Informed(guide):  # type: ignore[misc, valid-type]
+    class Informed(guide):
         def start(self) -> None:
             super().start()
             if self.id == "n1":
                 self.news = rumour.text
 
-    cluster = Cluster(Informed, size=PUSH_NODES, seed=PUSH_SEED, latency=0.7)
+    cluster = Cluster(Informed, size=PUSH_NODES, seed=PUSH_SEED, latency=PUSH_LATENCY)
     cluster.run(until=lambda cluster: all(node.news for node in cluster.nodes.values()))
     cluster.run(0.1)
     first_arrivals = [next(cluster.trace.select("deliver", node=id)) for id in cluster.ids[1:]]
@@ -79,7 +79,10 @@ def push(guide: type[Node], rumour: Any) -> Figure:
     return event_diagram(
         cluster.trace,
         arrow=arrow,
-        phases={f"round {number}": (start, start + 0.7) for number, start in enumerate(starts, 1)},
+        phases={
+            f"round {number}": (start, start + PUSH_LATENCY)
+            for number, start in enumerate(starts, 1)
+        },
         since=starts[0] - 0.2,
         height=3.2,
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit import Cluster, Message, Node, on
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 from .transactions import Begin, Commit, ReadRow, Row, Snapshot
 
@@ -111,7 +111,7 @@ def _name(event) -> str:
             return f"snapshot {number}"
         case Release() | Commit():
             return "commit"
-    return type(event.data).__name__.lower()
+    return message_name(event).lower()
 
 
 def _run(**nodes: type[Node]):

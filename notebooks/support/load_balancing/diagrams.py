@@ -39,16 +39,16 @@ def run_three_requests() -> Cluster:
 def least_connections() -> Figure:
     """Draw how two short requests avoid the server that works on a long one."""
     trace = run_three_requests().trace
-    requests = [e for e in trace.select("send", node="balancer") if isinstance(e.data, Request)]
-    replies = {e.data.number: e for e in trace.select("send") if e.node in ("s1", "s2")}
-    spans = [(e.peer, e.due, replies[e.data.number].time, "busy") for e in requests]
     # The first choice is a tie, so the servers are named after the run.
-    lanes = {
-        "crowd": "clients",
-        "balancer": "balancer",
-        replies[2].node: "server B",
-        replies[1].node: "server A",
-    }
+    first_choice = next(trace.select("send", node="balancer")).peer
+    server_a, server_b = ("s1", "s2") if first_choice == "s1" else ("s2", "s1")
+    lanes = {"crowd": "clients", "balancer": "balancer", server_b: "server B", server_a: "server A"}
+    spans = []
+    for server in (server_a, server_b):
+        arrivals = trace.select("deliver", node=server)
+        replies = trace.select("send", node=server)
+        for arrival, reply in zip(arrivals, replies, strict=True):
+            spans.append((server, arrival.time, reply.time, "busy"))
 
     def name(send):
         kind = "request" if isinstance(send.data, Request) else "reply"

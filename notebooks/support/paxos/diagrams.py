@@ -3,7 +3,7 @@
 from labkit import Cluster, Message, Node, on
 from labkit.protocols.multi_paxos import MultiPaxos
 from labkit.protocols.sessions import Put
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 from .promises import KeepsPromises
 
@@ -67,7 +67,7 @@ class Learner(Node):
             self.chosen = msg.value
 
 
-def _proposer(n, wish, starts_at, acceptors):
+def _proposer(n, own_value, starts_at, acceptors):
     """Return the program of a node that makes one proposal, to these acceptors."""
 
     class Proposer(Learner):
@@ -82,7 +82,7 @@ def _proposer(n, wish, starts_at, acceptors):
 
         @on(Promise)
         def promised(self, msg, sender):
-            self._reports.append(msg.last or (0, wish))
+            self._reports.append(msg.last or (0, own_value))
             if len(self._reports) == QUORUM:
                 _, value = max(self._reports)
                 self.ask(Accept(n=n, value=value))
@@ -90,21 +90,18 @@ def _proposer(n, wish, starts_at, acceptors):
     return Proposer
 
 
-def _kind(send):
-    return type(send.data).__name__
-
-
 def _name(send):
     msg = send.data
     if isinstance(msg, Promise):
-        return f"Promise({msg.n}, {'({}, {})'.format(*msg.last) if msg.last else 'none'})"
+        last = "({}, {})".format(*msg.last) if msg.last else "none"
+        return f"Promise({msg.n}, {last})"
     if isinstance(msg, Prepare):
         return f"Prepare({msg.n})"
-    return f"{_kind(send)}({msg.n}, {msg.value})"
+    return f"{message_name(send)}({msg.n}, {msg.value})"
 
 
 def _first_send(trace, node, kind):
-    return next(send.time for send in trace.select("send", node=node) if _kind(send) == kind)
+    return next(send.time for send in trace.select("send", node=node) if message_name(send) == kind)
 
 
 def _learns(trace, node):
@@ -152,7 +149,7 @@ def two_proposers():
 
     def name(send):
         is_shown = {send.node, send.peer} in ({"P", "A"}, {"Q", "B"})
-        return _kind(send) if is_shown else None
+        return message_name(send) if is_shown else None
 
     use_style()
     return event_diagram(
@@ -204,7 +201,7 @@ def multi_paxos():
     def name(send):
         if "n3" in (send.node, send.peer):
             return None
-        return {"Put": "command", "Done": "reply"}.get(_kind(send), _kind(send))
+        return {"Put": "command", "Done": "reply"}.get(message_name(send), message_name(send))
 
     rounds = [send.time for send in trace.select("send", node="n1") if send.peer == "n3"]
     titles = ("phase 1, all positions", "phase 2, position 1", "phase 2, position 2")

@@ -6,7 +6,7 @@ The programs do only what the drawn runs need. They have no state transfer and n
 from __future__ import annotations
 
 from labkit import Cluster, Event, Message, Node, Trace, on
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 CLIENT_LATENCY = 0.01
 BACKUP_LATENCY = 0.03
@@ -137,7 +137,7 @@ class LateClient(Client):
 
 def run_write(server: type[Server]) -> Trace:
     """Return a run of one write, in which nothing fails."""
-    nodes = {"client": EarlyClient, "n1": server, "n2": server}
+    nodes: dict[str, type[Node]] = {"client": EarlyClient, "n1": server, "n2": server}
     cluster = Cluster(nodes=nodes, seed=1, latency=CLIENT_LATENCY)
     cluster.link("n1", "n2", latency=BACKUP_LATENCY)
     cluster.run(0.1)
@@ -160,8 +160,9 @@ def first_send(trace: Trace, kind: type[Message]) -> Event:
     return next(send for send in trace.select("send") if isinstance(send.data, kind))
 
 
-def _name(send: Event) -> str:
-    return type(send.data).__name__
+def _first_arrival_time(trace: Trace, kind: type[Message]) -> float:
+    arrivals = trace.select("deliver")
+    return next(event.time for event in arrivals if isinstance(trace.message(event), kind))
 
 
 def _name_with_view(send: Event) -> str:
@@ -170,17 +171,17 @@ def _name_with_view(send: Event) -> str:
             return f"Update (view {number})"
         case View(number=number):
             return f"View {number}"
-    return _name(send)
+    return message_name(send)
 
 
 def asynchronous_write() -> None:
     """Draw a write that the primary confirms before the backup has it."""
     use_style()
     trace = run_write(AsyncServer)
-    confirmed = first_send(trace, Reply).due
-    replicated = first_send(trace, Update).due
+    confirmed = _first_arrival_time(trace, Reply)
+    replicated = _first_arrival_time(trace, Update)
     at_risk = ("client", confirmed, replicated, "confirmed, but on one server only")
-    event_diagram(trace, name=_name, lanes=LANES, spans=[at_risk], height=2.7)
+    event_diagram(trace, name=message_name, lanes=LANES, spans=[at_risk], height=2.7)
 
 
 def synchronous_write() -> None:
@@ -188,9 +189,9 @@ def synchronous_write() -> None:
     use_style()
     trace = run_write(Server)
     forwarded = first_send(trace, Update).time
-    acknowledged = first_send(trace, Ack).due
+    acknowledged = _first_arrival_time(trace, Ack)
     waiting = ("n1", forwarded, acknowledged, "waits for the backup")
-    event_diagram(trace, name=_name, lanes=LANES, spans=[waiting], height=2.7)
+    event_diagram(trace, name=message_name, lanes=LANES, spans=[waiting], height=2.7)
 
 
 def failover() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from labkit import Cluster, Node
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 from .kafka import Produce, kafka
 
@@ -19,8 +19,14 @@ def _time_of_commit(cluster: Cluster, broker: str) -> float:
     return next(event.time for event in changes if event.data.get("watermark"))
 
 
+def _time_of_arrival(cluster: Cluster, sender: str, receiver: str) -> float:
+    """Return when the first message on a link arrived."""
+    arrivals = cluster.trace.select("deliver", node=receiver)
+    return next(event.time for event in arrivals if event.peer == sender)
+
+
 def _name(send) -> str:
-    kind = type(send.data).__name__
+    kind = message_name(send)
     return f"Fetch({send.data.offset})" if kind == "Fetch" else kind
 
 
@@ -32,8 +38,8 @@ def one_record(broker: type[Node]) -> Figure:
     ann.invoke("b1", Produce(value="tea"))
     cluster.run(0.155)
 
-    appended = next(e.time for e in cluster.trace.select("deliver", node="b1") if e.peer == "ann")
-    copied = next(e.time for e in cluster.trace.select("deliver", node="b2") if e.peer == "b1")
+    appended = _time_of_arrival(cluster, sender="ann", receiver="b1")
+    copied = _time_of_arrival(cluster, sender="b1", receiver="b2")
     committed = _time_of_commit(cluster, "b1")
     learned = _time_of_commit(cluster, "b2")
     use_style()

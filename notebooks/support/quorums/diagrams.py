@@ -5,10 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from labkit import Cluster, Message, Node
-from labkit.engine.trace.trace import Event
+from labkit import Cluster, Event, Message, Node
 from labkit.protocols import abd, chain_replication, sessions
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 from notebooks.support.quorums import dynamo
 
 if TYPE_CHECKING:
@@ -186,7 +185,7 @@ def chain() -> Figure:
     return event_diagram(
         cluster.trace,
         lanes={"writer": "writer", "n1": "head", "n2": "middle", "n3": "tail", "reader": "reader"},
-        name=lambda send: names.get(type(send.data).__name__, type(send.data).__name__),
+        name=lambda send: names.get(message_name(send), message_name(send)),
         notes=[("n3", applied.time, "the write takes effect")],
         height=3.8,
     )

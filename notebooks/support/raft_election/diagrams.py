@@ -2,7 +2,7 @@
 
 from labkit import Cluster
 from labkit.protocols.raft import RaftElection
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 # Three draws from Raft's range of 150 to 300 ms.
 TIMEOUTS = {"n1": 0.16, "n2": 0.27, "n3": 0.23}
@@ -25,7 +25,7 @@ def election():
         return next(event.time for event in changes if event.data.get("role") == role)
 
     def name(send):
-        return NAMES.get(type(send.data).__name__)
+        return NAMES.get(message_name(send))
 
     stands = time_of_role("candidate")
     wins = time_of_role("leader")

@@ -3,7 +3,7 @@
 from labkit import Cluster
 from labkit.protocols.raft import AddServer, Raft, RaftWithLeases
 from labkit.protocols.sessions import Get, Put
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 LATENCY = 0.012
 READ_LANES = {"client": "client", "n1": "leader", "n2": "follower", "n3": "follower"}
@@ -25,17 +25,15 @@ def _led_by_n1(program):
     return cluster
 
 
-def _kind(send):
-    return type(send.data).__name__
-
-
 def _time_of_change(trace, node, attribute, since):
     changes = trace.select("state", node=node)
     return next(event.time for event in changes if event.time > since and attribute in event.data)
 
 
 def _sends(trace, kind, since):
-    return [send for send in trace.select("send") if _kind(send) == kind and send.time >= since]
+    return [
+        send for send in trace.select("send") if message_name(send) == kind and send.time >= since
+    ]
 
 
 def snapshot():
@@ -49,9 +47,9 @@ def snapshot():
     trace = cluster.trace
 
     def name(send):
-        if _kind(send) == "InstallSnapshot":
+        if message_name(send) == "InstallSnapshot":
             return f"InstallSnapshot: 1 to {send.data.snapshot.last_index}"
-        if _kind(send) == "Appended":
+        if message_name(send) == "Appended":
             return "success" if send.data.success else "rejected"
         first = send.data.prev_log_index + 1
         count = len(send.data.entries)
@@ -86,13 +84,13 @@ def new_server():
     def name(send):
         if {"n2", "n3"} & {send.node, send.peer}:
             return None
-        if _kind(send) == "AppendEntries":
+        if message_name(send) == "AppendEntries":
             if send.time >= adopted:
                 return "configuration"
             return "old entries" if send.data.entries else "heartbeat"
-        if _kind(send) == "Appended":
+        if message_name(send) == "Appended":
             return "success" if send.data.success else "rejected"
-        return _kind(send)
+        return message_name(send)
 
     adopted = _time_of_change(trace, "n1", "members", since)
     committed = _time_of_change(trace, "n1", "commit_index", adopted)
@@ -112,7 +110,7 @@ def new_server():
 
 def _name_in_read(send):
     names = {"Get": "read", "Value": "value", "AppendEntries": "heartbeat", "Appended": "reply"}
-    return names[_kind(send)]
+    return names[message_name(send)]
 
 
 def read_index():
@@ -125,7 +123,7 @@ def read_index():
     asks = _sends(trace, "AppendEntries", since)[0].time
     answers = _sends(trace, "Value", since)[0].time
     use_style()
-    figure = event_diagram(
+    return event_diagram(
         trace,
         name=_name_in_read,
         lanes=READ_LANES,
@@ -134,12 +132,6 @@ def read_index():
         since=since - 0.004,
         height=3.8,
     )
-    # Move the notes to the sides on which no arrows are.
-    alignments = {"notes the read index": "right", "answers from its state": "left"}
-    for text in figure.axes[0].texts:
-        if text.get_text() in alignments:
-            text.set_horizontalalignment(alignments[text.get_text()])
-    return figure
 
 
 def lease():
@@ -162,7 +154,8 @@ def lease():
     use_style()
     return event_diagram(
         trace,
-        name=_name_in_read,
+        # The arrows of n3 are too close together for their names, which are those of n2's.
+        name=lambda send: None if "n3" in (send.node, send.peer) else _name_in_read(send),
         lanes=READ_LANES,
         spans=[
             ("n1", replies[0].due, lease_ends, "may answer reads alone"),

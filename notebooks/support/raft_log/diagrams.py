@@ -3,7 +3,7 @@
 from labkit import Cluster
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 LANES = {"client": "client", "n1": "leader n1", "n2": "follower n2", "n3": "follower n3"}
 
@@ -18,18 +18,10 @@ class Server(RaftLog):
 def _name(send):
     if "n3" in (send.node, send.peer):
         return None  # it gets the same messages as n2
-    kind = type(send.data).__name__
+    kind = message_name(send)
     if kind == "AppendEntries":
         return kind if send.data.entries else "heartbeat"
     return {"Put": "write", "Done": "done", "Appended": "success"}[kind]
-
-
-def _aligned(figure, alignments):
-    """Move some notes to one side of their marks, where no arrows are."""
-    for text in figure.axes[0].texts:
-        if text.get_text() in alignments:
-            text.set_horizontalalignment(alignments[text.get_text()])
-    return figure
 
 
 def write():
@@ -47,11 +39,13 @@ def write():
 
     def time_of_change(node, attribute):
         changes = trace.select("state", node=node)
-        return next(e.time for e in changes if e.time > since and attribute in e.data)
+        return next(
+            event.time for event in changes if event.time > since and attribute in event.data
+        )
 
     commits = time_of_change("n1", "commit_index")
     use_style()
-    figure = event_diagram(
+    return event_diagram(
         trace,
         name=_name,
         lanes=LANES,
@@ -68,4 +62,3 @@ def write():
         since=since - 0.003,
         height=4.6,
     )
-    return _aligned(figure, {"appends": "right", "commits": "left"})

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit import Cluster, Event, Message, Node, Trace, on
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 LATENCY = 0.02
 EXECUTION_TIME = 0.03
@@ -67,7 +67,7 @@ def run_retry() -> Trace:
 
 
 def _name_with_number(send: Event) -> str:
-    return f"{type(send.data).__name__} {send.data.number}"
+    return f"{message_name(send)} {send.data.number}"
 
 
 def call() -> None:
@@ -75,32 +75,32 @@ def call() -> None:
     use_style()
     trace = run_call()
     request, reply = trace.select("send")
+    request_arrival, reply_arrival = trace.select("deliver")
     spans = [
-        ("client", request.time, reply.due, "the caller waits"),
-        ("server", request.due, reply.time, "the procedure runs"),
+        ("client", request.time, reply_arrival.time, "the caller waits"),
+        ("server", request_arrival.time, reply.time, "the procedure runs"),
     ]
-    event_diagram(
-        trace, name=lambda send: type(send.data).__name__, lanes=LANES, spans=spans, height=2.3
-    )
+    event_diagram(trace, name=message_name, lanes=LANES, spans=spans, height=2.3)
 
 
 def retry() -> None:
     """Draw a retry after a lost reply, which the server does not execute again."""
     use_style()
     trace = run_retry()
-    request, lost_reply, *_ = trace.select("send")
+    request_arrival = next(trace.select("deliver"))
+    lost_reply = next(trace.select("send", node="server"))
     figure = event_diagram(
         trace,
         name=_name_with_number,
         lanes=LANES,
         notes=[(note.node, note.time, note.data) for note in trace.select("note")],
-        spans=[("server", request.due, lost_reply.time, "executes, and saves the reply")],
+        spans=[("server", request_arrival.time, lost_reply.time, "executes, and saves the reply")],
         height=2.3,
     )
     # `event_diagram` draws only messages that arrive. The lost one ends halfway, at a cross.
     (axes,) = figure.axes
     client_row, server_row = axes.get_yticks()
-    halfway = ((lost_reply.time + lost_reply.due) / 2, (client_row + server_row) / 2)
+    halfway = (lost_reply.time + LATENCY / 2, (client_row + server_row) / 2)
     times = [lost_reply.time, halfway[0]]
     rows = [server_row, halfway[1]]
     axes.plot(times, rows, color="#5d6570", linewidth=0.9, marker="x", markevery=[1])

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from labkit import Cluster, Node, on
 from labkit.protocols.load_balancing import Busy, Impatient, Request, Response, Server
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 from .service import CAPACITY, TIMEOUT
 
@@ -119,19 +119,18 @@ def jittered_retries() -> Figure:
 
     waits = []
     for client in ("c1", "c2"):
-        refusals = [
-            e for e in trace.select("send") if e.peer == client and isinstance(e.data, Busy)
-        ]
+        arrivals = trace.select("deliver", node=client)
+        refusals = [event for event in arrivals if isinstance(trace.message(event), Busy)]
         _, *retries = trace.select("send", node=client)
         for refusal, retry in zip(refusals, retries, strict=True):
-            waits.append((client, refusal.due, retry.time, "waits"))
+            waits.append((client, refusal.time, retry.time, "waits"))
 
-    names = {Request: "request", Response: "reply"}
+    names = {"Request": "request", "Response": "reply"}
     use_style()
     return event_diagram(
         trace,
         lanes={"c1": "client 1", "server": "server", "c2": "client 2"},
-        name=lambda send: names.get(type(send.data)),
+        name=lambda send: names.get(message_name(send)),
         arrow=lambda send: "dotted" if isinstance(send.data, Busy) else "plain",
         spans=waits,
         phases={"the server refuses all requests": (0.0, OUTAGE)},

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from labkit import Cluster, Message, Node, on
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 from .challenges import Basket, HandOver, NumberingServer
 
@@ -48,7 +48,7 @@ class Client(Node):
 def _name(event) -> str:
     if isinstance(event.data, Basket):
         return f"shard, move {event.data.move}"
-    return type(event.data).__name__
+    return message_name(event)
 
 
 def migration() -> None:

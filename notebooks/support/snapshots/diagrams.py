@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from labkit import Cluster
-from labkit.engine.trace.trace import Event
+from labkit import Cluster, Event
 from labkit.protocols import chandy_lamport
 from labkit.view.figures import event_diagram, use_style
 

@@ -30,8 +30,7 @@ def orders(shop: type[Node], warehouse: type[Node]) -> None:
     def order_number(event: Event) -> str | None:
         if event.node != "warehouse" or event.kind != "deliver":
             return None
-        send = next(send for send in trace.select("send") if send.id == event.id)
-        return str(send.data.number)
+        return str(trace.message(event).number)
 
     spans = [("shop", 0.0, note.time, note.data) for note in trace.select("note", node="shop")]
     event_diagram(trace, label=order_number, spans=spans, since=-0.01, height=2.2)

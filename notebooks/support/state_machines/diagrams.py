@@ -3,7 +3,7 @@
 from labkit import Cluster
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Append
-from labkit.view.figures import event_diagram, use_style
+from labkit.view.figures import event_diagram, message_name, use_style
 
 LANES = {"client": "client", "n1": "leader", "n2": "follower", "n3": "follower"}
 NAMES = {"Append": "command 7", "Done": "reply 7", "AppendEntries": "entry", "Appended": "stored"}
@@ -36,9 +36,10 @@ def retry():
         send.time for send in trace.select("send", node="n1") if send.peer == "client"
     )
     use_style()
-    figure = event_diagram(
+    return event_diagram(
         trace,
-        name=lambda send: NAMES[type(send.data).__name__],
+        # The arrows of n3 are too close together for their names, which are those of n2's.
+        name=lambda send: None if "n3" in (send.node, send.peer) else NAMES[message_name(send)],
         lanes=LANES,
         notes=[
             ("n1", first_reply, "executes 7;\nthe reply is lost"),
@@ -49,7 +50,3 @@ def retry():
         since=since - 0.005,
         height=4.2,
     )
-    for text in figure.axes[0].texts:
-        if "execute" in text.get_text():
-            text.set_horizontalalignment("left")  # where no arrows are
-    return figure
