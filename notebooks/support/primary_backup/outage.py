@@ -225,7 +225,7 @@ def coasts_diverged(cluster: Cluster) -> str | None:
         return None
     return (
         f"Only the east has {join_names(only_east)}, and only the west has "
-        f"{join_names(only_west)}. Whichever coast you keep, a confirmed write is lost. GitHub "
+        f"{join_names(only_west)}. Whichever coast is kept, a confirmed write is lost. GitHub "
         "needed a day from here."
     )
 

@@ -115,7 +115,9 @@ def is_robbed(cluster: Cluster) -> str | None:
         return None
     victim = cluster.nodes[VICTIM]
     if victim.leader == "mallory" and THEFT in victim.ledger:
-        return f"{VICTIM} has paid you 9000, and now obeys you instead of n1. You needed no key."
+        return (
+            f"{VICTIM} has paid Mallory 9000, and now obeys her instead of n1. She needed no key."
+        )
     return None
 
 
@@ -192,7 +194,7 @@ def is_overpaid(cluster: Cluster) -> str | None:
         return None
     paid = total(cluster.nodes[VICTIM].ledger)
     if paid > AMOUNT:
-        return f"Ann ordered {AMOUNT}, and {VICTIM} has paid Bob {paid}. You needed no key."
+        return f"Ann ordered {AMOUNT}, and {VICTIM} has paid Bob {paid}. Mallory needed no key."
     return None
 
 
