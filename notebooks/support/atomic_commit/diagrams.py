@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from typing import Literal
 
 from labkit import Cluster, Message, Trace
-from labkit.engine.data.kinds import EventKind
 from labkit.protocols import three_phase_commit as three_phase
 from labkit.protocols import two_phase_commit as two_phase
 from labkit.view.figures import event_diagram, message_name, use_style
@@ -41,7 +41,7 @@ def _name(event) -> str:
     return NAMES.get(kind, kind)
 
 
-def _times(trace: Trace, kind: EventKind, node: str) -> dict[str, float]:
+def _times(trace: Trace, kind: Literal["send", "deliver"], node: str) -> dict[str, float]:
     """Return when a node has sent or received each type of message."""
     names = {send.id: _name(send) for send in trace.select("send")}
     return {names[event.id]: event.time for event in trace.select(kind, node=node)}

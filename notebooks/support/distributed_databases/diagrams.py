@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, Literal
 
 from labkit import Cluster, Node, on
-from labkit.engine.data.kinds import EventKind
 from labkit.view.figures import event_diagram, message_name, use_style
 
 from .clocks import SWAP_TIME, Ann, Clocked, Write, Written
@@ -37,7 +36,7 @@ def commit_between_groups(seat: type[Node], office: Any) -> None:
     start = cluster.nodes["office1"].began
     leaders = {leader_of(cluster, group).id: f"leader of\ngroup {group}" for group in GROUPS}
 
-    def exchanges(kind: EventKind) -> list[Any]:
+    def exchanges(kind: Literal["send", "deliver"]) -> list[Any]:
         events = cluster.trace.select(kind)
         recent = [event for event in events if event.time > start and event.node in leaders]
         return [event for event in recent if event.peer == "office1"]

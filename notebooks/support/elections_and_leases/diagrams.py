@@ -2,8 +2,17 @@
 
 from labkit import Cluster, Node, on
 from labkit.protocols.bully import Bully
-from labkit.protocols.lease_lock import Add, Fetch, Fetched, LockServer, Store, Stored, Worker
-from labkit.protocols.lease_lock.nodes import LEASE, MARGIN
+from labkit.protocols.lease_lock import (
+    LEASE,
+    MARGIN,
+    Add,
+    Fetch,
+    Fetched,
+    LockServer,
+    Store,
+    Stored,
+    Worker,
+)
 from labkit.protocols.ring_election import ChangRoberts
 from labkit.view.figures import event_diagram, message_name, use_style
 

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Literal
 
 from labkit import Cluster, Node
-from labkit.engine.data.kinds import EventKind
-from labkit.protocols.gfs import ChunkServer, Files, Master
-from labkit.protocols.gfs.nodes.mapreduce import Coordinator, Worker
-from labkit.protocols.gfs.nodes.messages import CHUNK
+from labkit.protocols.gfs import CHUNK, ChunkServer, Coordinator, Files, Master, Worker
 from labkit.view.figures import event_diagram, message_name, use_style
 
 LATENCY = 0.002  # so short that an operation fits between two heartbeats
@@ -41,7 +38,7 @@ def _stored(text: str, nodes: Mapping[str, type[Node]]) -> tuple[Cluster, Files]
     return cluster, files
 
 
-def _first(cluster: Cluster, event_kind: EventKind, message: str) -> Any:
+def _first(cluster: Cluster, event_kind: Literal["send", "deliver"], message: str) -> Any:
     """Return the first send or delivery of a type of message since the file was stored."""
     sends = cluster.trace.select("send")
     send = next(event for event in sends if event.time >= START and message_name(event) == message)

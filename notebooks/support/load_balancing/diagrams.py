@@ -5,8 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from labkit import Cluster, Node, on
-from labkit.protocols.load_balancing import Request, Response, by, shop
-from labkit.protocols.load_balancing.nodes.policies import LeastConnections
+from labkit.protocols.load_balancing import LeastConnections, Request, Response, by, shop
 from labkit.view.figures import event_diagram, use_style
 
 if TYPE_CHECKING:
