@@ -10,9 +10,9 @@ from tests.harness.units import solved, without_cap
 
 VOTES_TWICE = """
 class Voter(Voter):
-    @on(Ask)
+    @on(RequestVote)
     def asked(self, msg, sender):
-        return Yes()
+        return Vote()
 """
 
 

@@ -227,7 +227,7 @@ def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(
 @pytest.mark.usefixtures("slow")
 def test_a_task_is_judged_with_the_given_cells_even_if_they_never_ran(session: Notebook) -> None:
     assert "Your turn" in session.run("from labkit.course import step\nstep('once')").text
-    session.run("from labkit import Node\nclass Careful(Node): pass")
+    session.run("from labkit import Node\nclass DeduplicatingShop(Node): pass")
     assert session.run("step('once')").counterexample is not None
 
 
