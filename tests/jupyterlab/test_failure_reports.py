@@ -17,7 +17,7 @@ from labkit.course import check, step
 from labkit.explore import explore
 
 class Shop(Node): pass
-class Stubborn(Node):
+class RetryingClient(Node):
     def start(self):
         self.cups = 0
 """
