@@ -446,7 +446,8 @@ def adversary(s: Scenario) -> None:
     user_count = s.random.randint(2, 4)
     pause = s.random.choice([0.02, 0.15, 0.4])
     users = start_users(s, seconds, keys, user_count, pause=pause)
-    s.attack(MODEL, seconds)
+    (model,) = attack_models(s, MODEL)
+    s.attack(model, seconds)
     read_back(s, users, keys)
     if s.random.random() < SHRINK_PROBABILITY:
         _put_long_value(s, keys[0])

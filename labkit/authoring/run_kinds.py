@@ -24,8 +24,9 @@ REPEATED_ATTACKS = (
 # A fault this long, in virtual seconds, outlasts every usual timeout. It exposes a node that gives
 # up, and a backoff without a limit.
 LONG_FAULT = Range(2.0, 30.0)
-# One usual run in 24 has such a fault, which makes a search hardly any longer.
-HAS_LONG_FAULT = (*[False] * 23, True)
+# One usual run in 23 has such a fault, which makes a search hardly any longer. The number is prime,
+# so that the fault meets every value of a workload's shorter choices.
+HAS_LONG_FAULT = (*[False] * 22, True)
 
 
 def is_wide(s: Scenario) -> bool:

@@ -100,7 +100,7 @@ def test_only_an_old_run_attacks_several_times_and_it_loses_nodes_last() -> None
 def test_some_runs_have_a_long_fault_if_the_model_allows_it(
     nemesis: Crashes | Partitions, allows_long_fault: bool
 ) -> None:
-    usual_run, long_run = (Scenario(Cluster(Node, size=3, seed=seed), "test") for seed in (22, 23))
+    usual_run, long_run = (Scenario(Cluster(Node, size=3, seed=seed), "test") for seed in (21, 22))
     for s in (usual_run, long_run):
         (model,) = attack_models(s, SystemModel(faults=(nemesis,)))
         s.attack(model, seconds=1.0)
