@@ -149,7 +149,8 @@ class Page:
                 yield _container("read-only no-search", [_output_to_read(cell, outputs, ())])
             else:
                 yield _container("try-only", self._blocks(cell))
-                yield _container("read-only no-search", _blocks_to_read(cell, outputs))
+                if not _has_tag(cell, "try-only"):
+                    yield _container("read-only no-search", _blocks_to_read(cell, outputs))
 
     def _blocks(self, cell: Any) -> Iterator[str]:
         if cell.cell_type == "markdown":
@@ -198,6 +199,10 @@ class Page:
         return f'<img class="figure" alt="A figure that this cell draws" src="{address}">'
 
 
+def _has_tag(cell: Any, tag: str) -> bool:
+    return tag in cell.metadata.get("tags", ())
+
+
 def _is_folded(cell: Any) -> bool:
     return bool(cell.metadata.get("jupyter", {}).get("source_hidden"))
 
@@ -211,7 +216,7 @@ def _blocks_to_read(cell: Any, outputs: reading.Outputs) -> Iterator[str]:
     functions = ("step", "challenge", "run_prediction", "draw_history")
     is_hidden = _is_folded(cell) or any(cell_calls(name, cell) for name in functions)
     # Code that uses real sockets or processes drives no simulation: it is the subject itself.
-    is_program = "needs-os" in cell.metadata.get("tags", ())
+    is_program = _has_tag(cell, "needs-os")
     has_driver = not is_program and any(map(_output_html, cell.outputs))
     code = "" if is_hidden else reading.listing(cell.source, has_driver=has_driver)
     if code:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from bs4 import BeautifulSoup, Tag
+from bs4 import BeautifulSoup, NavigableString, Tag
 
 from labkit import __version__
 from labkit.catalog import Course, CourseError
@@ -158,9 +158,17 @@ def _refer_to_figures(body: Tag) -> None:
             continue
         if numbers and block.name == "p":
             noun = "Figure" if len(numbers) == 1 else "Figures"
-            reference = f" (See {noun}\N{NO-BREAK SPACE}{join_names(numbers)}.)"
-            block.append(reference)
+            _add_reference(block, f"{noun}\N{NO-BREAK SPACE}{join_names(numbers)}")
         numbers = []
+
+
+def _add_reference(paragraph: Tag, figures: str) -> None:
+    """Refer to figures at the end of a paragraph, or before a colon that introduces a list."""
+    ending = paragraph.contents[-1]
+    if isinstance(ending, NavigableString) and ending.endswith(":"):
+        ending.replace_with(f"{ending.removesuffix(':')} (see {figures}):")
+    else:
+        paragraph.append(f" (See {figures}.)")
 
 
 def _list_definitions(glossary: Tag) -> None:

@@ -70,6 +70,7 @@ FIRST_UNIT = [
     new_code_cell('challenge("stop")'),
     new_code_cell("import math\n\ndef root(x):\n    return math.sqrt(x)\n\nprint(root(1522756))"),
     new_code_cell('print("A printed", "table")\n7 * 1111'),
+    new_code_cell('print("Please", "wait")', metadata={"tags": ["try-only"]}),
     new_code_cell('predict("How many?", 17, 40, answer=42)'),
     new_markdown_cell("<!-- answer -->\nBecause $6 \\times \\ln n$ says so."),
     new_code_cell("def double(x):\n    # BEGIN SOLUTION\n    return x + x\n    # END SOLUTION"),
@@ -89,7 +90,7 @@ svg = b'<svg xmlns="http://www.w3.org/2000/svg" width="100" height="500"/>'
 figure = HTML(f'<img alt="So tall." src="data:image/svg+xml;base64,{b64encode(svg).decode()}">')
 """
 SECOND_UNIT = [
-    new_markdown_cell("# Second\n\nSee [unit first](../first/first.ipynb)."),
+    new_markdown_cell("# Second\n\nSee [unit first](../first/first.ipynb). It has:"),
     new_code_cell(TALL_FIGURE, metadata={"jupyter": {"source_hidden": True}}),
     *(new_code_cell("figure") for _ in range(3)),
     new_markdown_cell("\n\n".join(f"Paragraph {number}." for number in range(1, 21))),
@@ -223,7 +224,7 @@ def test_the_pdf_has_the_answers_of_units_and_no_scaffolding(sheets: list[str]) 
 
 def test_the_pdf_has_no_imports_driver_code_raw_output_or_verdicts(sheets: list[str]) -> None:
     text = " ".join(sheets)
-    for unwanted in ("import math", "print(", "1234.0", "7777", "Twice 4 is 8."):
+    for unwanted in ("import math", "print(", "1234.0", "7777", "Please wait", "Twice 4 is 8."):
         assert unwanted not in text
 
 
@@ -254,7 +255,7 @@ def test_figures_float_in_order_and_boxes_split_so_that_no_page_is_half_empty(
 ) -> None:
     start = next(index for index, sheet in enumerate(sheets) if "Figure 2.1. So tall." in sheet)
     first, second, third = sheets[start : start + 3]
-    assert "(See Figures 2.1, 2.2 and 2.3.)" in first
+    assert "It has (see Figures 2.1, 2.2 and 2.3):" in first
     assert "Paragraph 1." in first
     assert re.search(r"Figure 2\.2\. So tall\. Paragraph", second)
     assert re.search(r"Figure 2\.3\. So tall\..* Rules: Many", third)
