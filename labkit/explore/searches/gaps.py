@@ -182,8 +182,9 @@ def describe_unused_code(experiment: Experiment, coverage: Coverage) -> list[str
     paragraphs = []
     if activities := sorted(coverage.always_unfinished or ()):
         paragraphs.append(
-            f"Every run stopped these activities before their end: {', '.join(activities)}. What "
-            "they would do later was never tried. Shorten them, or wait for them with s.join."
+            f"Every run stopped these activities before their end: {', '.join(activities)}. That "
+            "is expected of an endless loop. Otherwise, what they would do later was never tried: "
+            "shorten them, or wait for them with s.join."
         )
     if handlers := _idle_handlers(experiment, coverage):
         paragraphs.append(f"These handlers never ran: {', '.join(handlers)}.")
