@@ -645,8 +645,8 @@ def adversary(s: Scenario) -> None:
     s.wait(0.0, 0.4)
     store.work(max_pause=rng.choice([0.1, 0.4]), guests=rng.choice([0, 0, 3]))
     # This attack has no long fault from `attack_models`. While a lock is held, every retry adds an
-    # entry to a log, so even a correct store could take minutes to simulate. `lossy_moves` has a
-    # long outage with only two clients instead.
+    # entry to a log, so even a correct store is very slow to simulate. `lossy_moves` has a long
+    # outage with few clients instead.
     store.attack(
         MODEL,
         seconds=rng.choice([2.0, 3.0]),

@@ -1,7 +1,8 @@
 """One attack: which strategy a run uses, and in which phases its faults come.
 
 All choices here depend only on the seed and the model. So a replay, which injects the recorded
-faults in place of new ones, goes through the same phases.
+faults in place of new ones, goes through the same phases. The exception is the early end of a long
+fault, but a run that busy is replayed only as it is, and never shrunk.
 """
 
 from __future__ import annotations
@@ -49,6 +50,12 @@ MIN_PCT_LATENCY = 0.001  # stands in for a latency of 0, so that the messages ha
 # The probability that the other nemeses are active too.
 PCT_NEMESES_PROBABILITY = 0.5
 
+# A correct server may start a loop of retransmissions for each retry of a client. Its work then
+# grows with the square of a fault's length, and could use up the run's budget. So a long fault ends
+# early when the run has this many events. The bugs that it is for make a cluster quiet, not busy.
+LONG_FAULT_EVENTS = 50_000
+LONG_FAULT_SLICE = 0.5  # the virtual seconds between two looks at that number
+
 
 def attack_phases(
     s: Scenario, model: SystemModel, seconds: float, *, aims_at_start: bool
@@ -59,9 +66,7 @@ def attack_phases(
     yield from _short_faults(s, model, seconds, aims_at_start=aims_at_start)
 
     if model.long_fault and (nemeses := _unbounded_nemeses(model)):
-        # The requests that are under way stay open. New ones would only make the run longer.
-        s.hold_activities(until=s.now + model.long_fault)
-        yield from _phase(s, [_long_fault(s, model, nemeses)], model.long_fault)
+        yield from _long_phase(s, model, nemeses)
 
 
 def _short_faults(
@@ -108,7 +113,22 @@ def _unbounded_nemeses(model: SystemModel) -> list[Partitions | Crashes]:
     return nemeses
 
 
-def _long_fault(s: Scenario, model: SystemModel, nemeses: list[Partitions | Crashes]) -> Activity:
+def _long_phase(
+    s: Scenario, model: SystemModel, nemeses: list[Partitions | Crashes]
+) -> Generator[float, None, None]:
+    """Inject the model's long fault, and repair it when its time is up or the run gets too long."""
+    end = s.now + model.long_fault
+    if not s.cluster.scripted:
+        _long_fault(s, model, nemeses)
+    while s.now < end and len(s.cluster.trace) < LONG_FAULT_EVENTS:
+        seconds = min(LONG_FAULT_SLICE, end - s.now)
+        # The requests that are under way stay open. New ones would only make the run longer.
+        s.hold_activities(until=s.now + seconds)
+        yield seconds
+    s.repair()
+
+
+def _long_fault(s: Scenario, model: SystemModel, nemeses: list[Partitions | Crashes]) -> None:
     """Cut some nodes off from all others, or crash them. It needs a repair."""
     rng = s.rng("long fault")
     nemesis = rng.choice(nemeses)
@@ -128,7 +148,6 @@ def _long_fault(s: Scenario, model: SystemModel, nemeses: list[Partitions | Cras
         if others := [node for node in nodes if node not in victims]:
             groups.append(others)
         s.cluster.partition(*(group + bystanders for group in groups))
-    yield 0.0
 
 
 def _phase(s: Scenario, faults: list[Activity], seconds: float) -> Generator[float, None, None]:

@@ -256,7 +256,7 @@ class SystemModel:
         assumptions: Further sentences, such as the bounds of the workload. Format them from the
             constants that the scenarios use. A lab's rules have statements of their own.
         long_fault: The virtual seconds of one further partition or crash, which follows an attack.
-            It occurs only if `faults` allows one of any length.
+            It occurs only if `faults` allows one of any length, and ends early in a very busy run.
 
     Raises:
         LabkitError: A setting is invalid, or a nemesis could not inject anything in any layout.

@@ -1,12 +1,13 @@
 """Tests of `Scenario.draw`, and of the kinds of an adversary's runs."""
 
 from collections import Counter
+from contextlib import suppress
 from itertools import product
 from typing import Any
 
 import pytest
 
-from labkit import Cluster, Node
+from labkit import Cluster, Message, Node, on
 from labkit.authoring import attack_models, is_old, is_wide
 from labkit.errors import LabkitError
 from labkit.explore import (
@@ -112,3 +113,43 @@ def test_some_runs_have_a_long_fault_if_the_model_allows_it(
         assert long_run.running() == long_run.nodes()
     else:
         assert long_run.now == pytest.approx(1.0)
+
+
+class Ping(Message):
+    pass
+
+
+class PilesUp(Node):
+    """Starts one more loop of retransmissions twenty times a second, while its peer is silent."""
+
+    def start(self) -> None:
+        self.every(0.05, self.request)
+
+    async def request(self) -> None:
+        while True:
+            with suppress(TimeoutError):
+                await self.call(self.peers[0], Ping(), timeout=0.03)
+                return
+
+    @on(Ping)
+    def answer(self, msg: Ping, sender: str) -> Ping:
+        return msg
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_long_fault_ends_before_piled_up_retries_exhaust_the_budget() -> None:
+    model = SystemModel(faults=(Partitions(),), long_fault=30.0)
+
+    def workload(s: Scenario) -> None:
+        s.attack(model, seconds=0.5)
+        s.wait(0.2)
+
+    experiment = Experiment(
+        {"n1": PilesUp, "n2": PilesUp}, workload, [], model=model, steps=150_000
+    )
+    run = experiment.run(Plan(0))
+    assert (run.violation, run.ended) == (None, "")
+    assert 2.0 < run.seconds < 30.0
+
+    replay = experiment.run(Plan(0, faults=run.faults, scripted=True))
+    assert replay.trace.digest() == run.trace.digest()
