@@ -148,13 +148,14 @@ def caption_price(step: NarratedStep) -> str | None:
         return None
     if step.node == "store":
         return f"The store changes the price to €{price}."
+    cache = "The cache" if step.node == "cache" else step.node.title()
     if price is not None and step.changed.get("lease_end", NEVER) != NEVER:
-        return f"{step.node} keeps a copy until {step.changed['lease_end']:.1f} s: €{price}."
+        return f"{cache} keeps a copy until {step.changed['lease_end']:.1f} s: €{price}."
     if price is not None:
-        return f"{step.node} keeps a copy: €{price}."
+        return f"{cache} keeps a copy: €{price}."
     if step.sender:
-        return f"{step.node} drops its copy, and acknowledges."
-    return f"{step.node}'s copy expires."
+        return f"{cache} drops its copy, and acknowledges."
+    return f"{cache}'s copy expires."
 
 
 def _caption_wait(step: NarratedStep) -> str | None:

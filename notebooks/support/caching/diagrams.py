@@ -11,6 +11,8 @@ from notebooks.support.caching import leases
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
+LATENCY = 0.9  # seconds, in the diagrams of a lease
+
 
 def _name(send: Event) -> str:
     """Name a message. A price is shown as a number, and an acknowledgement as "Ack"."""
@@ -59,7 +61,7 @@ def late_fill(
 
 def lease(*, is_cut_off: bool) -> Figure:
     """Draw a fetch and then a write. The cache acknowledges the invalidation, or never gets it."""
-    shop = Cluster(nodes={"cache": leases.LeaseCache, "store": leases.LeaseStore}, latency=0.9)
+    shop = Cluster(nodes={"cache": leases.LeaseCache, "store": leases.LeaseStore}, latency=LATENCY)
     shop.client("reader")
     shop.link("reader", "cache", latency=0.2)
     shop.client("reader").call("cache", leases.Read(), timeout=leases.LEASE)
@@ -71,7 +73,7 @@ def lease(*, is_cut_off: bool) -> Figure:
     shop.run(0.4)
 
     fetch = next(shop.trace.select("send", node="cache"))
-    grant, _, done = shop.trace.select("send", node="store")
+    grant, invalidation, done = shop.trace.select("send", node="store")
     changes = [event for event in shop.trace.select("state", node="cache") if "price" in event.data]
     spans = [
         ("cache", fetch.time, changes[-1].time, "the lease, as the cache counts it"),
@@ -79,10 +81,22 @@ def lease(*, is_cut_off: bool) -> Figure:
     ]
 
     use_style()
-    return event_diagram(
+    figure = event_diagram(
         shop.trace,
         lanes={id: id for id in ("cache", "store", "writer")},
         name=_name,
         spans=spans,
         height=3.2,
     )
+    if is_cut_off:
+        # `event_diagram` draws only messages that arrive. The lost one ends halfway, at a cross.
+        (axes,) = figure.axes
+        cache_row, store_row, _ = axes.get_yticks()
+        halfway = (invalidation.time + LATENCY / 2, (cache_row + store_row) / 2)
+        times = [invalidation.time, halfway[0]]
+        rows = [store_row, halfway[1]]
+        axes.plot(times, rows, color="#5d6570", linewidth=0.9, marker="x", markevery=[1])
+        axes.annotate(
+            "Invalidate is lost", halfway, xytext=(7, 0), textcoords="offset points", fontsize=9
+        )
+    return figure

@@ -63,7 +63,8 @@ def _replay_phones(cluster: Cluster, title: str, start: float) -> Replay:
         if "text" in step.changed:
             return f"{phone} accepts “{text}”."
         own_stamp = cluster.trace.at(step.time).state[step.node]["stamp"]
-        return f"{phone} ignores it: {step.message['stamp']:.0f} is not above {own_stamp:.0f}."
+        stamp = step.message["stamp"]
+        return f"{phone} ignores “{text}”: {stamp:.0f} is not above {own_stamp:.0f}."
 
     ann_text = cluster.nodes["ann"].text
     bob_text = cluster.nodes["bob"].text

@@ -110,7 +110,7 @@ def cut(cluster: Cluster) -> Replay:
         cluster,
         "If Tokyo must ask Paris, can it answer Bob during a partition?",
         start,
-        _describe_reads(cluster, "Bob"),
+        f"With ForwardingCity, {_describe_reads(cluster, 'Bob')}",
         says={"drop": caption_drop},
     )
 
