@@ -24,6 +24,7 @@ def half_trips(cluster: Cluster) -> Replay:
     rooms = set(cluster.nodes["hotel"].booked)
     unlucky_trips = sorted(flights ^ rooms)
     examples = sorted(flights - rooms)[:1] + sorted(rooms - flights)[:1]
+    unlucky_trips.sort(key=lambda trip: trip in examples)  # Only the last records are drawn.
 
     def watch(node: str, state: Mapping[str, Any]) -> Label:
         if node not in PLACES:

@@ -74,7 +74,9 @@ def doors(museum: Cluster) -> Replay:
         after = step.changed["visitors"]
         return f"{step.node.title()} hears from {step.sender}, and goes from {before} to {after}."
 
-    outcome = f"{visitor_total} visitors have entered. Of the three doors, {counts(museum)}."
+    outcome = (
+        f"{visitor_total} visitors have entered. After the doors have gossiped, {counts(museum)}."
+    )
     title = "Does every visitor count?"
     return Replay(
         museum,

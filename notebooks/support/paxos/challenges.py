@@ -136,7 +136,7 @@ def second_sign_after_the_first(cluster: Cluster) -> str | None:
         return None
     return (
         "“Left” was already the law when Bob proposed “right”. His quorum did overlap Ann's, but "
-        "he had asked the clerk in both too early."
+        "the clerk that they share had answered him before it accepted “left”."
     )
 
 

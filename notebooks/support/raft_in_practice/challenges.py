@@ -124,10 +124,15 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
 def _tag(flight: SendRecord) -> Tag | None:
     if flight.name == "Put":
         return Tag(f"price {flight.message['value']}", colour="tint1")
-    prices = _prices(flight.message.get("entries", []))
-    if len(prices) == 1:  # A label on the backlog for n3 would give the answer away.
+    if flight.name == "Appended":
+        return Tag("ok" if flight.message["success"] else "no")
+    if flight.name != "AppendEntries":
+        return None
+    prices = _prices(flight.message["entries"])
+    if len(prices) == 1:
         return Tag(str(prices[0]), colour="tint1")
-    return None
+    # The length of the backlog for n3 would give the answer away.
+    return Tag("prices", colour="tint1") if prices else Tag("heartbeat")
 
 
 def _caption_log(step: NarratedStep) -> str | None:

@@ -374,9 +374,9 @@ OUTAGE = Challenge(
             hint="Try the same link. Whose consent does node1 need before it begins a new term?",
             settings={"wait": HASTY_WAIT, "variant": PRE_VOTE},
             impossible=(
-                "One broken link leaves the leader a follower that hears it. Those two refuse "
-                "every pre-vote, so the third server never begins a new term. After a crash, the "
-                "other two have a leader or elect one."
+                "With one broken link, a follower still hears the leader. Those two servers refuse "
+                "every pre-vote, so the third server never begins a new term. If a server crashes "
+                "instead, the other two have a leader or elect one."
             ),
         ),
     ),

@@ -138,8 +138,8 @@ def _describe_overwrite(cluster: Cluster) -> str | None:
         if node.was_outdated:
             flaw = "was shorter" if isinstance(node, ByLength) else "ended in an older term"
             return (
-                f"{id} gave up {names} for a newer leader's log. Its own {flaw}, so "
-                "no server with that leader's log would have voted for it."
+                f"{id} gave up {names} for a newer leader's log. Its old log {flaw}, so "
+                f"no server with that leader's log would have voted for {id}."
             )
         return (
             f"{id} heard from a newer leader before it could win an election, and gave up "

@@ -162,7 +162,7 @@ def _delay_the_first_transfer(attempt: Attempt) -> None:
     (transfer,) = attempt.in_flight()
     attempt.delay(transfer, DELAY)
     attempt.run(until=_owners, limit=DELAY)
-    attempt.say("Move it back before the first copy arrives.")
+    attempt.say("Move the basket back before the first copy arrives.")
     attempt.press(MOVE)
     attempt.finish()
 

@@ -150,8 +150,8 @@ def where(cluster: Cluster) -> Replay:
     reply = next(cluster.trace.select("ok", node="bob"))
     says = {"role": _caption_election, "Where": "{node} answers Bob from its own state: {place} m."}
     outcome = (
-        f"{reply.peer} tells Bob {reply.data.place} m.",
-        f"The rover is at {max(_places(cluster).values())} m.",
+        f"{reply.peer} tells Bob that the rover is at {reply.data.place} m.",
+        f"It is really at {max(_places(cluster).values())} m.",
     )
     return _replay_rover(
         cluster,
