@@ -136,6 +136,7 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
 
     loyal_lieutenants = [id for id in ("ann", "bob") if id != traitor]
     decisions = [f"{id.title()} {cluster.nodes[id].decision}s" for id in loyal_lieutenants]
+    traitor_name = "The general" if traitor == "general" else traitor.title()
     return Replay(
         cluster,
         title=title,
@@ -145,7 +146,7 @@ def siege(cluster: Cluster, title: str, traitor: str) -> Replay:
         draw=draw,
         messages=tag_order,
         says={"Order": caption_order, "SignedOrder": caption_order, "decision": caption_decision},
-        outcome=f"{join_names(decisions)}.",
+        outcome=f"{traitor_name} is the traitor. {join_names(decisions)}.",
     )
 
 

@@ -38,7 +38,7 @@ def fire(choice: Choice, workload: Workload) -> Replay:
         return None
 
     kept_count = acknowledged_count - len(outcome.lost)
-    summary = f"It has {kept_count} of the {acknowledged_count} confirmed orders."
+    summary = f"The backup has {kept_count} of the {acknowledged_count} confirmed orders."
     return Replay(
         cluster.fork(at=promotion_time + 0.001),
         title="Does the backup have every order?",

@@ -223,7 +223,8 @@ CHALLENGES = (
                 solution=_crash_two_neighbours,
                 impossible=(
                     "Every chunk is on three different servers, so two crashes leave a copy, even "
-                    "without any repair. The repair time decides whether a third crash loses it."
+                    "if the master crashes too and nothing is repaired. The repair time decides "
+                    "whether a third crash loses the chunk."
                 ),
                 turn=_ask_for_crash,
                 is_lost=_has_used_two_crashes,

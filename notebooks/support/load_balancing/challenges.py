@@ -139,7 +139,7 @@ def _highlight_old_server(cluster: Cluster) -> list[Highlight]:
 def find_the_limit_of_round_robin(attempt: Attempt) -> None:
     """Run round robin at the highest load that the old server can bear."""
     attempt.set("load", ROUND_ROBIN_LIMIT)
-    attempt.say("s4 does 2 orders in 3 seconds. At this load it gets 1.5.")
+    attempt.say("At 2 orders a second, s4 gets 0.5 a second, and can process 0.67.")
     attempt.run(TRIAL_SECONDS + 1)
 
 
@@ -147,7 +147,7 @@ def use_least_connections(attempt: Attempt) -> None:
     """Run least connections just below the shop's capacity."""
     attempt.set("policy", "least connections")
     attempt.set("load", BEST_LIMIT)
-    attempt.say("Each order goes to the server that has the fewest.")
+    attempt.say("Each order goes to the server with the fewest unanswered orders.")
     attempt.run(TRIAL_SECONDS + 1)
 
 

@@ -168,7 +168,7 @@ def _pause_button(label: str) -> Action:
 
 
 def _pause_for_two_timeouts(attempt: Attempt) -> None:
-    attempt.say("After two seconds, the queue holds more than a timeout's worth of work.")
+    attempt.say("A pause of 2 s leaves more than a timeout's worth of work in the queue.")
     attempt.press("Pause for 2 s")
     attempt.finish()
 

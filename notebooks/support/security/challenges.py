@@ -142,10 +142,10 @@ def _explain_failed_robbery(cluster: Cluster, moves: Sequence[Move]) -> Loss:
 
 def _take_over_and_steal(attempt: Attempt) -> None:
     attempt.next_turn()
-    attempt.say("Hand over to yourself, in the leader's name.")
+    attempt.say("In the name of n1, tell n2 that you are the new leader.")
     attempt.press(f"As n1: {COUP}")
     attempt.next_turn()
-    attempt.say("Now your own name will do.")
+    attempt.say("Then order the payment in your own name.")
     attempt.press(f"As mallory: {THEFT}")
     attempt.finish()
 
@@ -222,7 +222,7 @@ def _explain_rejections(cluster: Cluster) -> str:
 
 def _repeat_the_payment(attempt: Attempt) -> None:
     attempt.next_turn()
-    attempt.say("You cannot make a tag, but you have seen a valid one.")
+    attempt.say("You cannot make a tag, so send your copy again, with its valid tag.")
     attempt.press(REPEAT)
     attempt.finish()
 
