@@ -28,6 +28,7 @@ _CONTROLS = (
     ".labkit-fallback > style, .labkit-result .after, .labkit-shared details"
 )
 _DATA_ADDRESS = re.compile(r"data:(?P<type>image/[\w+]+);base64,(?P<data>.*)", re.DOTALL)
+_BLANK_LINE_IN_CLASS = re.compile(r"^(class .*\n)\n(?= )", re.MULTILINE)  # where `drawn` was
 # The description of a picture begins with its title.
 _FIRST_SENTENCE = re.compile(r".+?[.?!]”?(?= |$)")
 # An outcome may begin with a reply to its still's question, which a book leaves out. A name such
@@ -65,7 +66,7 @@ _FIGURE = """
 
 
 def listing(source: str, *, has_driver: bool = False) -> str:
-    """Return the code of a cell without its imports, and with single blank lines.
+    """Return the code of a cell without imports and `drawn`, and with single blank lines.
 
     Args:
         source: The code.
@@ -80,15 +81,28 @@ def listing(source: str, *, has_driver: bool = False) -> str:
     lines = dict(enumerate(source.splitlines(), start=1))
     end_of_definitions = 0
     for statement in statements:
-        last_line = statement.end_lineno or statement.lineno
         if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
-            end_of_definitions = last_line
-        elif isinstance(statement, ast.Import | ast.ImportFrom):
-            for number in range(statement.lineno, last_line + 1):
+            end_of_definitions = _line_numbers(statement)[-1]
+        for part in _scaffolding(statement):
+            for number in _line_numbers(part):
                 lines.pop(number, None)
     if has_driver:
         lines = {number: line for number, line in lines.items() if number <= end_of_definitions}
-    return re.sub(r"\n{3,}", "\n\n", "\n".join(lines.values())).strip("\n")
+    code = _BLANK_LINE_IN_CLASS.sub(r"\1", "\n".join(lines.values()))
+    return re.sub(r"\n{3,}", "\n\n", code).strip("\n")
+
+
+def _line_numbers(statement: ast.stmt) -> range:
+    return range(statement.lineno, (statement.end_lineno or statement.lineno) + 1)
+
+
+def _scaffolding(statement: ast.stmt) -> list[ast.stmt]:
+    """Return what a reader does not need of a statement: an import, or how a class is drawn."""
+    if isinstance(statement, ast.Import | ast.ImportFrom):
+        return [statement]
+    if isinstance(statement, ast.ClassDef) and len(statement.body) > 1:
+        return [member for member in statement.body if ast.unparse(member).startswith("drawn = ")]
+    return []
 
 
 def written_lines(task: str, model_answer: str) -> list[int]:

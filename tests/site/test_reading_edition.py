@@ -286,3 +286,8 @@ def test_without_a_browser_nothing_is_built(
     assert result.exit_code == 2
     assert "--pdf prints with Chromium or Chrome" in result.output
     assert not (tmp_path / "site").exists()
+
+
+def test_a_listing_leaves_out_how_a_class_is_drawn() -> None:
+    source = 'class Shop(Node):\n    drawn = {\n        "label": "cups"}\n\n    cups = 0'
+    assert reading.listing(source) == "class Shop(Node):\n    cups = 0"
