@@ -318,7 +318,8 @@ def _files_by_student(
     has_none = lab not in votes and votes.total() > unlabelled_count
     # An LMS's download is for one assignment, so a few notebooks for this one are mistakes.
     is_from_lms = any(each.upload.layout in ("canvas", "moodle") for each in candidates)
-    if has_none or (is_from_lms and votes[lab] < max(votes.values(), default=0) / 2):
+    is_outvoted = votes[lab] + unlabelled_count < max(votes.values(), default=0) / 2
+    if has_none or (is_from_lms and is_outvoted):
         [(other_lab, _)] = votes.most_common(1)
         raise LabkitError(
             f"nothing was graded: {source} is for {other_lab!r}, not for {lab!r}. Grade one "

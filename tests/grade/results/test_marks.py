@@ -235,6 +235,12 @@ def test_another_assignments_download_is_refused_despite_a_stray_notebook() -> N
     assert "in.zip is for 'other', not for 'echo'" in grade("in.zip --lab echo", status=2)
 
 
+def test_a_stray_notebook_does_not_outvote_those_that_name_no_assignment() -> None:
+    files = {path: nb("4", None) for path in CLASS} | {"di_4_14_x.ipynb": nb("4", "other")}
+    Path("in.zip").write_bytes(zipped(files))
+    assert "nothing was graded" not in grade("in.zip --lab echo")
+
+
 def test_a_file_without_a_student_is_listed_and_the_others_are_graded() -> None:
     download(CLASS | {"eve_5_15_x.ipynb": 4})
     assert "'eve_5_15_x.ipynb' names nobody on the roster" in grade()
