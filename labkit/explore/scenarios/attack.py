@@ -2,7 +2,7 @@
 
 All choices here depend only on the seed and the model. So a replay, which injects the recorded
 faults in place of new ones, goes through the same phases. The exception is the early end of a long
-fault, but a run that busy is replayed only as it is, and never shrunk.
+fault. A run that busy is never shrunk, and `retry` allows for a program that has become that busy.
 """
 
 from __future__ import annotations

@@ -125,20 +125,22 @@ def first_failure(
     with collector_paused(), standard_library.applied():
         for count, plan in enumerate(collecting_garbage(plans), 1):
             run = experiment.run(plan)
-            if run.violation is not None and not _is_starved(run):
+            if run.violation is not None and not _is_starved(run, experiment):
                 return run, count
             progress(count, len(plans))
     return None, count
 
 
-def _is_starved(run: Run) -> bool:
-    """Return whether a run has used up its budget while most of its messages were withheld.
+def _is_starved(run: Run, experiment: Experiment) -> bool:
+    """Return whether a run has used up its budget while its messages were withheld unfairly.
 
     A correct program may do that: it keeps retrying, for longer than any fault of the model lasts.
+    That includes a recorded long fault, which an attack would have ended early for this program.
     """
     violation = run.violation
     assert violation is not None
-    if not run.plan.withholds or violation.property != BOUNDED_WORK:
+    replays_long_fault = run.plan.scripted and experiment.model.long_fault > 0
+    if not (run.plan.withholds or replays_long_fault) or violation.property != BOUNDED_WORK:
         return False
     has_endless_step = run.trace[violation.seq].kind == "error"
     return not has_endless_step

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from labkit import Cluster, Message, Node, on
+from labkit import Cluster, Fault, Faults, Message, Node, on
 from labkit.authoring import attack_models, is_old, is_wide
 from labkit.errors import LabkitError
 from labkit.explore import (
@@ -20,6 +20,7 @@ from labkit.explore import (
     Scenario,
     SystemModel,
     explore,
+    retry,
 )
 
 
@@ -142,14 +143,18 @@ def test_a_long_fault_ends_before_piled_up_retries_exhaust_the_budget() -> None:
 
     def workload(s: Scenario) -> None:
         s.attack(model, seconds=0.5)
-        s.wait(0.2)
+        s.wait(8.0)
 
     experiment = Experiment(
         {"n1": PilesUp, "n2": PilesUp}, workload, [], model=model, steps=150_000
     )
     run = experiment.run(Plan(0))
     assert (run.violation, run.ended) == (None, "")
-    assert 2.0 < run.seconds < 30.0
+    assert 10.0 < run.seconds < 30.0
 
     replay = experiment.run(Plan(0, faults=run.faults, scripted=True))
     assert replay.trace.digest() == run.trace.digest()
+
+    # A quieter program could have recorded the fault at its full length.
+    full_length = Faults([Fault(0.5, "partition", ["n1"], ["n2"]), Fault(30.5, "heal")])
+    assert retry(experiment, Plan(0, faults=full_length, scripted=True), runs=0).violation is None
