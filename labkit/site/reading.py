@@ -28,6 +28,7 @@ _CONTROLS = (
     ".labkit-fallback > style, .labkit-result .after, .labkit-shared details"
 )
 _DATA_ADDRESS = re.compile(r"data:(?P<type>image/[\w+]+);base64,(?P<data>.*)", re.DOTALL)
+_DRAWN = re.compile(r"drawn( =|:) ")
 _BLANK_LINE_IN_CLASS = re.compile(r"^(class .*\n)\n(?= )", re.MULTILINE)  # where `drawn` was
 # The description of a picture begins with its title.
 _FIRST_SENTENCE = re.compile(r".+?[.?!]”?(?= |$)")
@@ -78,14 +79,16 @@ def listing(source: str, *, has_driver: bool = False) -> str:
     except SyntaxError:  # a cell with the tag raises-exception
         return source
 
-    lines = dict(enumerate(source.splitlines(), start=1))
+    source_lines = source.splitlines()
+    lines = dict(enumerate(source_lines, start=1))
     end_of_definitions = 0
     for statement in statements:
         if isinstance(statement, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
             end_of_definitions = _line_numbers(statement)[-1]
         for part in _scaffolding(statement):
-            for number in _line_numbers(part):
-                lines.pop(number, None)
+            numbers = _line_numbers(part)
+            if not any(";" in source_lines[number - 1] for number in numbers):  # other code stays
+                lines = {number: line for number, line in lines.items() if number not in numbers}
     if has_driver:
         lines = {number: line for number, line in lines.items() if number <= end_of_definitions}
     code = _BLANK_LINE_IN_CLASS.sub(r"\1", "\n".join(lines.values()))
@@ -101,7 +104,7 @@ def _scaffolding(statement: ast.stmt) -> list[ast.stmt]:
     if isinstance(statement, ast.Import | ast.ImportFrom):
         return [statement]
     if isinstance(statement, ast.ClassDef) and len(statement.body) > 1:
-        return [member for member in statement.body if ast.unparse(member).startswith("drawn = ")]
+        return [member for member in statement.body if _DRAWN.match(ast.unparse(member))]
     return []
 
 

@@ -291,3 +291,8 @@ def test_without_a_browser_nothing_is_built(
 def test_a_listing_leaves_out_how_a_class_is_drawn() -> None:
     source = 'class Shop(Node):\n    drawn = {\n        "label": "cups"}\n\n    cups = 0'
     assert reading.listing(source) == "class Shop(Node):\n    cups = 0"
+
+
+@pytest.mark.parametrize("source", ["import math; x = 1", "class Shop(Node): drawn = {}; x = 1"])
+def test_a_listing_keeps_a_line_that_also_has_other_code(source: str) -> None:
+    assert reading.listing(source) == source
