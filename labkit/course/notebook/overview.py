@@ -44,8 +44,8 @@ NOTE_ON_GRADED_UNITS = (
     "points, and writes the file to hand in."
 )
 NOTE_ON_PLANS = (
-    "Your plan does not need the electives. The links at the end of a notebook follow the whole "
-    "course, so return here for your next step."
+    "The links at the end of a notebook follow the whole course, including electives that your "
+    "plan does not need. So return here for your next step."
 )
 
 
