@@ -9,6 +9,7 @@ import pytest
 
 from labkit import Cluster, Fault, Faults, Message, Node, on
 from labkit.authoring import attack_models, is_old, is_wide
+from labkit.check.histories.runner import collector_paused
 from labkit.errors import LabkitError
 from labkit.explore import (
     Crashes,
@@ -138,6 +139,7 @@ class PilesUp(Node):
 
 
 @pytest.mark.usefixtures("slow")
+@collector_paused()  # as in a search: a collection of the tests' heap can look like an endless step
 def test_a_long_fault_ends_before_piled_up_retries_exhaust_the_budget() -> None:
     model = SystemModel(faults=(Partitions(),), long_fault=30.0)
 
