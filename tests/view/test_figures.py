@@ -47,12 +47,15 @@ def test_the_examples_in_the_figures_guide_run(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     text = DOCS.read_text(encoding="utf-8")
     namespace: dict = {"__name__": "docs"}
+    examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     with matplotlib.rc_context():
-        for example in re.findall(r"```python\n(.*?)```", text, re.DOTALL):
+        for example in examples:
             exec(compile(example, "docs/figures.md", "exec"), namespace)
     for name in figures.__all__:
         if name.islower():
-            assert f"figures.{name}(" in text, f"docs/figures.md has no example of {name}"
+            assert f"figures.{name}" in "".join(examples), (
+                f"docs/figures.md has no example of {name}"
+            )
 
 
 def test_suspicions_are_drawn_in_the_suspects_lane_and_marked_true_or_false():
