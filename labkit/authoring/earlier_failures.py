@@ -96,12 +96,12 @@ class Retrials:
             if failure != self._last:
                 plans.insert(0, failure.plan)
             progress = partial(judge.progress, part)
-            run, count = first_failure(part.experiment(judge.build), plans, progress)
+            run, count, unjudged = first_failure(part.experiment(judge.build), plans, progress)
             if run is not None:
                 return _failed(part, judge, run, ordinary.runs + count)
             self.failures.remove(failure)
             if failure == self._last:
-                self._similar_count = count
+                self._similar_count = count - len(unjudged)
         return ordinary
 
     def remark(self, results: Sequence[PartResult]) -> str:

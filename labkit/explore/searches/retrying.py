@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from labkit.check.histories.runner import collector_paused
 from labkit.check.runs.invariants import Violation
@@ -25,13 +26,29 @@ SIMILAR_SHARE = 0.25
 # A search of a few runs gets twice as many similar ones, up to this number.
 FEW_RUNS = 12
 
+_STARVED = "it used up its steps, as even a correct program may under such a long fault"
+
+
+class Sweep(NamedTuple):
+    """The outcome of making runs until one fails.
+
+    Attributes:
+        failing_run: The run that failed, if one did.
+        made: The number of runs that were made.
+        unjudged: For each run that neither passed nor failed, by its index, the reason.
+    """
+
+    failing_run: Run | None
+    made: int
+    unjudged: dict[int, str]
+
 
 @dataclass(frozen=True)
 class Retrial:
     """What became of a failure. It is what `retry` returns.
 
     Attributes:
-        failing_run: The first run that violated a rule, or None if all passed.
+        failing_run: The first run that violated a rule, or None if none did.
         runs: The number of runs that were made.
         account: A sentence that says which run failed, or which ones passed.
     """
@@ -79,17 +96,28 @@ def retry(experiment: Experiment, plan: Plan, *, runs: int) -> Retrial:
     """
     similar_plans = _similar_plans(plan, similar_runs(runs))
     plans = [plan, *similar_plans, *map(Plan, range(runs))]
-    failing_run, count = first_failure(experiment, plans)
-    if failing_run is None:
-        account = "The run that failed before now passes"
-        if count > 1:
-            ordinary = count_of(runs, "ordinary run")
-            account += f", and so do {count_of(len(similar_plans), 'similar run')} and {ordinary}"
-    elif count == 1:
-        account = "This is the run that failed before"
-    else:
-        account = "The run that failed before now passes, but another one fails"
-    return Retrial(failing_run, count, f"{account}.")
+    sweep = first_failure(experiment, plans)
+    return Retrial(sweep.failing_run, sweep.made, _account(sweep, len(similar_plans)))
+
+
+def _account(sweep: Sweep, similar_count: int) -> str:
+    """Say what has become of a sweep whose first plan is the run that failed before."""
+    if sweep.failing_run is not None and sweep.made == 1:
+        return "This is the run that failed before."
+
+    unknown = sweep.unjudged.get(0)
+    outcome = f"could not be judged ({unknown})" if unknown else "now passes"
+    first = f"The run that failed before {outcome}"
+    if sweep.failing_run is not None:
+        return f"{first}, {'and' if unknown else 'but'} another one fails."
+    if sweep.made == 1:
+        return f"{first}."
+
+    passed = [index for index in range(1, sweep.made) if index not in sweep.unjudged]
+    similar = sum(index <= similar_count for index in passed)
+    ordinary = len(passed) - similar
+    others = f"{count_of(similar, 'similar run')} and {count_of(ordinary, 'ordinary run')}"
+    return f"{first}, but {others} pass." if unknown else f"{first}, and so do {others}."
 
 
 def similar_runs(ordinary_runs: int) -> int:
@@ -119,16 +147,21 @@ def first_failure(
     experiment: Experiment,
     plans: Sequence[Plan],
     progress: Callable[[int, int], None] = lambda done, total: None,
-) -> tuple[Run | None, int]:
-    """Make runs until one fails. Return that one or None, and the number of runs."""
-    count = 0
+) -> Sweep:
+    """Make runs until one fails."""
+    unjudged = {}
     with collector_paused(), standard_library.applied():
-        for count, plan in enumerate(collecting_garbage(plans), 1):
+        for index, plan in enumerate(collecting_garbage(plans)):
             run = experiment.run(plan)
-            if run.violation is not None and not _is_starved(run, experiment):
-                return run, count
-            progress(count, len(plans))
-    return None, count
+            if run.violation is None:
+                if run.undecided:
+                    unjudged[index] = run.undecided.rstrip(".")
+            elif _is_starved(run, experiment):
+                unjudged[index] = _STARVED
+            else:
+                return Sweep(run, index + 1, unjudged)
+            progress(index + 1, len(plans))
+    return Sweep(None, len(plans), unjudged)
 
 
 def _is_starved(run: Run, experiment: Experiment) -> bool:

@@ -159,4 +159,6 @@ def test_a_long_fault_ends_before_piled_up_retries_exhaust_the_budget() -> None:
 
     # A quieter program could have recorded the fault at its full length.
     full_length = Faults([Fault(0.5, "partition", ["n1"], ["n2"]), Fault(30.5, "heal")])
-    assert retry(experiment, Plan(0, faults=full_length, scripted=True), runs=0).violation is None
+    retrial = retry(experiment, Plan(0, faults=full_length, scripted=True), runs=0)
+    assert retrial.violation is None
+    assert retrial.account.startswith("The run that failed before could not be judged (it used up")
