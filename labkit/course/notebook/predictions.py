@@ -17,12 +17,12 @@ from labkit.cluster import Cluster
 from labkit.course.files import sealed
 from labkit.course.notebook import progress
 from labkit.course.program import skipped_cells
-from labkit.course.program.kernel import INPUT_HISTORY, is_notebook
-from labkit.course.program.unrun_edits import record_run_times
+from labkit.course.program.kernel import is_notebook
 from labkit.display import STYLE, Card, markup
 from labkit.engine.data.values import is_number
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
+from labkit.run_times import INPUT_HISTORY
 from labkit.view import Replay
 from labkit.view.figures.style import themed_svg
 from labkit.view.kernel import main_loop, shell
@@ -112,9 +112,7 @@ def predict(question: str, *options: Any, answer: Any, show: Any = None) -> None
         cluster = options[0]
         picture = Replay(cluster, at=float(cluster.now)).first_frame().svg
         options = tuple(cluster.ids)
-    # A unit asks before its first task, so `step` will know when each cell of the answer ran.
     caller = sys._getframe(1)
-    record_run_times(caller.f_globals)
     skipped_cells.explain_errors(shell())
     is_released = caller.f_code.co_filename.startswith(skipped_cells.SEALED_LABEL)
     prediction = Prediction(question, options, answer, show, is_repeated=is_released)

@@ -10,9 +10,7 @@ from functools import lru_cache
 from typing import Any
 
 from labkit.course.program.definitions import Cell, Definitions, FunctionOrClass, Statement
-
-# The global variable in which IPython keeps the source of every cell that it has executed.
-INPUT_HISTORY = "_ih"
+from labkit.run_times import INPUT_HISTORY
 
 # Every check reads the whole history again, so each cell is parsed only once. This also gives a
 # cell the same identity each time.

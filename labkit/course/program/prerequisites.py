@@ -24,7 +24,8 @@ from labkit.course.files import sealed
 from labkit.course.program.assembly import PLACEHOLDER, read_notebook, saved_program
 from labkit.course.program.definitions import Definitions, Statement, statements
 from labkit.course.program.given import given_messages, given_names, given_source
-from labkit.course.program.kernel import INPUT_HISTORY, executed_cells, is_notebook
+from labkit.course.program.kernel import executed_cells, is_notebook
+from labkit.run_times import INPUT_HISTORY
 
 
 class NotPassedError(CourseError):

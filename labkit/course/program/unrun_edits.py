@@ -1,14 +1,12 @@
 """Detects that the learner has edited and saved a cell, but has not run it.
 
 A saved cell that differs from the executed one may be newer, or it may be older because the last
-edit is not saved yet. It is certainly newer if the file was written after the cell ran. IPython
-does not record when a cell ran, so this module does.
+edit is not saved yet. It is certainly newer if the file was written after the cell ran.
 """
 
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -17,26 +15,8 @@ from labkit.catalog import CourseError, cells
 from labkit.course.files import sealed
 from labkit.course.program.assembly import read_notebook
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement
-from labkit.course.program.kernel import INPUT_HISTORY, executed_cells, is_notebook
-
-# The notebook's global variable that maps each executed cell's label to a time by which it had run.
-RUN_TIMES_VARIABLE = "_labkit_run_times"
-
-
-def record_run_times(notebook: dict[str, Any]) -> None:
-    """Note from now on when each cell has run. Those that have run already get the present time."""
-    if RUN_TIMES_VARIABLE in notebook or not is_notebook(notebook):
-        return
-    run_times: dict[str, float] = {}
-    notebook[RUN_TIMES_VARIABLE] = run_times
-
-    def note_new_cells(_: object = None) -> None:
-        for number in range(len(run_times), len(notebook.get(INPUT_HISTORY, ()))):
-            run_times[f"In [{number}]"] = time.time()
-
-    note_new_cells()
-    if "get_ipython" in notebook:
-        notebook["get_ipython"]().events.register("post_run_cell", note_new_cells)
+from labkit.course.program.kernel import executed_cells
+from labkit.run_times import run_times
 
 
 def open_notebook_path(notebook: Mapping[str, Any], default: Path) -> Path:
@@ -68,12 +48,11 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file
     Returns:
         A warning for the learner, or "" if there is no such edit.
     """
-    record_run_times(notebook)
-    run_times = notebook.get(RUN_TIMES_VARIABLE, {})
+    times = run_times(notebook)
     file = open_notebook_path(notebook, default_file)
     try:
         saved_at = file.stat().st_mtime
-        older_cells = {label for label, run_at in run_times.items() if run_at < saved_at}
+        older_cells = {label for label, run_at in times.items() if run_at < saved_at}
         if not older_cells:
             return ""
         saved_cells = code_cells(file)

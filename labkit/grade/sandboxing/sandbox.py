@@ -38,7 +38,7 @@ LABKIT = Path(labkit.__file__).resolve().parent
 # The files and folders of labkit that hold what a node needs. Its process can read no others.
 VISIBLE = (
     "__init__.py", "__pycache__", "errors.py", "display.py", "message.py", "node.py", "client.py",
-    "cluster", "engine", "shared_memory", "tracing",
+    "run_times.py", "cluster", "engine", "shared_memory", "tracing",
     "grade/__init__.py", "grade/__pycache__", "grade/confined",
 )  # fmt: skip
 
