@@ -58,6 +58,7 @@ class RerunMove(NamedTuple):
         time: Its virtual time.
         events: The length of the trace after it.
         woken: The node whose coroutine it resumed, if any. That may leave no event.
+        coroutine: The name of that coroutine, if it is known.
         intervention: What the learner did, or None if the run went on by itself.
         label: The intervention in a few words.
     """
@@ -65,6 +66,7 @@ class RerunMove(NamedTuple):
     time: float
     events: int
     woken: str = ""
+    coroutine: str = ""
     intervention: Intervention | None = None
     label: str = ""
 
@@ -115,7 +117,7 @@ class Rerun(ABC):
         self.printed: dict[int, str] = {}
         self.first_intervention: int | None = None
         self.wakeup_count = 0
-        self._woken = ""  # `RerunMove.woken` of the current move
+        self._woken = ("", "")  # `RerunMove.woken` and `coroutine` of the current move
         self._output = _Output()
 
     @property
@@ -132,7 +134,7 @@ class Rerun(ABC):
     def begin_step(self, process: Process, kind: NodeStepKind) -> None:
         """Implement `StepObserver`."""
         if kind == "wakeup":
-            self._woken = process.id
+            self._woken = (process.id, self.trace.waking_coroutine(process.id))
             self.wakeup_count += 1
 
     def end_step(self, process: Process, error: BaseException | None) -> None:  # noqa: B027
@@ -234,14 +236,14 @@ class Rerun(ABC):
     def _move(self, intervention: Intervention | None) -> None:
         index = len(self.moves)
         label = ""
-        self._woken = ""
+        self._woken = ("", "")
         if intervention is None:
             self._make_next_move()
         else:
             label = self._carry_out(intervention)
             if self.first_intervention is None:
                 self.first_intervention = index
-        self.moves.append(RerunMove(self.now, len(self.trace), self._woken, intervention, label))
+        self.moves.append(RerunMove(self.now, len(self.trace), *self._woken, intervention, label))
         if text := self._output.take():
             self.printed[index] = text
 

@@ -14,6 +14,7 @@ from labkit.engine.data.values import plain
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.observation import NodeStepKind, first_seq_of_step
 from labkit.engine.runtime.process import Process
+from labkit.engine.trace.descriptions import wakeup_text
 from labkit.engine.trace.trace import Trace
 from labkit.tracing.detail import VALUES_WEIGHT, Detail, DetailOfStep
 from labkit.tracing.inbox import Inbox
@@ -162,6 +163,9 @@ class Recorder:
             raise Finished
         step = self._steps.begin(process.id, kind, first_seq, time)
         self._running_step = step
+        if kind == "wakeup":
+            cluster_trace = self.trace if self._cluster_trace is None else self._cluster_trace
+            step.text = wakeup_text(cluster_trace.waking_coroutine(process.id))
         if kind == "boot":
             self._inboxes[process.id] = Inbox(process)
         detail = self._detail_of(step, self._traced_lines)
@@ -228,8 +232,6 @@ class Recorder:
         step.lines = tracer.lines(error)
         if step.kind == "wakeup":
             step.cause = tracer.resumed
-            if tracer.coroutine:
-                step.text += f" in {tracer.coroutine}"
         has_values = traced.invocations is not None and traced.invocations.has_values
         self._traced_lines += tracer.executed * (VALUES_WEIGHT if has_values else 1)
         self._line_reserve -= max(0, tracer.executed - MIN_LINES_PER_STEP)

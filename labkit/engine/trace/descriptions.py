@@ -147,6 +147,11 @@ def _settings_text(data: Any) -> str:
     return ", ".join(f"{name}={brief(value)}" for name, value in data.items())
 
 
+def wakeup_text(coroutine: str) -> str:
+    """Return what a node does when a wait ends, as in "wakes up in replicate"."""
+    return f"wakes up in {coroutine}" if coroutine else "wakes up"
+
+
 def count_of(count: int, noun: str) -> str:
     """Return a number with its noun, such as "1 run" or "2,000 runs"."""
     return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
