@@ -29,7 +29,7 @@ from labkit.view.director import (
 # With random timeouts, node2 would soon win an election and end the trouble, so its timeout is
 # long. node1 stands twice as often as node3, whose term is therefore always out of date.
 ELECTION_TIMEOUTS = {"node1": 0.9, "node2": 12.0, "node3": 2.0}
-ETCD = tuple(ELECTION_TIMEOUTS)
+SERVERS = tuple(ELECTION_TIMEOUTS)
 FIRST_TIMEOUT = 0.1  # makes node3 the first leader
 LATENCY = 0.05
 REPORT_SECONDS = 0.5  # between two reports of the primary's health
@@ -61,7 +61,7 @@ class PlainRaft(RaftLog):
 
     @property
     def peers(self):
-        return tuple(id for id in ETCD if id != self.id)
+        return tuple(id for id in SERVERS if id != self.id)
 
     def broadcast(self, msg):
         for peer in self.peers:  # not to the database
@@ -81,7 +81,7 @@ class WithPreVote(PlainRaft, RaftWithPreVote):
 
 
 class Database(Node):
-    """A database cluster with its manager, which replaces a primary that etcd has no news of."""
+    """A database cluster with its manager, which replaces a primary whose reports stop."""
 
     WAIT = HASTY_WAIT
     FAILS_AT: float | None = None
@@ -90,7 +90,7 @@ class Database(Node):
         self.wait = self.WAIT
         self.primary = "healthy"
         self.promoted = False
-        self.silence = 0.0  # for how long etcd has stored no report
+        self.silence = 0.0  # for how long no report has been stored
         self._serial = 0
         self._is_answered = True
         self.report_timer = self.every(REPORT_SECONDS, self.report)
@@ -123,14 +123,14 @@ class Database(Node):
 
 
 def cloudflare(wait: int, variant: str) -> Cluster:
-    """Return a healthy etcd that node3 leads. The replayed `variant` is further on."""
+    """Return a healthy cluster that node3 leads. The replayed `variant` is further on."""
 
     class ConfiguredDatabase(Database):
         WAIT = wait
         FAILS_AT = FAILURE_TIME if variant == REPLAYED else None
 
     server = WithPreVote if variant == PRE_VOTE else PlainRaft
-    nodes = {**dict.fromkeys(ETCD, server), "database": ConfiguredDatabase}
+    nodes = {**dict.fromkeys(SERVERS, server), "database": ConfiguredDatabase}
     cluster = Cluster(nodes=nodes, latency=LATENCY)
     if variant == REPLAYED:
         cut = Fault(CUT_TIME, "link", "node1", "node3", cut=True)
@@ -151,7 +151,9 @@ def _faults(moves: Sequence[Move]) -> set[frozenset[str]]:
 def _broken_rule(moves: Sequence[Move]) -> str | None:
     faults = _faults(moves)
     if any("database" in fault for fault in faults):
-        return "That cuts a link of the database. Its links were fine: the fault was inside etcd."
+        return (
+            "That cuts a link of the database. Its links were fine: the fault was between servers."
+        )
     if len(faults) > 1:
         return "That is a second fault. One was enough: one crash, or one link."
     return None
@@ -177,7 +179,7 @@ def _before_the_fault(cluster: Cluster, moves: Sequence[Move]) -> str | None:
     return "node3 leads, and stores the primary's reports."
 
 
-def _has_etcd_coped(cluster: Cluster, moves: Sequence[Move]) -> bool:
+def _has_raft_coped(cluster: Cluster, moves: Sequence[Move]) -> bool:
     last_move_time = moves[-1].time if moves else START_TIME
     is_reporting = cluster.nodes["database"].silence == 0
     is_settled = is_reporting and cluster.now > last_move_time + HASTY_WAIT
@@ -189,7 +191,7 @@ def _has_asked_for_votes(cluster: Cluster, server: str) -> bool:
     return any(type(send.data).__name__ in ("RequestVote", "RequestPreVote") for send in sends)
 
 
-def _why_etcd_works(cluster: Cluster, moves: Sequence[Move], variant: str) -> Loss:
+def _why_raft_works(cluster: Cluster, moves: Sequence[Move], variant: str) -> Loss:
     faults = _faults(moves)
     if broken_rule := _broken_rule(moves):
         reason = broken_rule
@@ -197,7 +199,7 @@ def _why_etcd_works(cluster: Cluster, moves: Sequence[Move], variant: str) -> Lo
         reason = "Nothing has failed, and every report has been stored."
     elif not cluster.up("node3"):
         reason = "The other two elected a new leader in time. Raft is made for a clean crash."
-    elif not all(map(cluster.up, ETCD)):
+    elif not all(map(cluster.up, SERVERS)):
         reason = "node3 still has a majority, and a server that is down disturbs nobody."
     elif not _has_asked_for_votes(cluster, "node1"):
         reason = "node1, the quickest to call an election, still hears the leader's heartbeats."
@@ -230,7 +232,7 @@ def day_survived(cluster: Cluster) -> str | None:
 def _before_the_day(cluster: Cluster) -> str | None:
     if cluster.now > REPLAY_START_TIME:
         return None
-    return "The switch is failing, and etcd has no leader. Choose the manager's wait, and continue."
+    return "The switch is failing, and Raft has no leader. Choose the manager's wait, and continue."
 
 
 def _is_day_lost(cluster: Cluster) -> bool:
@@ -239,7 +241,7 @@ def _is_day_lost(cluster: Cluster) -> bool:
 
 def _why_day_is_lost(cluster: Cluster, wait: int) -> str:
     if _is_healthy_primary_replaced(cluster):
-        return f"etcd stored no report for {wait} s, so the manager replaced a healthy primary."
+        return f"No report was stored for {wait} s, so the manager replaced a healthy primary."
     return (
         f"The faulty switch did no harm. But the primary really failed {RECOVERY_SECONDS:g} s "
         "ago, and the manager is still waiting."
@@ -256,7 +258,7 @@ def _wait_longer(attempt: Attempt) -> None:
 
 
 def _label(node: str, state: Mapping[str, Any]) -> Label:
-    if node in ETCD:
+    if node in SERVERS:
         colour = {"leader": "blue", "candidate": "amber"}.get(state["role"])
         return state["role"], colour
     if state["promoted"]:
@@ -272,7 +274,7 @@ def _draw_primary(state: Mapping[str, Any]) -> Item:
 
 
 def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
-    if node in ETCD:
+    if node in SERVERS:
         return []
     if state["promoted"] and state["primary"] == "healthy":
         replicas = Item("being rebuilt", colour="red")
@@ -326,7 +328,7 @@ FOCUS = Focus(
     watch=_label,
     draw=_draw,
     messages=_tag,
-    groups={"plain Raft": ETCD},
+    groups={"plain Raft": SERVERS},
     says={
         "role": _caption_role,
         "RequestVote": _caption_vote,
@@ -346,8 +348,8 @@ CAUSE = Goal(
     settings={"wait": HASTY_WAIT, "variant": ORIGINAL},
     spares=("database",),
     turn=_before_the_fault,
-    is_lost=_has_etcd_coped,
-    why_lost=_why_etcd_works,
+    is_lost=_has_raft_coped,
+    why_lost=_why_raft_works,
 )
 OUTAGE = Challenge(
     name="Cloudflare, 2020",
@@ -360,7 +362,7 @@ OUTAGE = Challenge(
             highlights=lambda cluster, wait: [
                 Highlight("database", REPLACED_LATE.format(wait), is_good=True)
             ],
-            hint="The switch fails for 6 s, and then etcd needs an election.",
+            hint="The switch fails for 6 s, and then the servers need an election.",
             solution=_wait_longer,
             settings={"variant": REPLAYED},
             forbids=("crash", "link"),
