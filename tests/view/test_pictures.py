@@ -120,8 +120,8 @@ def test_a_caption_about_several_lost_messages_is_numbered_at_their_sender():
     cluster.link(loss=1.0)
     cluster.run(0.5)
     still = Replay(cluster, says={"drop": "The message to n2 is lost."}).still()
-    boxes = dict(reversed(list(text_boxes(ElementTree.fromstring(still.svg)))))  # not the legend's
-    assert abs(boxes["1"].centre[1] - boxes["n3"].centre[1]) < 3
+    places = centres(still)
+    assert abs(places["1"][1] - places["n3"][1]) < 3
 
 
 def test_an_authors_outcome_replaces_the_effects_of_a_marked_step():
@@ -220,15 +220,80 @@ def test_a_still_without_an_outcome_says_what_the_clients_were_told(servers, end
     assert f"{ending} 2 nodes at" in Replay(cluster).still().alt
 
 
-def test_a_partition_is_not_marked_on_the_lane_of_a_node_that_crashes_with_it():
+def centres(still: Picture) -> dict[str, tuple[float, float]]:
+    """Return where each text first appears. The diagram precedes the legend."""
+    boxes = list(text_boxes(ElementTree.fromstring(still.svg)))
+    return {text: box.centre for text, box in reversed(boxes)}
+
+
+def dashed_lines(still: Picture, dashes: str) -> list[Box]:
+    path = "".join(re.findall(rf' d="([^"]+)"[^>]*stroke-dasharray="{dashes}"', still.svg))
+    return [Box(*map(int, ends)) for ends in re.findall(r"M(\d+) (\d+)L(\d+) (\d+)", path)]
+
+
+@pytest.mark.parametrize("start", [0.0, 0.1])
+def test_a_partition_and_its_heal_are_numbered_at_the_ends_of_its_line(start):
     cluster = Cluster(Node, size=3)
-    cluster.run(0.1)
+    cluster.run(start)
     cluster.crash("n2")
     cluster.partition(["n1", "n2"])
     cluster.run(0.1)
-    boxes = list(text_boxes(ElementTree.fromstring(Replay(cluster).still().svg)))
-    badge_of_partition = next(box for text, box in boxes if text == "2")
-    assert all(badge_of_partition.bottom < box.top for text, box in boxes if text in cluster.ids)
+    cluster.heal()
+    cluster.run(0.1)
+    places = centres(Replay(cluster).still())
+    assert places["2"] < places["partition"] < places["3"]
+    for badge in ("2", "3"):
+        assert places[badge][1] == pytest.approx(places["partition"][1], abs=2)
+
+
+def test_a_fault_of_a_link_is_numbered_on_a_line_between_its_ends():
+    cluster = Cluster(Node, size=3)
+    cluster.run(0.1)
+    cluster.link("n3", "n2", loss=1.0)
+    cluster.run(0.1)
+    still = Replay(cluster).still()
+    places = centres(still)
+    [line] = dashed_lines(still, "5 3")
+    assert places["n2"][1] < places["1"][1] < places["n3"][1]
+    assert 0 < line.height < places["n3"][1] - places["n2"][1]
+
+
+def test_a_fault_of_all_links_has_a_line_through_all_lanes():
+    cluster = Cluster(Node, size=3)
+    cluster.run(0.1)
+    cluster.link(loss=1.0)
+    cluster.run(0.1)
+    still = Replay(cluster).still()
+    places = centres(still)
+    [line] = dashed_lines(still, "5 3")
+    assert line.height > places["n3"][1] - places["1"][1]
+
+
+def partition_with_client(*servers: str) -> Picture:
+    class Echo(Node):
+        @on(Ball)
+        def hit(self, msg, sender):
+            return msg
+
+    cluster = Cluster(Echo, size=2, latency=0.1)
+    cluster.run(0.1)
+    cluster.partition("n1")
+    cluster.run(0.1)
+    for server in servers:
+        cluster.client("bob").call(server, Ball(n=1))
+    return Replay(cluster).still()
+
+
+def test_the_line_of_a_partition_is_open_for_a_client_that_crosses_it():
+    still = partition_with_client("n1", "n2")
+    assert "partition (bob can cross)" in texts(still)
+    assert len(dashed_lines(still, "2 5")) == 3  # around a request and its reply
+
+
+def test_the_legend_names_a_client_that_only_seems_to_be_on_one_side():
+    still = partition_with_client("n1")
+    assert "A partition separates n1 from n2. The partition does not cut off bob." in texts(still)
+    assert len(dashed_lines(still, "2 5")) == 1
 
 
 def test_lanes_are_ordered_so_that_each_partition_is_one_line():
@@ -357,6 +422,38 @@ def test_a_few_faults_are_all_listed_however_many_steps_follow():
     cluster.run(1.0)
     still = Replay(cluster, says={"Ball": "{node} returns ball {n}."}).still()
     assert {"n3 crashes.", "n4 crashes."} <= set(texts(still))
+
+
+def test_a_crash_and_its_restart_are_listed_together_or_not_at_all():
+    cluster = Cluster(Node, size=5)
+    for fault, ids in ((cluster.crash, cluster.ids), (cluster.restart, cluster.ids[::-1])):
+        for id in ids:
+            cluster.run(0.1)
+            fault(id)
+    cluster.run(0.1)
+    legend = texts(Replay(cluster).still())
+    crashed = [id for id in cluster.ids if f"{id} crashes." in legend]
+    restarted = [id for id in cluster.ids if f"{id} restarts." in legend]
+    assert crashed == restarted != []
+
+
+@pytest.mark.parametrize(
+    ("fault", "recover", "words"),
+    [
+        ("partition", Cluster.heal, "n2 and n3. The network heals."),
+        ("pause", lambda cluster: cluster.resume("n1"), "n1 pauses. n1 resumes."),
+    ],
+)
+def test_a_recovery_before_a_marked_step_is_listed_with_its_fault(fault, recover, words):
+    cluster = Cluster(Node, size=3)
+    cluster.run(0.1)
+    getattr(cluster, fault)("n1")
+    cluster.run(0.1)
+    recover(cluster)
+    cluster.run(0.1)
+    cluster.crash("n2")
+    cluster.trace.mark(next(cluster.trace.select("crash")).seq, "Here.", "bookmark")
+    assert words in Replay(cluster.trace).still().alt
 
 
 def test_a_ring_and_a_growing_queue_are_drawn_as_such():

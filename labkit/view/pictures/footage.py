@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from labkit.engine.data.kinds import EventKind
+from labkit.engine.data.kinds import FAULT_KINDS, EventKind
 from labkit.engine.trace.descriptions import count_of
 from labkit.engine.trace.state import ClusterState, Event, LinkScope
 from labkit.view.director import say, short
@@ -119,7 +119,12 @@ class Journey:
 
 
 class Beat(NamedTuple):
-    """A caption about one event, with the ids of the messages that it labels."""
+    """A caption about one event.
+
+    Attributes:
+        messages: The ids of the messages that it labels.
+        fault: The kind of the event, if that is a fault. A restart's is "start".
+    """
 
     instant: Instant
     sentence: str
@@ -128,6 +133,7 @@ class Beat(NamedTuple):
     kind: str = "step"
     template: str = "{}"
     messages: Sequence[int] = ()
+    fault: EventKind | None = None
 
     @property
     def colour(self) -> str:
@@ -146,6 +152,10 @@ class Connectivity(NamedTuple):
         of_first = {index for index, side in enumerate(self.sides) if first in side}
         of_second = {index for index, side in enumerate(self.sides) if second in side}
         return bool(of_first and of_second) and of_first.isdisjoint(of_second)
+
+    def unaffected(self, ids: Iterable[str]) -> list[str]:
+        """Return those that the partition separates from nobody, such as clients and bridges."""
+        return [id for id in ids if not any(self.separates(id, node) for node in self.nodes)]
 
     def blocks(self, first: str, second: str) -> bool:
         """Return whether messages between two nodes are lost, in at least one direction."""
@@ -223,6 +233,9 @@ class Footage:
     @cached_property
     def beats(self) -> list[Beat]:
         """The captions, except those of gaps."""
+        faults = Track[EventKind | None](None)
+        for event in self.events("start", *FAULT_KINDS):
+            faults.set(self.after(event.seq), event.kind)
         beats = []
         for caption in self.story["captions"]:
             instant = Instant(caption.get("at", caption["from"]))
@@ -238,6 +251,7 @@ class Footage:
                 weight=caption["weight"],
                 nodes=caption.get("nodes", []),
                 messages=[id for id, _ in caption.get("messages", [])],
+                fault=faults.at(instant) if caption["kind"] == "fault" else None,
             )
             beats.append(beat)
         return beats

@@ -19,6 +19,8 @@ MAX_LISTED_FAULTS = MAX_BEATS // 2
 BEATS_BEFORE_BOOKMARK = 2  # its figure is about that one step
 # A message is shown with the one that caused it, such as a reply with its request, and so on.
 CAUSAL_DEPTH = 2
+# Each kind of recovery, with the kinds of fault that it ends.
+ENDED_FAULTS = {"start": ("crash",), "resume": ("pause",), "heal": ("partition", "link")}
 
 
 def key_beats(footage: Footage) -> list[Beat]:
@@ -31,13 +33,14 @@ def key_beats(footage: Footage) -> list[Beat]:
     cited_sentences = {beat.sentence for beat in cited}
     captions = [beat for beat in footage.beats if beat.sentence not in cited_sentences]
 
+    first_index = 0
     if mark := footage.bookmark:
         node = footage.node_of(mark["seq"])
         marked = Beat(footage.after(mark["seq"]), str(mark["label"]), HEADLINE, [node])
         captions = [beat for beat in captions if beat.sentence != marked.sentence]
-        captions = captions[-BEATS_BEFORE_BOOKMARK:]
+        first_index = max(0, len(captions) - BEATS_BEFORE_BOOKMARK)
         # The label is the still's outcome anyway, so it is listed only for a step with no caption.
-        steps = [(beat.instant.time, beat.nodes[:1]) for beat in captions]
+        steps = [(beat.instant.time, beat.nodes[:1]) for beat in captions[first_index:]]
         if (marked.instant.time, marked.nodes) not in steps:
             cited.append(marked)
 
@@ -45,7 +48,7 @@ def key_beats(footage: Footage) -> list[Beat]:
     # Among equally important events, those that lead up to the outcome come first.
     repetitions: Counter[str] = Counter()
     ranks = {}
-    for index, beat in reversed(list(enumerate(captions))):
+    for index, beat in reversed(list(enumerate(captions))[first_index:]):
         pattern = beat.sentence if beat.template == "{}" else beat.template
         ranks[index] = (repetitions[pattern], -beat.weight, -index)
         repetitions[pattern] += 1
@@ -53,10 +56,31 @@ def key_beats(footage: Footage) -> list[Beat]:
     indexes = sorted(ranks, key=lambda index: ranks[index])
     if sum(beat.kind == "fault" for beat in captions) <= MAX_LISTED_FAULTS:
         indexes.sort(key=lambda index: captions[index].kind != "fault")
-    best_indexes = indexes[: MAX_BEATS - len(cited)]
+    partners = _partners(captions)
+    best_indexes: set[int] = set()
+    for index in indexes:
+        extended = best_indexes | {index} | partners[index]
+        if len(extended) + len(cited) <= MAX_BEATS:
+            best_indexes = extended
     return sorted(
         [captions[index] for index in sorted(best_indexes)] + cited, key=lambda beat: beat.instant
     )
+
+
+def _partners(beats: list[Beat]) -> dict[int, set[int]]:
+    """Pair the indexes of each fault and its recovery, since either misleads without the other."""
+    partners = defaultdict(set)
+    latest: dict[tuple[str | None, str], int] = {}  # by the kind of fault, and its subject
+    for index, beat in enumerate(beats):
+        is_of_network = beat.fault in ("partition", "link", "heal")
+        subjects = ["the network"] if is_of_network else beat.nodes
+        for subject in subjects:
+            for kind in ENDED_FAULTS.get(beat.fault or "", ()):
+                if (beginning := latest.pop((kind, subject), None)) is not None:
+                    partners[index].add(beginning)
+                    partners[beginning].add(index)
+            latest[beat.fault, subject] = index
+    return partners
 
 
 def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:

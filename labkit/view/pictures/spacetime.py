@@ -6,7 +6,9 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 from itertools import accumulate, pairwise, product
+from typing import NamedTuple
 
+from labkit.engine.trace.descriptions import join_names
 from labkit.view.director import short
 from labkit.view.director.drawing_rows import ElementData
 from labkit.view.layout import Place
@@ -37,6 +39,17 @@ MIN_BAND_WIDTH = 3
 LABEL_SHARES = sorted((step / 20 for step in range(2, 19)), key=lambda share: abs(share - 0.5))
 HEAD_SIZE = 12  # of the square around an arrow's head, or around the cross of a loss
 MAX_EQUAL_LABELS = 6  # more of them only hide the arrows
+OPENING_WIDTH = 44  # in a partition's line, for a message that gets through and its label
+TIE_END_SIZE = 6
+
+
+class Wall(NamedTuple):
+    """The line of a partition, and the lanes that the partition does not cut off."""
+
+    left: float
+    right: float
+    y: float
+    unaffected: list[str]
 
 
 class SpaceTime:
@@ -74,6 +87,7 @@ class SpaceTime:
         ending_width = max(text_width(self._heading), *map(self._ending_width, lanes))
         self._right = width - GAP - ending_width
         self._x = self._time_scale()
+        self._walls = list(self._find_walls())
         self._worded_arrows = [
             (self._wording(journey), self._ends(journey)) for journey in journeys
         ]
@@ -85,8 +99,9 @@ class SpaceTime:
         lanes = "".join(map(self._lane, self._y))
         states = "".join(map(self._state_labels, self._y))
         labels = self._labels()
-        partitions = self._partitions()
-        shapes = lanes + arrows + partitions + states + labels + badges
+        partitions = "".join(map(self._wall, self._walls))
+        ties = "".join(map(self._tie, self._beats))
+        shapes = lanes + ties + arrows + partitions + states + labels + badges
         return Drawing(shapes + self._endings_column() + self._axis(), self._bottom + 22)
 
     def _time_scale(self) -> Scale:
@@ -166,20 +181,37 @@ class SpaceTime:
                     shapes += self._label(status, "red", [below], has_outline=False)
         return shapes
 
-    def _partitions(self) -> str:
-        walls = []
+    def _find_walls(self) -> Iterator[Wall]:
         for left, network, right in self._spans(self._footage.network):
             # A client is on no side, and must not hide the wall between its neighbours.
-            members = [id for id in self._y if any(id in side for side in network.sides)]
+            unaffected = network.unaffected(self._y)
+            members = [id for id in self._y if id not in unaffected]
             for upper, lower in pairwise(members):
                 if network.separates(upper, lower):
                     y = self._quietest_gap(self._y[upper], self._y[lower])
-                    walls.append(((left, y), (right, y)))
-        labels = ""
-        for start, end in walls:
-            places = [svg.between(start, end, share) for share in LABEL_SHARES]
-            labels += self._label("partition", "red", places, has_outline=False)
-        return svg.lines(walls, stroke="red", stroke_width=2, stroke_dasharray="2 5") + labels
+                    yield Wall(left, right, y, unaffected)
+
+    def _wall(self, wall: Wall) -> str:
+        """Draw a partition's line. It is open where a message gets through, and says for whom."""
+        left, right, y, unaffected = wall
+        openings = []
+        passers = set()
+        for journey in self._journeys:
+            start, end = self._ends(journey)
+            share = (y - start[1]) / (end[1] - start[1])
+            x, _ = svg.between(start, end, share)
+            if 0 < share < 1 and left < x < right and self._arrives(journey):
+                openings.append(x)
+                passers |= {journey.source, journey.target}.intersection(unaffected)
+        starts = [left, *(x + OPENING_WIDTH / 2 for x in sorted(openings))]
+        ends = [*(x - OPENING_WIDTH / 2 for x in sorted(openings)), right]
+        pieces = [((x1, y), (x2, y)) for x1, x2 in zip(starts, ends, strict=True) if x1 < x2]
+        line = svg.lines(pieces, stroke="red", stroke_width=2, stroke_dasharray="2 5")
+
+        words = f"partition ({join_names(sorted(passers))} can cross)" if passers else "partition"
+        places = [svg.between((left, y), (right, y), share) for share in LABEL_SHARES]
+        label = self._label(words, "red", places, has_outline=False)
+        return line + (label or self._label("partition", "red", places, has_outline=False))
 
     def _quietest_gap(self, top: float, bottom: float) -> float:
         """Return the y between two neighbouring lanes that the fewest delivered messages cross."""
@@ -208,16 +240,47 @@ class SpaceTime:
             if is_single_loss and journey.is_lost and journey.send.id in beat.messages:
                 _, (x, y) = self._ends(journey)
                 return x + BADGE_SIZE, y
-        time = beat.instant.time
-        lanes = [node for node in beat.nodes if node in self._y]
-        is_shared_fault = beat.kind == "fault" and len(beat.nodes) > 1
-        if is_shared_fault and not all(self._stops_or_starts(id, time) for id in lanes):
-            lanes = []  # it is a fault of the network
-        return self._x(time), self._y[lanes[0]] if lanes else min(self._y.values()) - TOP
+        x = self._x(beat.instant.time)
+        if wall := self._wall_of(beat):
+            return x, wall.y
+        ys = self._ys_of(beat)
+        if not ys:
+            return x, min(self._y.values()) - TOP
+        return x, ys[0] if len(ys) == 1 else self._quietest_gap(min(ys), max(ys))
 
-    def _stops_or_starts(self, id: str, time: float) -> bool:
-        before = self._states[id].at(Instant(math.nextafter(time, 0)))
-        return before.is_running != self._states[id].at(Instant(time)).is_running
+    def _wall_of(self, beat: Beat) -> Wall | None:
+        """Return a wall that a partition raises, or that a heal ends."""
+        x = self._x(beat.instant.time)
+        for wall in self._walls:
+            if beat.fault == "partition" and wall.left <= x < wall.right:
+                return wall
+            if beat.fault == "heal" and x == wall.right:
+                return wall
+        return None
+
+    def _ys_of(self, beat: Beat) -> list[int]:
+        """Return the lane of an event, or both ends of a link, or none for the whole network."""
+        ys = [self._y[node] for node in dict.fromkeys(beat.nodes) if node in self._y]
+        if beat.fault == "partition":
+            return []
+        return ys if beat.fault == "link" else ys[:1]
+
+    def _tie(self, beat: Beat) -> str:
+        """Join a badge that is on no lane or wall to the ends of its link, or else to all lanes."""
+        ys = self._ys_of(beat)
+        if len(ys) == 1 or self._wall_of(beat):
+            return ""
+        x, badge_y = self._place_of(beat)
+        style = {"stroke": beat.colour, "stroke_dasharray": "5 3"}
+        if not ys:
+            return svg.lines([((x, badge_y), (x, self._bottom))], **style)
+        # The ends stay outside the bands, where the states' labels would cover them.
+        reach = (BAND_HEIGHT + TIE_END_SIZE) / 2
+        ends = ((x, min(ys) + reach), (x, max(ys) - reach))
+        return svg.lines([ends], **style) + svg.dots(ends, TIE_END_SIZE, beat.colour)
+
+    def _arrives(self, journey: Journey) -> bool:
+        return not journey.is_lost and journey.end <= self._footage.end
 
     def _ends(self, journey: Journey) -> tuple[Place, Place]:
         """Return the ends of an arrow. One that does not arrive stops short of its lane."""
@@ -253,8 +316,7 @@ class SpaceTime:
         for journey in sorted(self._journeys, key=lambda journey: journey.send.id not in captioned):
             words = self._wording(journey)
             colour = self._footage.label(journey)[1]
-            arrives = not journey.is_lost and journey.end <= self._footage.end
-            broadcast = (journey.source, journey.start.time, words, arrives)
+            broadcast = (journey.source, journey.start.time, words, self._arrives(journey))
             if words and not labels.get(broadcast) and counts[words] < MAX_EQUAL_LABELS:
                 places = [svg.between(*self._ends(journey), share) for share in LABEL_SHARES]
                 labels[broadcast] = self._label(words, colour, places)

@@ -10,7 +10,7 @@ from labkit.view.director.drawing_rows import describe_nodes
 from labkit.view.layout.text import text_width
 from labkit.view.pictures import svg
 from labkit.view.pictures.endings import ending
-from labkit.view.pictures.footage import Beat, Footage
+from labkit.view.pictures.footage import Beat, Footage, Journey
 from labkit.view.pictures.frames import MARGIN, subject
 from labkit.view.pictures.key_events import MAX_ARROWS, key_beats, key_journeys, key_lanes
 from labkit.view.pictures.picture import Picture
@@ -40,10 +40,14 @@ def still(footage: Footage) -> Picture:
     """Draw what happened in a run, and how it ended."""
     title = _title(footage)
     beats = key_beats(footage)
+    journeys = key_journeys(footage, beats)
+    lanes = key_lanes(footage, beats, journeys, MAX_LANES)
+    beats = [_with_unaffected(footage, beat, lanes) for beat in beats]
+    diagram = _diagram(footage, beats, journeys, lanes)
     outcome = _outcome(footage)
     heading = svg.paragraph(title, MARGIN, TEXT_WIDTH, TITLE_SIZE, bold=True)
     box = _outcome_box(outcome, "red" if footage.violation else "muted")
-    whole = svg.stack([heading, _diagram(footage, beats), _legend(beats), box], gap=GAP)
+    whole = svg.stack([heading, diagram, _legend(beats), box], gap=GAP)
     sentences = [title, *(beat.sentence for beat in beats), *outcome, *_elements(footage)]
     alt = " ".join(map(_with_full_stop, sentences))
 
@@ -62,10 +66,21 @@ def _title(footage: Footage) -> str:
     return footage.title
 
 
-def _diagram(footage: Footage, beats: list[Beat]) -> Drawing:
+def _with_unaffected(footage: Footage, beat: Beat, lanes: list[str]) -> Beat:
+    """Add to a partition's caption who is on no side, although its lane has to lie on one."""
+    if beat.fault != "partition":
+        return beat
+    ids = footage.network.at(beat.instant).unaffected(lanes)
+    if not ids:
+        return beat
+    remark = f"The partition does not cut off {join_names(ids)}."
+    return beat._replace(sentence=f"{_with_full_stop(beat.sentence)} {remark}")
+
+
+def _diagram(
+    footage: Footage, beats: list[Beat], journeys: list[Journey], lanes: list[str]
+) -> Drawing:
     """Choose a space-time diagram, unless the subject is a ring, a crowd or the load on queues."""
-    journeys = key_journeys(footage, beats)
-    lanes = key_lanes(footage, beats, journeys, MAX_LANES)
     lengths = {} if footage.bookmark else queue_lengths(footage)
     is_about_load = 0 < len(lengths) <= MAX_CURVES and len(footage.journeys) > MAX_ARROWS
     has_story = footage.end.time > 0 and bool(beats or journeys)
