@@ -644,11 +644,9 @@ def adversary(s: Scenario) -> None:
     store = Store(s, groups=rng.choice([1, 2, 2]), max_keys=rng.choice([1, 2, 3, 4]))
     s.wait(0.0, 0.4)
     store.work(max_pause=rng.choice([0.1, 0.4]), guests=rng.choice([0, 0, 3]))
-    # This attack has no long fault from `attack_models`. While a lock is held, every retry adds an
-    # entry to a log, so even a correct store is very slow to simulate. `lossy_moves` has a long
-    # outage with few clients instead.
+    (model,) = attack_models(s, MODEL)
     store.attack(
-        MODEL,
+        model,
         seconds=rng.choice([2.0, 3.0]),
         orders=rng.randint(2, 6),
         returns=rng.choice([0.3, 0.9]),

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import product
-from typing import Any
+from typing import Any, Protocol
 
 from labkit.engine.data.kinds import (
     EVENTS,
@@ -32,6 +32,13 @@ _SCHEDULER = Setting(False, counts_as="delay", disturbs=True)
 _Link = tuple[str, str]  # (sender, receiver)
 
 
+class _Run(Protocol):
+    """A trace, or another record of a run."""
+
+    @property
+    def nodes(self) -> Sequence[str]: ...
+
+
 @dataclass(eq=False, kw_only=True)
 class LastingFault:
     """A fault that lasts until it is repaired. An event with several settings begins several.
@@ -52,15 +59,15 @@ class LastingFault:
 
 
 class FaultsInForce:
-    """Follows the faults and repairs of a trace, which may still grow.
+    """Follows the faults and repairs of a run, which may still grow.
 
     Attributes:
         current: The faults that are in force, oldest first.
         history: All faults that have been in force so far, oldest first.
     """
 
-    def __init__(self, trace: Trace):
-        self._trace = trace
+    def __init__(self, run: _Run):
+        self._run = run
         self.current: list[LastingFault] = []
         self.history: list[LastingFault] = []
 
@@ -99,7 +106,7 @@ class FaultsInForce:
 
     def _links_of(self, event: Event) -> set[_Link]:
         """Return the links of a "link" event, in which None stands for every endpoint."""
-        endpoints = self._trace.nodes
+        endpoints = self._run.nodes
         if event.data.get("clients", True):
             endpoints = (*endpoints, _ANY_CLIENT)
         senders = [event.node] if event.node else endpoints
@@ -116,7 +123,7 @@ class FaultsInForce:
 
     def _is_among(self, link: _Link, links: set[_Link]) -> bool:
         """Return whether `links` contains a link, where `_ANY_CLIENT` matches each client."""
-        generalized_link = tuple(end if end in self._trace.nodes else _ANY_CLIENT for end in link)
+        generalized_link = tuple(end if end in self._run.nodes else _ANY_CLIENT for end in link)
         return link in links or generalized_link in links
 
 

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from labkit.engine.data.kinds import FAULT_KINDS, EventKind
+from labkit.engine.data.kinds import EventKind
 from labkit.engine.trace.descriptions import count_of
+from labkit.engine.trace.faults_in_force import FAULT_AND_REPAIR_KINDS
 from labkit.engine.trace.state import ClusterState, Event, LinkScope
 from labkit.view.director import say, short
 from labkit.view.director.colours import TINTS
@@ -123,7 +124,7 @@ class Beat(NamedTuple):
 
     Attributes:
         messages: The ids of the messages that it labels.
-        fault: The kind of the event, if that is a fault. A restart's is "start".
+        fault: The event, if that is a fault or a repair.
     """
 
     instant: Instant
@@ -133,7 +134,10 @@ class Beat(NamedTuple):
     kind: str = "step"
     template: str = "{}"
     messages: Sequence[int] = ()
-    fault: EventKind | None = None
+    fault: Event | None = None
+
+    def is_fault(self, kind: EventKind) -> bool:
+        return self.fault is not None and self.fault.kind == kind
 
     @property
     def colour(self) -> str:
@@ -233,9 +237,9 @@ class Footage:
     @cached_property
     def beats(self) -> list[Beat]:
         """The captions, except those of gaps."""
-        faults = Track[EventKind | None](None)
-        for event in self.events("start", *FAULT_KINDS):
-            faults.set(self.after(event.seq), event.kind)
+        faults = Track[Event | None](None)
+        for event in self.events(*FAULT_AND_REPAIR_KINDS):
+            faults.set(self.after(event.seq), event)
         beats = []
         for caption in self.story["captions"]:
             instant = Instant(caption.get("at", caption["from"]))

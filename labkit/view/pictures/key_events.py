@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from itertools import chain, pairwise
 
+from labkit.engine.trace.faults_in_force import FAULT_AND_REPAIR_KINDS, FaultsInForce
 from labkit.view.cited import cited_steps
 from labkit.view.director import HEADLINE
 from labkit.view.pictures.footage import Beat, Footage, Journey, family
@@ -19,8 +20,6 @@ MAX_LISTED_FAULTS = MAX_BEATS // 2
 BEATS_BEFORE_BOOKMARK = 2  # its figure is about that one step
 # A message is shown with the one that caused it, such as a reply with its request, and so on.
 CAUSAL_DEPTH = 2
-# Each kind of recovery, with the kinds of fault that it ends.
-ENDED_FAULTS = {"start": ("crash",), "resume": ("pause",), "heal": ("partition", "link")}
 
 
 def key_beats(footage: Footage) -> list[Beat]:
@@ -56,7 +55,7 @@ def key_beats(footage: Footage) -> list[Beat]:
     indexes = sorted(ranks, key=lambda index: ranks[index])
     if sum(beat.kind == "fault" for beat in captions) <= MAX_LISTED_FAULTS:
         indexes.sort(key=lambda index: captions[index].kind != "fault")
-    partners = _partners(captions)
+    partners = _partners(footage, captions)
     best_indexes: set[int] = set()
     for index in indexes:
         extended = best_indexes | {index} | partners[index]
@@ -67,19 +66,23 @@ def key_beats(footage: Footage) -> list[Beat]:
     )
 
 
-def _partners(beats: list[Beat]) -> dict[int, set[int]]:
+def _partners(footage: Footage, beats: list[Beat]) -> dict[int, set[int]]:
     """Pair the indexes of each fault and its recovery, since either misleads without the other."""
+    faults = FaultsInForce(footage)
+    for event in footage.events(*FAULT_AND_REPAIR_KINDS):
+        faults.apply(event)
+    indexes = {beat.fault.seq: index for index, beat in enumerate(beats) if beat.fault}
+    beginnings = {fault.event.seq for fault in faults.history}
+
     partners = defaultdict(set)
-    latest: dict[tuple[str | None, str], int] = {}  # by the kind of fault, and its subject
-    for index, beat in enumerate(beats):
-        is_of_network = beat.fault in ("partition", "link", "heal")
-        subjects = ["the network"] if is_of_network else beat.nodes
-        for subject in subjects:
-            for kind in ENDED_FAULTS.get(beat.fault or "", ()):
-                if (beginning := latest.pop((kind, subject), None)) is not None:
-                    partners[index].add(beginning)
-                    partners[beginning].add(index)
-            latest[beat.fault, subject] = index
+    for fault in faults.history:
+        if fault.end is None or fault.end.seq in beginnings:
+            continue  # It lasts, or another fault has taken its place.
+        first = indexes.get(fault.event.seq)
+        last = indexes.get(fault.end.seq)
+        if first is not None and last is not None:
+            partners[first].add(last)
+            partners[last].add(first)
     return partners
 
 

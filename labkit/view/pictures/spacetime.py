@@ -252,18 +252,18 @@ class SpaceTime:
         """Return a wall that a partition raises, or that a heal ends."""
         x = self._x(beat.instant.time)
         for wall in self._walls:
-            if beat.fault == "partition" and wall.left <= x < wall.right:
+            if beat.is_fault("partition") and wall.left <= x < wall.right:
                 return wall
-            if beat.fault == "heal" and x == wall.right:
+            if beat.is_fault("heal") and x == wall.right:
                 return wall
         return None
 
     def _ys_of(self, beat: Beat) -> list[int]:
         """Return the lane of an event, or both ends of a link, or none for the whole network."""
         ys = [self._y[node] for node in dict.fromkeys(beat.nodes) if node in self._y]
-        if beat.fault == "partition":
+        if beat.is_fault("partition"):
             return []
-        return ys if beat.fault == "link" else ys[:1]
+        return ys if beat.is_fault("link") else ys[:1]
 
     def _tie(self, beat: Beat) -> str:
         """Join a badge that is on no lane or wall to the ends of its link, or else to all lanes."""

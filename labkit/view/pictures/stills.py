@@ -68,7 +68,7 @@ def _title(footage: Footage) -> str:
 
 def _with_unaffected(footage: Footage, beat: Beat, lanes: list[str]) -> Beat:
     """Add to a partition's caption who is on no side, although its lane has to lie on one."""
-    if beat.fault != "partition":
+    if not beat.is_fault("partition"):
         return beat
     ids = footage.network.at(beat.instant).unaffected(lanes)
     if not ids:
