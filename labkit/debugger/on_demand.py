@@ -131,7 +131,9 @@ class StepsOnDemand:
             known_step = self._steps[step.number - 1]
             is_recorded = step.node == node and (step.is_traced or not step.has_code)
             if is_recorded and not _is_complete(known_step):
-                outlined_step = replace(step, text=known_step.text, sent=known_step.sent)
+                # Only a recorded wakeup names its coroutine.
+                text = step.text if step.kind == "wakeup" else known_step.text
+                outlined_step = replace(step, text=text, sent=known_step.sent)
                 self._steps[step.number - 1] = outlined_step
 
 

@@ -22,12 +22,13 @@ from typing import Any, NamedTuple, Self, TextIO
 from labkit.cluster.origin import Origin
 from labkit.engine.faults.faults import Faults
 from labkit.engine.runtime.loop import VirtualLoop
-from labkit.engine.runtime.observation import NodeStepKind
+from labkit.engine.runtime.observation import NodeStepKind, ObservedProcess
 from labkit.engine.runtime.process import Process
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.errors import BudgetExceeded
 from labkit.node import Node
+from labkit.tracing.wakeups import wakeup_text
 
 # One call of `advance` makes at most this many moves at one instant, and this many in all. Either
 # takes a few seconds, so that a message storm leaves the kernel usable.
@@ -58,7 +59,7 @@ class RerunMove(NamedTuple):
         time: Its virtual time.
         events: The length of the trace after it.
         woken: The node whose coroutine it resumed, if any. That may leave no event.
-        coroutine: The name of that coroutine, if it is known.
+        wakeup: What that node did, as in "wakes up in replicate".
         intervention: What the learner did, or None if the run went on by itself.
         label: The intervention in a few words.
     """
@@ -66,7 +67,7 @@ class RerunMove(NamedTuple):
     time: float
     events: int
     woken: str = ""
-    coroutine: str = ""
+    wakeup: str = ""
     intervention: Intervention | None = None
     label: str = ""
 
@@ -117,7 +118,7 @@ class Rerun(ABC):
         self.printed: dict[int, str] = {}
         self.first_intervention: int | None = None
         self.wakeup_count = 0
-        self._woken = ("", "")  # `RerunMove.woken` and `coroutine` of the current move
+        self._woken = ("", "")  # `RerunMove.woken` and `wakeup` of the current move
         self._output = _Output()
 
     @property
@@ -131,10 +132,10 @@ class Rerun(ABC):
         """Implement `StepObserver`."""
         self.trace = trace
 
-    def begin_step(self, process: Process, kind: NodeStepKind) -> None:
+    def begin_step(self, process: ObservedProcess, kind: NodeStepKind) -> None:
         """Implement `StepObserver`."""
         if kind == "wakeup":
-            self._woken = (process.id, self.trace.waking_coroutine(process.id))
+            self._woken = (process.id, wakeup_text(process, process.event))
             self.wakeup_count += 1
 
     def end_step(self, process: Process, error: BaseException | None) -> None:  # noqa: B027

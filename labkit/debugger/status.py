@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from labkit.debugger.case import Case
 from labkit.debugger.rerun import Option, Rerun
-from labkit.engine.trace.descriptions import describe, wakeup_text
+from labkit.engine.trace.descriptions import describe
 
 # A broadcast in a large cluster has hundreds of events, and a storm has thousands of options.
 MAX_LISTED_EVENTS = 12
@@ -140,7 +140,7 @@ def _last_step(rerun: Rerun) -> list[str]:
     if len(events) > MAX_LISTED_EVENTS:
         lines.append(f"and {len(events) - MAX_LISTED_EVENTS:,} more events")
     if move.woken:
-        lines.insert(0, f"{move.woken} {wakeup_text(move.coroutine)}")
+        lines.insert(0, f"{move.woken} {move.wakeup}")
     return lines or [move.label]
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data.values import likely_key
-from labkit.engine.trace.descriptions import wakeup_text
 from labkit.engine.trace.trace import Trace
 from labkit.tracing.recording import Change, RecordedStep, Recording
 from labkit.tracing.step_list import StepList
@@ -34,8 +33,6 @@ def recording_of(trace: Trace) -> Recording:
 
     for node_step, next_start in zip(node_steps, ends, strict=False):
         step = steps.begin(node_step.node, node_step.cause, node_step.first, node_step.time)  # type: ignore[arg-type]
-        if node_step.cause == "wakeup":
-            step.text = wakeup_text(node_step.coroutine)
         steps.end(_end_of(node_step, trace, next_start))
         states[node_step.node].apply(node_step, step)
     return Recording(steps=steps.finish(len(trace)), notices=list(steps.notices))

@@ -12,9 +12,8 @@ from msgspec.structs import replace
 from labkit.cluster import Cluster
 from labkit.engine.data.values import plain
 from labkit.engine.runtime.loop import VirtualLoop
-from labkit.engine.runtime.observation import NodeStepKind, first_seq_of_step
+from labkit.engine.runtime.observation import NodeStepKind, ObservedProcess, first_seq_of_step
 from labkit.engine.runtime.process import Process
-from labkit.engine.trace.descriptions import wakeup_text
 from labkit.engine.trace.trace import Trace
 from labkit.tracing.detail import VALUES_WEIGHT, Detail, DetailOfStep
 from labkit.tracing.inbox import Inbox
@@ -28,6 +27,7 @@ from labkit.tracing.scan import Scan
 from labkit.tracing.sources import HIDDEN_CODE_NOTICE
 from labkit.tracing.step_list import StepList
 from labkit.tracing.values import ValueTexts, state_of
+from labkit.tracing.wakeups import wakeup_text
 
 # Tracing a line takes a few microseconds. A step may run many lines while the run's reserve lasts,
 # and after that still enough for an ordinary handler. So the last steps are always traced.
@@ -152,7 +152,7 @@ class Recorder:
         self.trace = trace
         self._steps = StepList(trace, self._has_texts)
 
-    def begin_step(self, process: Process, kind: NodeStepKind) -> None:
+    def begin_step(self, process: ObservedProcess, kind: NodeStepKind) -> None:
         """Implement `StepObserver`."""
         self._extend_cpu_limit(process.loop, event_count=1)
         first_seq = first_seq_of_step(self.trace, kind)
@@ -164,8 +164,7 @@ class Recorder:
         step = self._steps.begin(process.id, kind, first_seq, time)
         self._running_step = step
         if kind == "wakeup":
-            cluster_trace = self.trace if self._cluster_trace is None else self._cluster_trace
-            step.text = wakeup_text(cluster_trace.waking_coroutine(process.id))
+            step.text = wakeup_text(process, process.event)
         if kind == "boot":
             self._inboxes[process.id] = Inbox(process)
         detail = self._detail_of(step, self._traced_lines)

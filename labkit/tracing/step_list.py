@@ -17,7 +17,7 @@ from labkit.engine.data.kinds import (
 from labkit.engine.data.values import likely_key
 from labkit.engine.network.links import without_scope
 from labkit.engine.runtime.observation import NodeStepKind
-from labkit.engine.trace.descriptions import brief, describe, partition_text
+from labkit.engine.trace.descriptions import WAKES_UP, brief, describe, partition_text
 from labkit.engine.trace.faults_in_force import FaultsInForce
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import Trace
@@ -89,7 +89,7 @@ class StepList:
     def begin(self, node: str, kind: NodeStepKind, first_seq: int, time: float) -> RecordedStep:
         """Add a step of a node. Unless it is a wakeup, its first event must be in the trace."""
         self._read_until(first_seq)
-        step = self._add(kind, node, time, first_seq, "wakes up")
+        step = self._add(kind, node, time, first_seq, WAKES_UP)
         self._running_step = step
         self._last_steps[node] = step
         return step

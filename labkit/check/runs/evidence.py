@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from labkit.check.runs.steps import Call, Envelope, Step
 from labkit.engine.data.values import plain
 from labkit.engine.data.violation import Evidence, Violation
-from labkit.engine.trace.descriptions import brief, wakeup_text
+from labkit.engine.trace.descriptions import WAKES_UP, brief
 from labkit.engine.trace.state import Event
 from labkit.errors import LabkitError
 
@@ -88,7 +88,7 @@ def describe_step(step: Step) -> str:
         return f"{step.node} boots"
     if step.timer:
         return f"{step.node} handles its timer {step.timer}"
-    return f"{step.node} {wakeup_text(step.coroutine)}"
+    return f"{step.node} {WAKES_UP}"
 
 
 def describe_call(call: Call) -> str:

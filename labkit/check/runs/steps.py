@@ -189,7 +189,6 @@ class Step(msgspec.Struct, eq=False):
         after: The public attributes after the step.
         message: The message that was delivered, if any.
         timer: The name of the timer's method, if a timer fired.
-        coroutine: The name of the coroutine that a wakeup resumed, if it is known.
         changed: The new values of the attributes that changed. A deleted one has None.
         sent: The messages that the node sent.
         written: Its durable writes, by key. None means that the key was deleted.
@@ -224,7 +223,6 @@ class Step(msgspec.Struct, eq=False):
     after: Fields
     message: Envelope | None = None
     timer: str = ""
-    coroutine: str = ""
     changed: dict[str, Any] = {}
     sent: list[Envelope] = []
     written: dict[str, Any] = {}
@@ -394,8 +392,6 @@ class StepReader:
                         before=attributes_before,
                         after=attributes_before,
                     )
-                    if cause == "wakeup":
-                        step.coroutine = self._trace.causes.wakeups.get((node, seq), "")
                     has_state = False
 
                 # Add the event to the step.

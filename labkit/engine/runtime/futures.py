@@ -25,7 +25,6 @@ class Waiter:
     future.
 
     Attributes:
-        context: The context variables of the task that awaits it.
         finished: Whether it has been woken, failed or cancelled.
         reply: The reply to a call, once it has arrived.
         result: Called by the task when it resumes. The task only cares whether it raises.
@@ -33,16 +32,16 @@ class Waiter:
 
     __slots__ = (
         "_asyncio_future_blocking",
+        "_context",
         "_loop",
         "_wakeup",
-        "context",
         "finished",
         "reply",
         "result",
     )
 
     _wakeup: Callable[[Waiter], None]
-    context: Context
+    _context: Context
     reply: Any
 
     def __init__(self, loop: VirtualLoop):
@@ -56,12 +55,12 @@ class Waiter:
 
     def add_done_callback(self, wakeup: Callable[[Waiter], None], *, context: Context) -> None:
         self._wakeup = wakeup
-        self.context = context
+        self._context = context
 
     def wake(self, _: None = None) -> None:
         """Resume the task immediately."""
         self.finished = True
-        self.context.run(self._wakeup, self)
+        self._context.run(self._wakeup, self)
 
     def fail(self, error: BaseException) -> None:
         """Resume the task immediately, raising `error` at its `await`."""
@@ -78,7 +77,7 @@ class Waiter:
             return False
         self.finished = True
         self.result = _raise_cancelled
-        self._loop.call_soon(self._wakeup, self, context=self.context)
+        self._loop.call_soon(self._wakeup, self, context=self._context)
         return True
 
 

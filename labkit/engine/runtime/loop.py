@@ -180,7 +180,6 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         current: The process whose code is running.
         is_simulated: False if the nodes run on a real network, with real clocks and randomness.
         tidy_up: Called between batches of steps. The cluster compacts its trace here.
-        on_wakeup: Called before a coroutine's wait ends, with its node's id and its name.
         steps_taken: The number of steps so far.
         step_cpu_limit: The seconds of CPU time after which the watchdog interrupts a step.
         standstill_limit: The number of consecutive steps at one instant that stops the run.
@@ -195,7 +194,6 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self.current: Process | None = None
         self.is_simulated = True
         self.tidy_up: Callable[[], None] = lambda: None
-        self.on_wakeup: Callable[[str, str], None] = lambda node, coroutine: None
         self.steps_taken = 0
         self.step_cpu_limit = STEP_CPU_LIMIT
         self.standstill_limit = STANDSTILL_LIMIT

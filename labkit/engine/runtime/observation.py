@@ -23,7 +23,7 @@ class StepObserver(Protocol):
     def begin_run(self, trace: Trace) -> None:
         """Receive the trace to which the following steps add their events."""
 
-    def begin_step(self, process: Process, kind: NodeStepKind) -> None:
+    def begin_step(self, process: ObservedProcess, kind: NodeStepKind) -> None:
         """Prepare for a step. The "start", "deliver" or "timer" event is in the trace already."""
 
     def end_step(self, process: Process, error: BaseException | None) -> None:
@@ -31,10 +31,15 @@ class StepObserver(Protocol):
 
 
 class ObservedProcess(Process):
-    """A process that reports its steps to an observer. The other arguments are `Process`'s."""
+    """A process that reports its steps to an observer. The other arguments are `Process`'s.
+
+    Attributes:
+        event: The message, timer or wakeup of the step that is running.
+    """
 
     def __init__(self, observer: StepObserver, *arguments: Any, **options: Any):
         super().__init__(*arguments, **options)
+        self.event: Any = None
         self._observer = observer
         self._has_booted = False
         self._is_in_step = False
@@ -49,12 +54,14 @@ class ObservedProcess(Process):
 
         kind = self._kind_of_step(message, sender)
         self._has_booted = True
+        self.event = message
         self._observer.begin_step(self, kind)
         self._is_in_step = True
         try:
             super().deliver(message, sender, call, reply)
         finally:
             self._is_in_step = False
+            self.event = None
             self._observer.end_step(self, self._fatal_error)
 
     def _kind_of_step(self, event: Any, sender: str | None) -> NodeStepKind:

@@ -32,7 +32,7 @@ from labkit.engine.runtime import parts, watchdog
 from labkit.engine.runtime.disk import open_disk
 from labkit.engine.runtime.futures import Later, Waiter
 from labkit.engine.runtime.loop import Handle, VirtualLoop
-from labkit.engine.runtime.tasks import COROUTINE_NAME, Tasks, coroutine_woken_by
+from labkit.engine.runtime.tasks import Tasks
 from labkit.engine.runtime.timers import Timer
 from labkit.engine.runtime.world import NodeProgram, World
 from labkit.engine.stdlib.virtual_random import MakeRandom, RandomStreams
@@ -263,7 +263,6 @@ class Process:
         if not self.alive or (self.gate and self.gate.holds(self.run_handle, handle)):
             return
         if not handle.cancelled():
-            self.loop.on_wakeup(self.id, coroutine_woken_by(handle))
             self.deliver(handle, None)
 
     def resume(self, waiter: Waiter) -> None:
@@ -271,7 +270,6 @@ class Process:
         if not self.alive or (self.gate and self.gate.holds(self.resume, waiter)):
             return
         if not waiter.finished:
-            self.loop.on_wakeup(self.id, coroutine_woken_by(waiter))
             self.deliver(waiter, None)
 
     def expire(self, call: int) -> None:
@@ -280,7 +278,6 @@ class Process:
             return
         waiter = self._waiters_by_call.pop(call, None)
         if waiter is not None and not waiter.finished:
-            self.loop.on_wakeup(self.id, coroutine_woken_by(waiter))
             self.step(waiter.fail, TimeoutError("no answer in time"))
 
     def awaits(self, callback: Callable[[Any], Any], argument: Any, due: float) -> bool | None:
@@ -474,7 +471,6 @@ class Process:
     async def _await_handler(
         self, coroutine: Coroutine[Any, Any, Any], sender: str | None, call: int | None
     ) -> None:
-        COROUTINE_NAME.set(coroutine.__name__)
         try:
             result = await coroutine
             if result is not None:

@@ -9,20 +9,14 @@ from __future__ import annotations
 import asyncio
 import zlib
 from collections.abc import Coroutine
-from contextvars import Context, ContextVar, copy_context
+from contextvars import Context
 from typing import Any
 
-from labkit.engine.data.tracebacks import is_hidden
-from labkit.engine.runtime.futures import Waiter
-from labkit.engine.runtime.loop import Handle, Task, VirtualLoop
+from labkit.engine.runtime.loop import Task, VirtualLoop
 
 # Finished tasks are removed whenever the list has doubled and grown by this many more. The cost
 # of pruning is then constant for each task.
 _PRUNE_MARGIN = 64
-
-# The name of the program's coroutine that a task runs. A task that runs only library code, such as
-# a `call` inside `gather`, inherits the name from the task that created it.
-COROUTINE_NAME: ContextVar[str] = ContextVar("labkit coroutine")
 
 
 class Tasks:
@@ -60,11 +54,9 @@ class Tasks:
         self._tasks_created += 1
         name = name or f"{self._node_id}-task-{self._tasks_created}"
         if context is None:
-            context = copy_context()
-            code = getattr(coroutine, "cr_code", None)
-            if code is not None and not is_hidden(code.co_filename):
-                context.run(COROUTINE_NAME.set, code.co_name)
-        task = Task(coroutine, loop=self._loop, name=name, context=context)
+            task = Task(coroutine, loop=self._loop, name=name)
+        else:
+            task = Task(coroutine, loop=self._loop, name=name, context=context)
         if not internal:
             task.add_done_callback(self._note_failure)
         self._add(task)
@@ -125,15 +117,6 @@ class Tasks:
             except BaseException:
                 pass  # A `finally` or `except` block failed, but the node has crashed anyway.
         self._tasks.clear()
-
-
-def coroutine_woken_by(wait: Waiter | Handle) -> str:
-    """Return the name of the coroutine whose wait ends, or "" for a program's plain callback."""
-    if type(wait) is Handle:
-        module = getattr(wait.callback, "__module__", None) or ""
-        if not module.startswith("asyncio."):
-            return ""
-    return wait.context.get(COROUTINE_NAME, "")
 
 
 def _has_unretrieved_exception(task: asyncio.Task[Any]) -> bool:

@@ -10,7 +10,7 @@ from labkit.engine.data.kinds import SENDING_KINDS
 
 
 class Causes:
-    """The links from a run's messages, crashes and wakeups to their causes. The digest has none.
+    """The links from the messages and crashes of a run to their causes. The digest has none.
 
     Attributes:
         messages: Maps the id of a duplicate to that of the message which it copies, and the id of
@@ -18,15 +18,12 @@ class Causes:
         crashes: Maps the number of a "crash" event to the `Fault` that caused it. It is not saved.
         calls: For each node and client, the id of the request of each call, by the call's number.
             It is not saved.
-        wakeups: Maps a node, and the length of the trace when it woke up, to the name of the
-            coroutine whose wait had ended. It is not saved.
     """
 
     def __init__(self) -> None:
         self.messages: dict[int | None, int] = {}
         self.crashes: dict[int, Any] = {}
         self.calls: dict[str, dict[int, int]] = defaultdict(dict)
-        self.wakeups: dict[tuple[str, int], str] = {}
 
     def add_send(self, envelope: Envelope) -> None:
         """Remember a message if it is the request of a call, or link it if it is the reply."""

@@ -27,6 +27,8 @@ _MAX_SHORT_FIELD_LENGTH = 10
 # A sentence lists at most this many names, and then the number of the others.
 MAX_NAMES = 5
 
+WAKES_UP = "wakes up"  # what a node does when a sleep or a timeout ends
+
 
 def describe(event: Event, trace: Trace | None = None) -> str:
     """Describe an event in one line.
@@ -145,11 +147,6 @@ def _message_text(event: Event, trace: Trace | None) -> str:
 
 def _settings_text(data: Any) -> str:
     return ", ".join(f"{name}={brief(value)}" for name, value in data.items())
-
-
-def wakeup_text(coroutine: str) -> str:
-    """Return what a node does when a wait ends, as in "wakes up in replicate"."""
-    return f"wakes up in {coroutine}" if coroutine else "wakes up"
 
 
 def count_of(count: int, noun: str) -> str:

@@ -163,14 +163,6 @@ class Trace(Displayable):
 
     # --- events
 
-    def add_wakeup(self, node: str, coroutine: str) -> None:
-        """Remember which coroutine a node is about to resume. No event records that."""
-        self.causes.wakeups[node, len(self)] = coroutine
-
-    def waking_coroutine(self, node: str) -> str:
-        """Return the name of the coroutine whose step is just beginning, or "" if it has none."""
-        return self.causes.wakeups.get((node, len(self)), "")
-
     def __len__(self) -> int:
         return len(self._chunks) * CHUNK_EVENTS + len(self._tail) // WIDTH
 

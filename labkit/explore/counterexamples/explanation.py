@@ -23,7 +23,7 @@ from typing import NamedTuple
 
 from labkit.check.runs.invariants import Violation
 from labkit.engine.data.violation import Evidence
-from labkit.engine.trace.descriptions import brief
+from labkit.engine.trace.descriptions import WAKES_UP, brief
 from labkit.engine.trace.trace import Trace
 from labkit.explore.counterexamples.failing_run import Choice, FailingRun, code_names
 from labkit.explore.counterexamples.run_faults import (
@@ -295,6 +295,13 @@ class _Selection:
 # --- The evidence
 
 
+def evidence_text(fact: Evidence, step: RecordedStep | None) -> str:
+    """Return a fact's text, with the coroutine of a wakeup. Only a recorded step knows that."""
+    if step is None or step.kind != "wakeup":
+        return fact.text
+    return fact.text.replace(f"{step.node} {WAKES_UP}", f"{step.node} {step.text}", 1)
+
+
 def _cited(run: FailingRun) -> Iterator[tuple[Evidence, RecordedStep]]:
     for fact in run.violation.evidence:
         if step := run.step_at(fact.seq):
@@ -304,7 +311,7 @@ def _cited(run: FailingRun) -> Iterator[tuple[Evidence, RecordedStep]]:
 def _evidence(run: FailingRun) -> Iterator[Choice]:
     """Yield the cited steps, the most telling first, and the step that violates the rule."""
     for fact, step in _cited(run):
-        yield Choice(step, fact.text)
+        yield Choice(step, evidence_text(fact, step))
     if run.steps and (_is_last_step_to_blame(run) or not (run.cited_steps or run.is_stall)):
         yield Choice(run.steps[-1], "The violation shows after this step")
 

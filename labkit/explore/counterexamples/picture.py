@@ -22,7 +22,7 @@ from labkit.engine.data.kinds import CLIENT_KINDS, MESSAGE_KINDS, EventKind
 from labkit.engine.data.values import likely_key, plain
 from labkit.engine.trace.state import Event
 from labkit.engine.trace.trace import COLUMNS, Trace
-from labkit.explore.counterexamples.explanation import Explanation
+from labkit.explore.counterexamples.explanation import Explanation, evidence_text
 from labkit.explore.counterexamples.step_documents import nearest_needs, step_document
 from labkit.tracing import RecordedStep, Recording
 
@@ -310,7 +310,7 @@ class _Writer:
             if isinstance(key, str) and (evidence.attribute, key) in self._changed_keys:
                 key = likely_key(key)
             yield {
-                "text": evidence.text,
+                "text": evidence_text(evidence, step),
                 "step": step.number if step and is_shown else None,
                 "node": evidence.node,
                 "attribute": evidence.attribute,

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import pickle
 from collections import defaultdict
 from functools import partial
@@ -391,50 +390,6 @@ def test_the_node_is_the_subject_of_a_step_that_a_timer_begins():
     cluster = Cluster(Ticker, size=1)
     cluster.run(1.0)
     assert describe_step(Past.of(cluster.trace).steps("n1")[-1]) == "n1 handles its timer tick"
-
-
-class Waiting(Node):
-    """Waits in the way that `WAIT` names, and then changes an attribute."""
-
-    WAIT = ""
-
-    async def start(self):
-        if self.id == "n1":
-            await getattr(self, self.WAIT)()
-            self.has_waited = True
-
-    async def own_sleep(self):
-        await self.sleep(0.1)
-
-    async def asyncio_sleep(self):
-        await asyncio.sleep(0.1)
-
-    async def gathered_calls(self):
-        await asyncio.gather(self.call("n2", Write(1), timeout=0.1), return_exceptions=True)
-
-    async def new_task(self):
-        await asyncio.create_task(self.own_sleep())
-
-    async def plain_callback(self):
-        is_over = asyncio.Event()
-        asyncio.get_running_loop().call_later(0.1, lambda: is_over.set())
-        await is_over.wait()
-
-
-@pytest.mark.parametrize(
-    ("wait", "expected"),
-    [
-        ("own_sleep", "n1 wakes up in start"),
-        ("asyncio_sleep", "n1 wakes up in start"),
-        ("gathered_calls", "n1 wakes up in start"),
-        ("new_task", "n1 wakes up in own_sleep"),
-        ("plain_callback", "n1 wakes up"),
-    ],
-)
-def test_a_wakeup_names_the_coroutine_whose_wait_has_ended(wait, expected):
-    cluster = Cluster(type("Waiting", (Waiting,), {"WAIT": wait}), size=2)
-    cluster.run(1.0)
-    assert describe_step(Past.of(cluster.trace).steps("n1")[-1]) == expected
 
 
 def test_a_misspelt_waiting_party_is_refused():

@@ -150,7 +150,7 @@ def test_retries_to_a_node_that_is_down_are_the_story_and_heartbeats_are_not(is_
     assert world == "At the end, n2 is down (since 0.200 s)."
     assert turn == "This repeats 9 times until the end: n1 sends Fetch to n2, and it is lost."
     assert progress.endswith("when n1 changes `asked`.")
-    assert opening(found) == "n1 wakes up in ask"
+    assert opening(found) == ("n1 wakes up in ask" if is_traced else "n1 wakes up")
     assert "crashes" in [step.text for step in found.steps]
     assert not any("Beat" in step.text for step in found.steps)
     assert found.text().splitlines()[1:4] == [world, turn, progress]

@@ -1,0 +1,71 @@
+"""Says which coroutine a wakeup is for. The trace does not record that.
+
+asyncio has no public way from a future to the task that awaits it, so this reads private
+attributes. Where one is missing, the wakeup has no name.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import Any
+
+from labkit.engine.runtime.futures import Waiter
+from labkit.engine.runtime.loop import Handle
+from labkit.engine.runtime.process import Process
+from labkit.engine.trace.descriptions import WAKES_UP
+from labkit.tracing.sources import origin_of
+
+
+def wakeup_text(process: Process, event: Any) -> str:
+    """Return what a node does when a wait ends, as in "wakes up in replicate".
+
+    Args:
+        process: The node, which has not handled the event yet.
+        event: The end of a sleep, the timeout of a call, or a callback of asyncio.
+    """
+    name = _waking_coroutine(process, event)
+    return f"{WAKES_UP} in {name}" if name else WAKES_UP
+
+
+def _waking_coroutine(process: Process, event: Any) -> str:
+    task = _task_awaiting(_awaited_in(event))
+    if task is None:
+        return ""
+    if name := _outermost_coroutine(task):
+        return name
+    # The task runs only library code, such as a `call` that the program has given to `gather`.
+    for other in process.tasks.waiting:
+        awaited = getattr(other, "_fut_waiter", None)
+        if task in getattr(awaited, "_children", ()):
+            return _outermost_coroutine(other)
+    return ""
+
+
+def _awaited_in(event: Any) -> Any:
+    """Return the `Waiter` or future that an event is about, if it is about one."""
+    if isinstance(event, partial):  # a call's timeout
+        return getattr(event.func, "__self__", None)
+    if isinstance(event, Handle):  # `asyncio.sleep` and `wait_for` pass it the awaited future
+        return next(iter(event.args), None)
+    return event
+
+
+def _task_awaiting(awaited: Any) -> asyncio.Task[Any] | None:
+    callbacks = []
+    if isinstance(awaited, Waiter):
+        callbacks = [getattr(awaited, "_wakeup", None)]
+    elif isinstance(awaited, asyncio.Future):
+        callbacks = [callback for callback, _ in getattr(awaited, "_callbacks", None) or ()]
+    owners = (getattr(callback, "__self__", None) for callback in callbacks)
+    return next((owner for owner in owners if isinstance(owner, asyncio.Task)), None)
+
+
+def _outermost_coroutine(task: asyncio.Task[Any]) -> str:
+    """Return the name of the first coroutine in a task's chain of awaits whose code is shown."""
+    coroutine: Any = task.get_coro()
+    while frame := getattr(coroutine, "cr_frame", None):
+        if origin_of(frame) in ("own", "given"):
+            return str(frame.f_code.co_name)
+        coroutine = coroutine.cr_await
+    return ""
