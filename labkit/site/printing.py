@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from bs4 import BeautifulSoup, NavigableString, Tag
+from bs4 import BeautifulSoup, Tag
 
 from labkit import __version__
 from labkit.catalog import Course, CourseError
@@ -24,7 +24,6 @@ PDF = "course.pdf"
 GLOSSARY = "docs/glossary.html"
 # The last two lead from the end of a unit to its lab and to the start page.
 _SCREEN_ONLY = ".try-only, .modes, .headerlink, section#next, li:has(a[href='index.html'])"
-_PARAGRAPHS = ":is(section, .challenge, .answer, details) > p"
 # The contents list topics, and not what every unit has.
 _UNLISTED_HEADINGS = ("Your turn", "Challenge", "Summary", "Problems", "Papers")
 
@@ -150,25 +149,20 @@ def _prepare_page_breaks(body: Tag) -> None:
 
 
 def _refer_to_figures(body: Tag) -> None:
-    """Name each figure at the end of the paragraph before it, since the figure may float away."""
-    numbers: list[str] = []
-    for block in reversed(body.select(f"h2, h3, figure.numbered, {_PARAGRAPHS}")):
-        if block.name == "figure":
-            numbers.insert(0, str(block["data-number"]))
-            continue
-        if numbers and block.name == "p":
-            noun = "Figure" if len(numbers) == 1 else "Figures"
-            _add_reference(block, f"{noun}\N{NO-BREAK SPACE}{join_names(numbers)}")
-        numbers = []
+    """Name the figures of each prediction and challenge, since they may float away.
+
+    No other figure is named, because the paragraph before it may be about something else.
+    """
+    for prediction in body.select(".prediction:has(figure.numbered)"):
+        _add_reference(prediction.select(".answer > p")[0], prediction.select("figure.numbered"))
+    for challenge in body.select(".challenge:has(+ figure.numbered)"):
+        _add_reference(challenge.select("p")[-1], challenge.find_next_siblings(limit=1))
 
 
-def _add_reference(paragraph: Tag, figures: str) -> None:
-    """Refer to figures at the end of a paragraph, or before a colon that introduces a list."""
-    ending = paragraph.contents[-1]
-    if isinstance(ending, NavigableString) and ending.endswith(":"):
-        ending.replace_with(f"{ending.removesuffix(':')} (see {figures}):")
-    else:
-        paragraph.append(f" (See {figures}.)")
+def _add_reference(paragraph: Tag, figures: list[Tag]) -> None:
+    noun = "Figure" if len(figures) == 1 else "Figures"
+    numbers = join_names([str(figure["data-number"]) for figure in figures])
+    paragraph.append(f" (See {noun}\N{NO-BREAK SPACE}{numbers}.)")
 
 
 def _list_definitions(glossary: Tag) -> None:

@@ -24,6 +24,7 @@ include = ["docs/glossary.md"]
 units = [
   {name = "first", week = 1, released = true},
   {name = "second", week = 1},
+  {name = "third", week = 1},
   {name = "later", week = 2, released = true},
 ]
 labs = [{name = "largest", unit = "first", released = true}]
@@ -56,9 +57,11 @@ FILES = {
         '| <a id="node"></a>**node** | Knoten | One computer. |\n'
     ),
     "notebooks/support/first/steps.py": STEPS,
+    "notebooks/support/third/steps.py": STEPS,
     "notebooks/support/first/challenges.py": CHALLENGES,
     "solutions/units/first/answers.md": "# First answers\n\nA released answer.",
     "solutions/units/second/answers.md": "# Second answers\n\nA withheld answer.",
+    "solutions/units/third/answers.md": "# Third answers",
     "solutions/units/later/answers.md": "# Later answers\n\nA premature answer.",
 }
 FIRST_UNIT = [
@@ -97,9 +100,23 @@ SECOND_UNIT = [
     new_markdown_cell("> **Rules: Many**\n>\n" + "> - A rule.\n" * 25),
     new_markdown_cell("## A section\n\nThe end."),
 ]
+# The last figure does not fit below the first, and the task after it would fill the gap.
+THIRD_UNIT = [
+    new_markdown_cell("# Third"),
+    new_code_cell("from labkit.course import predict, step"),
+    new_code_cell(TALL_FIGURE, metadata={"jupyter": {"source_hidden": True}}),
+    new_code_cell('predict("How tall?", 5, 500, answer=500, show=figure.data)'),
+    new_markdown_cell("<!-- answer -->\nIt is tall.\n\nAn aside."),
+    new_code_cell("figure"),
+    new_markdown_cell("## Your turn\n\n" + "A demand.\n\n" * 20),
+    new_code_cell("def double(x):\n    # BEGIN SOLUTION\n    return 2 * x\n    # END SOLUTION"),
+    new_code_cell('step("double")'),
+    new_markdown_cell("Afterwards."),
+]
 UNITS = {
     "first": FIRST_UNIT,
     "second": SECOND_UNIT,
+    "third": THIRD_UNIT,
     "later": [new_markdown_cell("# A premature unit")],
 }
 ONLY_FOR_READERS = (
@@ -255,10 +272,19 @@ def test_figures_float_in_order_and_boxes_split_so_that_no_page_is_half_empty(
 ) -> None:
     start = next(index for index, sheet in enumerate(sheets) if "Figure 2.1. So tall." in sheet)
     first, second, third = sheets[start : start + 3]
-    assert "It has (see Figures 2.1, 2.2 and 2.3):" in first
     assert "Paragraph 1." in first
     assert re.search(r"Figure 2\.2\. So tall\. Paragraph", second)
     assert re.search(r"Figure 2\.3\. So tall\..* Rules: Many", third)
+
+
+def test_a_figure_floats_neither_into_a_task_nor_past_it(sheets: list[str]) -> None:
+    text = " ".join(sheets)
+    assert text.index("Figure 3.2. So tall.") < text.index("A demand.")
+
+
+def test_only_answers_and_solutions_refer_to_figures(sheets: list[str]) -> None:
+    references = re.findall(r"(\S+) \([Ss]ee (Figure.*?)\)", " ".join(sheets))
+    assert references == [("plug.", "Figure 1.1."), ("500.", "Figure 3.1.")]
 
 
 def test_the_book_has_only_what_is_released_and_never_the_answer_to_a_lab(

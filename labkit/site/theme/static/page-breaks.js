@@ -9,9 +9,13 @@ const MAX_GAP_BEFORE_FIGURE = 0.15;
 const MAX_GAP_BEFORE_BOX = 0.25;
 
 const BOXES = ".rules, .labkit-shared, .literal-block-wrapper, table";
-/* A figure may be put before any of these, since they do not belong to what precedes them. */
-const BLOCKS = `:is(section > *, .cell-output > *, .answer > p + p + p):not(:first-child,
-  :is(h1, h2, h3, h4, .labkit-predict) + *)`;
+/* A figure may be put before any of these, since they do not belong to what precedes them. Code, a
+ * list, a table or a prediction does. */
+const BLOCKS = `:is(section > :is(section, p, details, .rules), .answer > p + p + p, .challenge)` +
+  `:not(:first-child, :is(h1, h2, h3, h4) + *)`;
+/* A task is a model answer, and all that precedes it in its section. A figure stays before the next
+ * task: inside it would interrupt the task, and behind it would pass for the model answer's run. */
+const TASKS = ".literal-block-wrapper, section > :has(~ .read-only > .literal-block-wrapper)";
 
 function applyPrintStyles() {
   for (const rule of [...document.styleSheets].flatMap((sheet) => [...sheet.cssRules])) {
@@ -49,8 +53,9 @@ function placeFigure(chapter, figure, earliest) {
   earliest.after(figure);
   const first = locate(chapter, figure);
   if (first.gap <= MAX_GAP_BEFORE_FIGURE) return;
-  const blocks = [...chapter.querySelectorAll(BLOCKS)].filter((block) => precedes(figure, block));
-  for (const block of blocks) {
+  const blocks = [...chapter.querySelectorAll(`${BLOCKS}, ${TASKS}`)];
+  for (const block of blocks.filter((block) => precedes(figure, block))) {
+    if (block.matches(TASKS)) break;
     block.before(figure);
     const { page, gap } = locate(chapter, figure);
     if (page > first.page + 1) break;
