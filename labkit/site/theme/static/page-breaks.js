@@ -45,7 +45,7 @@ function locate(chapter, block) {
 const precedes = (first, second) =>
   Boolean(first.compareDocumentPosition(second) & Node.DOCUMENT_POSITION_FOLLOWING);
 
-/** Moves a figure behind the following blocks until it leaves no gap, but by one page at most.
+/** Moves a figure behind the following blocks to make its gap small, but by one page at most.
  * @param {Element} chapter
  * @param {Element} figure
  * @param {Element} earliest The element that it must follow. */
@@ -54,14 +54,21 @@ function placeFigure(chapter, figure, earliest) {
   const first = locate(chapter, figure);
   if (first.gap <= MAX_GAP_BEFORE_FIGURE) return;
   const blocks = [...chapter.querySelectorAll(`${BLOCKS}, ${TASKS}`)];
+  let bestBlock = null;
+  let smallestGap = first.gap;
   for (const block of blocks.filter((block) => precedes(figure, block))) {
     if (block.matches(TASKS)) break;
     block.before(figure);
     const { page, gap } = locate(chapter, figure);
     if (page > first.page + 1) break;
     if (gap <= MAX_GAP_BEFORE_FIGURE) return;
+    if (gap < smallestGap) {
+      bestBlock = block;
+      smallestGap = gap;
+    }
   }
-  earliest.after(figure);
+  if (bestBlock) bestBlock.before(figure);
+  else earliest.after(figure);
 }
 
 /** @param {Element} chapter */
