@@ -73,6 +73,9 @@ HOT_SHARD_WEIGHT = 6
 CLAIM_PROBABILITY = 0.3  # a claim of a taken seat makes a transaction abort
 READ_OWN_WRITE_PROBABILITY = 0.15
 
+# The seconds of the adversary's long fault are limited here. While a lock is held, every retry adds
+# an entry to a log, so a longer one takes much time and memory to simulate even in a correct store.
+MAX_LONG_FAULT = 5.0
 # The users whose transactions measure the cost again after the adversary's faults.
 METERED_USERS = ("amy", "ben", "dan")
 METERED_TRANSACTIONS = 3  # for each of them
@@ -646,7 +649,7 @@ def adversary(s: Scenario) -> None:
     store.work(max_pause=rng.choice([0.1, 0.4]), guests=rng.choice([0, 0, 3]))
     (model,) = attack_models(s, MODEL)
     store.attack(
-        model,
+        replace(model, long_fault=min(model.long_fault, MAX_LONG_FAULT)),
         seconds=rng.choice([2.0, 3.0]),
         orders=rng.randint(2, 6),
         returns=rng.choice([0.3, 0.9]),
