@@ -24,6 +24,8 @@ from .valley import DAWN, Valley, attackers, describe_dawn, messengers
 
 ROUND_SECONDS = 0.5  # of the unit's `Flooding`
 HOUR_COLOURS: dict[int, Any] = {5: "tint1", 6: "tint2", 7: "tint3", 8: "tint4"}
+EARLIEST_HOUR = min(HOUR_COLOURS)  # n1 proposes it
+FIRST_ROUND = "Only round 2 is shown. In round 1, n1 told n2 of 5, and then crashed."
 PICTOGRAMS = {"*": "tent"}  # every node is a general in a camp
 
 
@@ -65,15 +67,16 @@ VALLEY_FOCUS = Focus(
 
 
 def council(cluster: Cluster) -> Replay:
-    """A run of flooding, with the hours that each general knows."""
-    return Replay(cluster, **vars(COUNCIL_FOCUS))
+    """The second round of flooding, with the hours that each general knows."""
+    outcome = (describe_decisions(cluster), FIRST_ROUND)
+    return Replay(cluster, **vars(replace(COUNCIL_FOCUS, outcome=outcome)))
 
 
 def _caption_earliest_hour(step: NarratedStep) -> str | None:
-    earliest = min(HOUR_COLOURS)
-    if step.sender and earliest in step.changed["known"] and earliest not in step.before["known"]:
-        round_number = int(step.time / ROUND_SECONDS) + 1
-        return f"Round {round_number}: {step.node} learns of {earliest} o'clock from {step.sender}."
+    if not step.sender or EARLIEST_HOUR in step.before["known"]:
+        return None
+    if EARLIEST_HOUR in step.changed["known"]:
+        return f"{step.node} learns of {EARLIEST_HOUR} o'clock from {step.sender}."
     return None
 
 
@@ -91,6 +94,21 @@ def draw_known_hours(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 def tag_hours(flight: SendRecord) -> Tag:
     return Tag(" ".join(map(str, sorted(flight.message["hours"]))))
+
+
+def _label_earliest_hour(node: str, state: Mapping[str, Any]) -> Label:
+    """Colour a general who knows of the earliest hour, so that the eye can follow that hour."""
+    if state.get("decision") is not None:
+        return label_decision(node, state)
+    if EARLIEST_HOUR in state["known"]:
+        return f"knows of {EARLIEST_HOUR}", HOUR_COLOURS[EARLIEST_HOUR]
+    return "", None
+
+
+def _tag_earliest_hour(flight: SendRecord) -> Tag:
+    if EARLIEST_HOUR in flight.message["hours"]:
+        return Tag(tag_hours(flight).text, colour=HOUR_COLOURS[EARLIEST_HOUR])
+    return tag_hours(flight)
 
 
 def have_all_decided(cluster: Cluster) -> bool:
@@ -118,12 +136,12 @@ def describe_decisions(cluster: Cluster) -> str:
 
 
 COUNCIL_FOCUS = Focus(
-    title="Do the survivors choose the same hour?",
+    title="Round 2: do the survivors choose the same hour?",
     ring=True,
     pictograms=PICTOGRAMS,
-    watch=label_decision,
+    watch=_label_earliest_hour,
     draw=draw_known_hours,
-    messages=tag_hours,
+    messages=_tag_earliest_hour,
     says={"known": _caption_earliest_hour, "drop": lambda step: None},
-    outcome=describe_decisions,
+    start=ROUND_SECONDS,  # the arrows of both rounds would hide the few that matter
 )

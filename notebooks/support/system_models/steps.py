@@ -14,7 +14,14 @@ from labkit.authoring import Past, Repair, StepCheck
 from labkit.view.director import join_names
 
 from .ambush import describe_night
-from .animations import COUNCIL_FOCUS, HOUR_COLOURS, deciders, describe_decisions, have_all_decided
+from .animations import (
+    COUNCIL_FOCUS,
+    EARLIEST_HOUR,
+    FIRST_ROUND,
+    deciders,
+    describe_decisions,
+    have_all_decided,
+)
 from .valley import AMBUSH, MAX_CAPTURES, Valley, attackers, describe_dawn, messengers
 
 Find = Callable[[str], Any]
@@ -98,7 +105,7 @@ def check_sabotage(find: Find) -> tuple[str, Trace]:
 def _describe_spread(cluster: Cluster) -> str:
     """Say when each general learned of the earliest hour, which is n1's proposal."""
     past = Past.of(cluster.trace)
-    hour = min(HOUR_COLOURS)
+    hour = EARLIEST_HOUR
     arrivals = [
         f"{step.node} at {step.time:.2f} s"
         for step in past.steps()
@@ -110,7 +117,10 @@ def _describe_spread(cluster: Cluster) -> str:
 SABOTAGE_FOCUS = replace(
     COUNCIL_FOCUS,
     title="Are two rounds enough for two crashes?",
-    outcome=("No: the survivors choose different hours.", "Only one of them has heard of 5."),
+    outcome=(
+        "No: the survivors choose different hours.",
+        f"Only one of them has heard of 5. {FIRST_ROUND}",
+    ),
 )
 STEPS = (
     StepCheck(
