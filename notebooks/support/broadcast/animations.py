@@ -76,13 +76,15 @@ def _tag_claim(flight: SendRecord) -> Tag | None:
 
 def _tag_question_or_answer(flight: SendRecord) -> Tag:
     text = flight.message["text"]
-    if flight.name == "Typed":
-        return Tag(text if flight.sender.istitle() else "ok")  # Ann types at the phone "ann"
+    is_own_post = flight.sender == flight.message.get("origin")
+    is_question_for_cleo = flight.message.get("origin") == "ann" and flight.receiver == "cleo"
+    if not is_own_post and not is_question_for_cleo:
+        return Tag("relayed")  # too late to matter
     return Tag(text, colour="tint1" if flight.message["origin"] == "ann" else "tint2")
 
 
 CONFUSION = Focus(
-    columns=("Ann Bob", "ann bob", "cleo"),
+    columns=("ann bob", "cleo"),
     pictograms=PICTOGRAMS,
     watch=no_label,
     draw=_draw_screen,

@@ -166,14 +166,17 @@ def check_confusion(find: Callable[[str], Any]) -> tuple[str, Trace]:
         for fault in past.faults
     )
     assert only_delays, "Change only the latency of links. Other faults do not count."
-    assert [call.node for call in past.calls] == ["ann", "bob"], (
+    originals: dict[tuple[str, int], Envelope] = {}  # the first copy of each post
+    for copy in past.sent(kind="Post"):
+        originals.setdefault((copy["origin"], copy["number"]), copy)
+    assert list(originals) == [("ann", 1), ("bob", 1)], (
         "Post twice with `type_on`: first Ann's question, and then Bob's answer."
     )
-    question = past.calls[0].request["text"]
-    answer = past.calls[1].request["text"]
+    question = originals["ann", 1]["text"]
+    answer = originals["bob", 1]["text"]
     assert question != answer, "Give the question and the answer different texts."
 
-    bobs_screen = Past.of(chat.trace, until=past.calls[1].seq).state["bob"]["shown"]
+    bobs_screen = Past.of(chat.trace, until=originals["bob", 1].seq).state["bob"]["shown"]
     assert question in (bobs_screen or []), (
         f"Bob types “{answer}” before “{question}” is on his screen, so it is no answer. Let the "
         "chat run in between."
