@@ -173,8 +173,8 @@ LOSSES = {
     ("shards", "a fifth server"): [([JOIN], "6 of 8 baskets have moved, 4 of them")],
     ("snapshots", "count the coins"): [
         ([], "Time ran out before you pressed “Count the coins”"),
-        ([("run", 0.013), ("press", "Count the coins")], "every coin was in exactly one report"),
-        ([("run", 0.013), ("press", "Count the coins")], "Rewind, and count again"),
+        ([("reseed", 1), ("press", "Count the coins")], "every coin was in exactly one report"),
+        ([("reseed", 1), ("press", "Count the coins")], "Rewind, and count again"),
     ],
     ("sockets", "a stream of bytes"): [
         ([TEA, NEXT, CAFE_READS], "all of “tea” had arrived"),

@@ -5,13 +5,15 @@ import pytest
 from labkit import Cluster
 from tests.harness.suites import lab_suite
 from tests.harness.units import solved
-from notebooks.support.snapshots import diagrams
+from notebooks.support.snapshots import animations, diagrams
 from notebooks.support.snapshots.steps import Transfer
 
 
 @pytest.mark.usefixtures("slow")
 def test_the_animated_audit_counts_ten_coins_twice():
-    assert solved("snapshots")["audit"](seed=2940).nodes["auditor"].total == 410
+    names = solved("snapshots")
+    bank = animations.quiet_day(names["Branch"], names["Auditor"], names["Transfer"])
+    assert bank.nodes["auditor"].total == 410
 
 
 def test_problem_1_the_recorded_state_never_occurred():

@@ -5,7 +5,6 @@ Each is named after the cell that shows it.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Mapping
 from typing import Any
 
@@ -15,31 +14,45 @@ from labkit.view.director import Element, Item, Label, NarratedStep, Records, Se
 
 COINS_PER_BRANCH = 100
 ALL_COINS = 4 * COINS_PER_BRANCH  # in the bank that the auditor visits
+# The auditor asks at 0.1 s. Her question takes longest to n2, so n1's payment overtakes it.
+AUDITOR_LATENCIES = {"n1": 0.01, "n2": 0.025, "n3": 0.007, "n4": 0.005}
+PAYMENT_TIME = 0.116
 PICTOGRAMS = {"n*": "landmark", "auditor": "user-search"}
+
+
+def quiet_day(branch: type, auditor: type, transfer: type) -> Cluster:
+    """Return an audit with a single transfer: n1 pays n2 after its own report, and before n2's."""
+
+    class Quiet(branch):  # type: ignore[misc]
+        def start(self) -> None:
+            self.money = COINS_PER_BRANCH
+            if self.id == "n1":
+                self.after(PAYMENT_TIME, self.pay)
+
+        def pay(self) -> None:
+            self.money -= 10
+            self.send("n2", transfer(amount=10))
+
+    nodes = dict.fromkeys(AUDITOR_LATENCIES, Quiet) | {"auditor": auditor}
+    cluster = Cluster(nodes=nodes, latency=0.005)
+    for id, latency in AUDITOR_LATENCIES.items():
+        cluster.link("auditor", id, latency=latency)
+    cluster.run(until=lambda cluster: hasattr(cluster.nodes["auditor"], "total"))
+    return cluster
 
 
 def audits(cluster: Cluster) -> Replay:
     """Two branches report the same coins, which travel between their reports."""
-    reported_at = report_times(cluster)
     total = cluster.nodes["auditor"].total
-
-    def is_counted_twice(transfer: SendRecord) -> bool:
-        """Return whether a transfer is in both its sender's report and its receiver's."""
-        sent_after_report = transfer.time > reported_at[transfer.sender]
-        return sent_after_report and (transfer.due or math.inf) < reported_at[transfer.receiver]
 
     def tag(flight: SendRecord) -> Tag | None:
         if flight.name == "Balance":
             return Tag(f"I have {flight.message['money']}")
         if flight.name != "Transfer":
             return Tag("balance?")
-        if is_counted_twice(flight):
-            return Tag(f"{flight.message['amount']} coins", colour="amber")
-        return Tag(str(flight.message["amount"]), colour="tint1")
+        return Tag(f"{flight.message['amount']} coins", colour="tint1")
 
-    def caption_transfer(step: NarratedStep) -> str | None:
-        if step.flight is None or not is_counted_twice(step.flight):
-            return None
+    def caption_transfer(step: NarratedStep) -> str:
         return (
             f"10 coins that {step.sender} has reported reach {step.node}, which has yet to report."
         )
@@ -53,8 +66,11 @@ def audits(cluster: Cluster) -> Replay:
         draw=draw_audit,
         messages=tag,
         says={"Ask": "{node} reports {money} coins.", "Transfer": caption_transfer},
-        start=0.09,  # early enough to show the transfers that explain the reported balances
-        outcome=f"The auditor counts {total} coins in a bank of {ALL_COINS}.",
+        start=0.099,
+        outcome=(
+            f"The auditor counts {total} coins in a bank of {ALL_COINS}.",
+            "In this run, the branches make only one transfer.",
+        ),
     )
 
 
@@ -101,7 +117,8 @@ def report_times(cluster: Cluster) -> dict[str | None, float]:
 
 
 def balance_label(node: str, state: Mapping[str, Any]) -> Label:
-    return f"{state['money']} coins" if "money" in state else "", None
+    """Label a branch with its bare balance, which fits between two events of a still."""
+    return str(state.get("money", "")), None
 
 
 def draw_audit(node: str, state: Mapping[str, Any]) -> list[Element]:

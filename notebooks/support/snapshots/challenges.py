@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable
 from typing import Any
 
-from labkit import Cluster
+from labkit import Cluster, Event
 from labkit.authoring import Action, Attempt, Challenge, Goal, Highlight, Loss
 from labkit.view.director import Focus, NarratedStep, SendRecord, Tag
 
@@ -14,8 +14,8 @@ from .animations import ALL_COINS, PICTOGRAMS, balance_label, draw_audit, report
 
 AUDIT = "Count the coins"
 SPEED = 0.008  # a message is on the screen for about two seconds
-OPENING_TIME = 0.03  # by then, the first coins have changed hands
-QUIET_SEED = 425  # few transfers cross the first audit, so that the eye can follow each
+OPENING_TIME = 0.01  # by then, the first coins are on their way
+QUIET_SEED = 1807  # few transfers cross the first audit, so that the eye can follow each
 
 
 def bank(find: Callable[[str], Any]) -> Cluster:
@@ -48,7 +48,7 @@ def _can_audit(cluster: Cluster) -> bool:
 
 def _tag(flight: SendRecord) -> Tag:
     if flight.name == "Transfer":
-        return Tag(str(flight.message["amount"]), colour="tint1")
+        return Tag(f"{flight.message['amount']} coins", colour="tint1")
     return Tag("balance?" if flight.name == "Ask" else f"I have {flight.message['money']}")
 
 
@@ -66,40 +66,55 @@ def _total(cluster: Cluster) -> int | None:
     return getattr(cluster.nodes["auditor"], "total", None)
 
 
-def _miscounted_coins(cluster: Cluster) -> tuple[int, int]:
-    """Return how many coins are in no report, and how many are in two."""
+def _miscounted_transfers(cluster: Cluster) -> tuple[list[Event], list[Event]]:
+    """Return the sends of the transfers that are in no report, and of those that are in two."""
     reported_at = report_times(cluster)
     arrivals = {event.id: event.time for event in cluster.trace.select("deliver")}
-    missed = 0
-    doubled = 0
+    missed = []
+    doubled = []
     for send in cluster.trace.select("send"):
         if "auditor" in (send.node, send.peer):
             continue
         has_left = send.time < reported_at[send.node]
         has_arrived = arrivals.get(send.id, math.inf) < reported_at[send.peer]
         if has_left and not has_arrived:
-            missed += send.data.amount
+            missed.append(send)
         elif has_arrived and not has_left:
-            doubled += send.data.amount
+            doubled.append(send)
     return missed, doubled
+
+
+def _coins(transfers: list[Event]) -> int:
+    return sum(send.data.amount for send in transfers)
+
+
+def _name_ends(transfers: list[Event]) -> tuple[str, str]:
+    """Name the sender and the receiver, if there is only one transfer."""
+    if len(transfers) == 1:
+        return str(transfers[0].node), str(transfers[0].peer)
+    return "one branch", "the next"
 
 
 def total_is_wrong(cluster: Cluster) -> str | None:
     if _total(cluster) in (None, ALL_COINS):
         return None
-    missed, doubled = _miscounted_coins(cluster)
+    missed, doubled = _miscounted_transfers(cluster)
+    sender, receiver = _name_ends(missed + doubled)
     if not doubled:
         cause = (
-            f"{missed} coins are in no report: they left one branch before its report, and had "
-            "not reached the next in time for its report."
+            f"{_coins(missed)} coins are in no report: they left {sender} before its report, and "
+            f"had not reached {receiver} in time for its report."
         )
     elif not missed:
         cause = (
-            f"{doubled} coins are in two reports: they left one branch after its report, and "
-            "reached the next before its report."
+            f"{_coins(doubled)} coins are in two reports: they left {sender} after its report, and "
+            f"reached {receiver} before its report."
         )
     else:
-        cause = f"coins moved between the reports: {missed} are in none, and {doubled} in two."
+        cause = (
+            f"coins moved between the reports: {_coins(missed)} are in none, and "
+            f"{_coins(doubled)} in two."
+        )
     return f"She counts {_total(cluster)}, because {cause}"
 
 
@@ -116,7 +131,8 @@ def _prompt(cluster: Cluster) -> str | None:
 def _why_total_is_right(cluster: Cluster) -> Loss | str:
     if _total(cluster) is None:
         return f"Time ran out before you pressed “{AUDIT}”, so the auditor has no total."
-    missed, _ = _miscounted_coins(cluster)
+    missed_transfers, _ = _miscounted_transfers(cluster)
+    missed = _coins(missed_transfers)
     if missed:
         reason = f"By chance, she missed {missed} coins and counted {missed} others twice."
     else:
