@@ -34,16 +34,34 @@ PICTOGRAMS = {"dora ann bob": "smartphone", "n*": "database"}
 def repair(cluster: Cluster) -> Replay:
     """A read overtakes the repair that an earlier read has started."""
     reads = [f"{id.title()} sees gate {cluster.nodes[id].gate}" for id in ("ann", "bob")]
+
+    def tag(flight: SendRecord) -> Tag | None:
+        """Label the shout, the repair, and only those replies that a phone has counted."""
+        if flight.name == "Shout":
+            return Tag("look!")
+        if flight.name != "Gate":
+            return None
+        gate = flight.message["number"]
+        if flight.sender == "ann":
+            return Tag("repair", colour=gate_tint(gate))
+        phases = getattr(cluster.nodes[flight.receiver], "phases", {})
+        if "read" in phases and flight.sender not in phases["read"]["heard"]:
+            return None
+        return tag_gate(flight)
+
     return Replay(
         cluster,
         title="Can Bob see the old gate despite the repair?",
         columns=COLUMNS,
         pictograms=PICTOGRAMS,
         watch=gate_label,
-        draw=draw_quorums,
-        messages=_mark_gate,
+        draw=lambda node, state: draw_quorums(node, state)[:1],  # the read, and not the repair
+        messages=tag,
         says={"gate": caption_gate, "link": ""},
-        outcome=(f"{', and then '.join(reads)}.", "Ann's repair is still on its way."),
+        outcome=(
+            f"{', and then '.join(reads)}.",
+            "Ann's repair is still on its way. Requests to read, and late replies, are left out.",
+        ),
     )
 
 
@@ -136,13 +154,6 @@ def tag_gate(flight: SendRecord) -> Tag | None:
         return None
     gate = flight.message["number"]
     return Tag(str(gate), colour=gate_tint(gate))
-
-
-def _mark_gate(flight: SendRecord) -> Tag | None:
-    """Only colour a message, where too many are in flight at once for a text."""
-    if flight.name != "Gate":
-        return None
-    return Tag(colour=gate_tint(flight.message["number"]))
 
 
 def caption_gate(step: NarratedStep) -> str:
