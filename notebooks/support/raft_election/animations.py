@@ -139,7 +139,9 @@ def _draw_raft_server(node: str, state: Mapping[str, Any]) -> list[Element]:
     return [Tally(sorted(state["votes"]), needed, out_of=SERVERS)]
 
 
-def _tag_granted_vote(flight: SendRecord) -> Tag | None:
+def _tag_election(flight: SendRecord) -> Tag | None:
+    if flight.name == "RequestVote":
+        return Tag("vote?", colour="amber")
     is_granted = flight.name == "Vote" and flight.message["granted"]
     return Tag("vote") if is_granted else None
 
@@ -162,7 +164,7 @@ RAFT = Focus(
     ring=True,
     watch=_label_role,
     draw=_draw_raft_server,
-    messages=_tag_granted_vote,
+    messages=_tag_election,
     says={"role": _caption_role},
 )
 

@@ -217,11 +217,12 @@ def cut_off_the_leader(attempt: Attempt) -> None:
     attempt.finish()
 
 
-def hold_two_elections(attempt: Attempt) -> None:
+def hold_two_elections(attempt: Attempt, side: Collection[int] = (0, 1)) -> None:
+    """Split off the followers with the indexes `side`, and restart the leader."""
     (leader,) = _leaders(attempt.cluster)
     followers = [id for id in attempt.cluster.ids if id != leader]
     attempt.say("Split off two followers, and restart the leader. Both sides hold an election.")
-    attempt.partition(followers[:2])
+    attempt.partition([followers[index] for index in side])
     attempt.restart(leader)
     attempt.run(until=two_leaders_in_one_term, limit=HORIZON / 2)
 
@@ -229,7 +230,8 @@ def hold_two_elections(attempt: Attempt) -> None:
 def shrink_the_quorum(attempt: Attempt) -> None:
     attempt.set("votes_needed", 2)
     attempt.say("Let two votes be enough.")
-    hold_two_elections(attempt)
+    # Any two would do. These elect their leader late enough for a still to omit the heartbeats.
+    hold_two_elections(attempt, side=(0, 3))
 
 
 CHALLENGES = (
