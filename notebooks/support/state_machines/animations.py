@@ -241,7 +241,7 @@ def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
 def _tag(flight: SendRecord) -> Tag | None:
     message = flight.message
     if flight.name == "Drive":
-        return Tag(colour=TINTS.get(message["order"]))
+        return Tag(message["order"], colour=TINTS.get(message["order"]))
     if flight.name == "Done":
         return Tag(colour="green")
     if flight.name == "There":

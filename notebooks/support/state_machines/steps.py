@@ -62,7 +62,10 @@ def check_determinism(find: Find) -> tuple[str, Trace]:
             f"In every run, the rover ends up at {final_places.pop()}. It should explore at random."
         )
 
-    plain_drive, _ = _run_rover(find("Lucky"), find("Ann"), seed=1, seconds=0.5)
+    class Straight(find("Curious")):  # type: ignore[misc]
+        order = "go"  # several times, since a coin could turn a single command into "go" by chance
+
+    plain_drive, _ = _run_rover(find("Lucky"), Straight, seed=1, seconds=0.5)
     replica: Any = plain_drive.nodes["n1"]
     if set(replica.moves) != {"go"}:
         raise AssertionError(
