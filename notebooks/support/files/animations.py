@@ -11,7 +11,16 @@ from typing import Any
 
 from labkit import Cluster
 from labkit.view import Replay
-from labkit.view.director import Element, Item, Label, NarratedStep, Records, SendRecord, Tag
+from labkit.view.director import (
+    Element,
+    Item,
+    Label,
+    NarratedStep,
+    Records,
+    SendRecord,
+    Tag,
+    join_names,
+)
 
 BOOKS = 10
 PAGES = 10  # in each book
@@ -37,12 +46,24 @@ def deal(cluster: Cluster) -> Replay:
         if "pages" not in state:
             return []
         book_counts = Counter(page for _, page in state["pages"])
-        pages = [
-            f"page {page} of {'every book' if count >= BOOKS else 'some books'}"
-            for page, count in sorted(book_counts.items())
-        ]
+        if not book_counts:
+            return [Records([], stacked=True, durable=True)]
+        noun = "page" if len(book_counts) == 1 else "pages"
+        books = "every book" if min(book_counts.values()) >= BOOKS else "some books"
+        pages = f"{noun} {join_names(map(str, sorted(book_counts)))} of {books}"
         # They stay in the picture after a crash, to show which pages are lost.
-        return [Records(pages, stacked=True, durable=True)]
+        return [Records([pages], stacked=True, durable=True)]
+
+    def tag(flight: SendRecord) -> Tag | None:
+        """Follow one book to the server that crashes, since all books are dealt alike."""
+        if flight.message["book"] != 0 or cluster.up(flight.receiver):
+            return None
+        return Tag(f"book 0, page {flight.message['number']}")
+
+    def caption_page(step: NarratedStep) -> str | None:
+        if step.flight is None or tag(step.flight) is None:
+            return None
+        return f"{step.node} stores page {step.message['number']} of book 0."
 
     def crash(step: NarratedStep) -> str | None:
         pages = step.before["pages"]
@@ -60,7 +81,8 @@ def deal(cluster: Cluster) -> Replay:
         pictograms=PICTOGRAMS,
         watch=lambda node, state: ("", None),
         draw=draw,
-        says={"Page": "The librarian deals out the pages.", "crash": crash},
+        messages=tag,
+        says={"Page": caption_page, "crash": crash},
         outcome=outcome,
     )
 
