@@ -18,20 +18,24 @@ PICTOGRAMS = {"controller": "radar"}
 def lag(cluster: Cluster) -> Replay:
     """The last record is acknowledged before the follower knows that it is committed."""
     *_, last_request = cluster.trace.select("invoke")
+    last_arrival = next(
+        event
+        for event in cluster.trace.select("deliver")
+        if event.peer == "ann" and event.seq > last_request.seq
+    )
     follower: Any = cluster.nodes["b2"]
     return Replay(
         cluster,
         title="Who knows that a record is committed?",
-        columns=COLUMNS,
-        pictograms=PICTOGRAMS,
+        columns=("ann", "b1 b2"),
         watch=label,
         draw=draw_log,
         messages=tag,
         says={"log": caption_log, "watermark": _caption_watermark},
-        start=last_request.time,
+        start=last_arrival.time,
         outcome=(
             f"The high watermark of b2 is {follower.watermark}.",
-            f"Ann has {len(cluster.history)} acknowledgements.",
+            f"Ann has {len(cluster.history)} acknowledgements. The controller is left out.",
         ),
     )
 

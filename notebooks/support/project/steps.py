@@ -41,9 +41,20 @@ MODEL = SystemModel(
 )
 
 
-def three_orders(broker: type) -> Cluster:
-    """Return a cluster at the moment when Ann has the reply to her third order, or has given up."""
-    cluster = Cluster(nodes=kafka(broker), seed=1, latency=0.02)
+def three_orders(broker: type, *, has_controller: bool = True) -> Cluster:
+    """Return a cluster at the moment when Ann has the reply to her third order, or has given up.
+
+    Args:
+        broker: The class of the two brokers.
+        has_controller: A run without faults needs none, and its heartbeats crowd a picture.
+    """
+
+    class WithoutHeartbeats(broker):  # type: ignore[misc]
+        def send_heartbeat(self) -> None:
+            pass
+
+    nodes = kafka(broker) if has_controller else dict.fromkeys(BROKERS, WithoutHeartbeats)
+    cluster = Cluster(nodes=nodes, seed=1, latency=0.02)
     ann = cluster.client("ann")
     cluster.link("ann", latency=0.005)
     for order in ORDERS:
