@@ -159,6 +159,7 @@ def check_confusion(find: Callable[[str], Any]) -> tuple[str, Trace]:
     phones = dict.fromkeys(PHONES[:3], find("Fifo"))
     chat = Cluster(nodes=phones, latency=0.1, title="What does Cleo see first?")
     find("confuse")(chat)
+    chat.run(0)  # Bob's phone handles his answer, even if Cleo has a post already.
     chat.run(until=_cleo_has_a_post, limit=LONGEST_ATTACK)
     past = Past.of(chat.trace)
     only_delays = all(
