@@ -138,8 +138,8 @@ def test_a_failed_sabotage_is_told_what_happened(body, expected):
 def test_the_still_of_a_sabotage_says_what_the_survivors_decide():
     _, trace = check_sabotage(solved(UNIT).__getitem__)
     still = Replay(trace, **vars(SABOTAGE_FOCUS)).still()
-    assert "n1 crashes. Round 1: n2 learns of 5 o'clock from n1." in still.alt
-    assert "Round 2: n3 learns of 5 o'clock from n2" in still.alt
+    assert "n3 learns of 5 o'clock from n2. n2 crashes." in still.alt
+    assert "In round 1, n1 told n2 of 5, and then crashed." in still.alt
     assert ">at 5<" in still.svg
     assert ">at 6<" in still.svg
 
