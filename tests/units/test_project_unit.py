@@ -4,9 +4,11 @@ import nbformat
 import pytest
 
 from labkit import Cluster, LabkitError
+from labkit.explore import explore
 from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved
+from notebooks.support.project import diagrams
 
 CELLS = {cell.id: cell.source for cell in nbformat.read(COURSE.unit("project").solved, 4).cells}
 STEP_OF_CELL = {
@@ -115,3 +117,15 @@ def test_an_attempt_with_both_brokers_down_waits_and_can_still_be_won():
     attempt.restart("b2")
     attempt.finish()
     assert attempt.achievement
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_diagram_of_the_counterexample_follows_the_record_that_the_rule_misses():
+    names = solved("project", "needed = kafka, Broker, workload, durability, system_model")
+    program = names["kafka"](names["Broker"])
+    report = explore(program, names["workload"], names["durability"], names["system_model"]())
+    (axes,) = diagrams.lost_record(report).axes
+    times = {text.get_text(): text.xy[0] for text in axes.texts}
+    value = report.counterexample.violation.message.partition("without ")[2]
+    assert f"what happens to the record {value}" in times
+    assert times["stores it"] < times["is told: stored"] < times["deletes it"] < times["leads"]
