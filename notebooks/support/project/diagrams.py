@@ -119,7 +119,9 @@ def _outages(trace: Trace, since: float, until: float) -> list[tuple[str, float,
         starts = trace.select("start", node=crash.node)
         end = next((event.time for event in starts if event.seq > crash.seq), until)
         if since < end and crash.time < until:
-            spans.append((crash.node, max(crash.time, since), min(end, until), "crashed"))
+            has_crashed_before = any(span[0] == crash.node for span in spans)
+            text = "crashed again" if has_crashed_before else "crashed"
+            spans.append((crash.node, max(crash.time, since), min(end, until), text))
     return spans
 
 
@@ -135,7 +137,7 @@ def lost_record(report: Report) -> Figure | None:
     until = loss.elected + MARGIN
     use_style()
     return event_diagram(
-        Cluster(Node, size=1).trace,  # No messages: at this scale, their arrows would be vertical.
+        Trace(),  # No messages: at this scale, their arrows would be vertical.
         lanes={id: id for id in (loss.client, *BROKERS)},
         phases={f"what happens to the record “{loss.value}”": (since, until)},
         notes=[
