@@ -58,9 +58,17 @@ def why_two_holders(past: Past, old_holder: str, new_holder: str) -> Cause:
     cause = (
         _why_held_too_long(past, first)
         or _why_held_too_long(past, second)
-        or _why_granted_too_soon(past, first, second)
+        or _why_granted_too_soon(past, first, _next_grant_to_another(past, first) or second)
     )
     return cause._replace(evidence=[*cause.evidence, cite_grant(second), cite_grant(first)])
+
+
+def _next_grant_to_another(past: Past, grant: Envelope) -> Envelope | None:
+    """Return the grant with which the server took the lock away from this grant's receiver."""
+    for later in past.sent(SERVER, "Granted", since=grant.time):
+        if later.seq > grant.seq and later.receiver != grant.receiver:
+            return later
+    return None
 
 
 def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
@@ -116,16 +124,19 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
     steps_between = [
         step
         for step in past.steps(SERVER, since=first.time)
-        if first.seq < step.seq and step.time <= second.time
+        if first.seq < step.first and step.time <= second.time
     ]
-    releases = [
-        step.message for step in steps_between if step.message and step.message.kind == "Release"
-    ]
+    stale_releases = []
+    for step in steps_between:
+        if not step.message or step.message.kind != "Release":
+            continue
+        grants = past.sent(SERVER, "Granted", to=old_holder)
+        latest_grant = [grant for grant in grants if grant.seq < step.first][-1]
+        if step.message["token"] == latest_grant["token"]:
+            return _why_held_after_release(step.message, first, latest_grant)
+        if "holder" in step.changed:  # otherwise the server has rightly ignored it
+            stale_releases.append(step.message)
 
-    for release in releases:
-        if release["token"] == first["token"]:
-            hint = f"{old_holder} sent a Release for its token, but `holding` is still True"
-            return Cause("released", hint, [_cite_release(release)])
     for step in steps_between:
         if step.cause == "boot":
             hint = (
@@ -133,12 +144,14 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
                 "last?"
             )
             return Cause("after-restart", hint, [cite(step, f"{SERVER} restarts")])
-    if releases:
+    if stale_releases:
+        release = stale_releases[-1]
         hint = (
-            f"{fact} under token {first['token']}. A Release for token {releases[-1]['token']} "
-            "arrived in between: does the server check which grant a Release is for?"
+            f"{fact} under token {first['token']}. In between, a Release for token "
+            f"{release['token']} changed `holder`, although it was not for the latest grant: does "
+            "the server check which grant a Release is for?"
         )
-        return Cause("stale-release", hint, [_cite_release(releases[-1])])
+        return Cause("stale-release", hint, [_cite_release(release)])
     if gap < SHORTEST_LEASE - TIME_TOLERANCE:
         hint = (
             f"{fact}. Grant it again only when it is released, or when the latest lease has expired"
@@ -149,6 +162,30 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
         "worker's is slow?"
     )
     return Cause("drift", hint)
+
+
+def _why_held_after_release(release: Envelope, held: Envelope, released: Envelope) -> Cause:
+    """Explain why a worker relies on the grant `held`, although its latest one was released."""
+    worker = held.receiver
+    evidence = [_cite_release(release)]
+    if release.sender != worker or release.time < released.time:
+        hint = (
+            f"{release.sender} sent a Release for token {release['token']} at "
+            f"{release.time:.3f} s, and {SERVER} granted that token to {worker} at "
+            f"{released.time:.3f} s. Does each grant have a token of its own, which only its "
+            "receiver releases?"
+        )
+        return Cause("release-of-another-grant", hint, evidence)
+    if released["token"] == held["token"]:
+        hint = f"{worker} sent a Release for its token, but `holding` is still True"
+        return Cause("released", hint, evidence)
+    hint = (
+        f"{worker} took the lock under token {held['token']}. {SERVER} then granted it the lock "
+        f"again, and {worker} released that grant's token {released['token']}. That frees the "
+        f"lock, but {worker}'s `holding` is still True. May a worker release a later grant while "
+        "it relies on an earlier one?"
+    )
+    return Cause("released-later-grant", hint, [*evidence, cite_grant(released)])
 
 
 def why_stalled(past: Past, job: Call, since: float) -> Cause:
