@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -100,12 +101,28 @@ def faults_to_list(
 def is_old_history(run: FailingRun, fault: RunFault, steps: list[RecordedStep]) -> bool:
     """Return whether a fault is repaired, and none of these steps comes during it or soon after.
 
-    A crash is never over, because the node's memory stays lost.
+    A crash is never over, because the node's memory stays lost. Nor is a clock's fault, which can
+    do harm at a node that takes no step, by delaying a timer. Only the end of a drift is left out,
+    if none of these steps comes later at its node.
     """
+    event = run.trace[fault.step.first_seq]
+    if event.kind == "clock" and _only_ends_drift(run, event):
+        later_steps = [step for step in steps if step.number > fault.step.number]
+        return all(step.node != event.node for step in later_steps)
     if fault.until is None or fault.step.fault == "crash" or run.is_restart(fault.step):
         return False
     times = [run.violation.time, *(step.time for step in steps if step.kind != "fault")]
     return not any(fault.step.time <= time <= fault.until + _RECENT_SECONDS for time in times)
+
+
+def _only_ends_drift(run: FailingRun, event: Event) -> bool:
+    """Return whether a change of a clock makes its rate accurate, and keeps its reading."""
+    old_reading = event.time
+    for change in run.trace.select("clock"):
+        if change.node == event.node and change.seq < event.seq:
+            old_reading = change.data["offset"] + change.data["rate"] * event.time
+    new_reading = event.data["offset"] + event.time
+    return event.data["rate"] == 1 and math.isclose(new_reading, old_reading)
 
 
 def _is_nearby(run: FailingRun, fault: RunFault) -> bool:
