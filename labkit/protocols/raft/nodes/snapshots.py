@@ -146,11 +146,18 @@ class RaftWithSnapshots(raft_log.RaftLog):
 
     @on(InstallSnapshot)
     def install_snapshot(self, msg, sender):
-        """Figure 5.3, receiver."""
+        """Figure 5.3, receiver.
+
+        This deviates from the figure if the log has the snapshot's last entry. The figure then
+        saves the snapshot, and keeps only the later entries. This server keeps its whole log, and
+        only commits up to that entry. That is safe, because the same state follows from the log and
+        the snapshot that are already on its disk. It is also simpler: a late snapshot cannot
+        replace a newer one, and `commit` compacts the log as usual.
+        """
         if not self.follow(msg):  # rule 1
             return self.refuse_stale()
         last = msg.snapshot.last_index
-        if self.matches(last, msg.snapshot.last_term):  # rule 6: "retain any following entries"
+        if self.matches(last, msg.snapshot.last_term):  # in place of rules 5 and 6
             self.commit(last)
         else:
             self.save_snapshot(msg.snapshot)  # rule 5
