@@ -137,8 +137,8 @@ MODEL = SystemModel(
             "read configurations."
         ),
         (
-            "A reconfiguration may be requested before the previous move has finished. The last "
-            "group never leaves."
+            "A reconfiguration may be requested before the previous move has finished. A group "
+            "that is down can stall a move for any length of time. The last group never leaves."
         ),
         (
             "A client runs one transaction at a time, and the reply may be lost. "
@@ -454,14 +454,14 @@ def unconfirmed_move(s: Scenario) -> None:
 
 
 def stalled_moves(s: Scenario) -> None:
-    """Some shards cannot move because a group is down.
+    """Some shards cannot move because a group is down for a long time.
 
     The other shards must remain available. Then the leader that was waiting for the moves restarts.
     """
     store = Store(s, groups=2, max_keys=1)
     group = store.pool[0]
     store.start_client("zoe", store.leader(group), store.hot)
-    for shard in store.stalls():
+    for shard in store.stalls(LONG_OUTAGE):
         store.start_client(PROBE, store.leader(group), shard)
         if not store.complete(store.clients, REPLY_TIME):
             return

@@ -89,8 +89,9 @@ MODEL = SystemModel(
             "lost permanently."
         ),
         (
-            "A reconfiguration may be requested before the previous move has finished. The last "
-            "server never leaves, and Move names a server that has joined."
+            "A reconfiguration may be requested before the previous move has finished. A server "
+            "that is down can stall a move for any length of time. The last server never leaves, "
+            "and Move names a server that has joined."
         ),
         (
             "Progress and garbage collection are required once the controller and all servers are "
@@ -305,7 +306,7 @@ def slow_moves(s: Scenario) -> None:
 def stalled_moves(s: Scenario) -> None:
     """Some shards cannot move because a server is down. The others must remain available.
 
-    In one run in three, the server is down for a long time.
+    In one run in three, the server is down for a long time, and misses a second reconfiguration.
     """
     store = Store(s, 2)
     if store.probe_stalls(s.draw(outage=(0.0, 0.0, LONG_OUTAGE))):

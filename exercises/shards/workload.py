@@ -184,7 +184,8 @@ class Administrator:
         """Stall a move to a new owner that is down, and then one from an old owner that is down.
 
         During each stall, yield a shard that stays with the pool's first owner, if there is one.
-        The stall then lasts for another `outage` seconds.
+        If there is an `outage`, that shard is then moved too, and the stall lasts for so many more
+        seconds. So an owner that gives up on the stalled move finds a later configuration.
         """
         first, second, third, *_ = self.pool
         for kind, down_owner in (("Join", third), ("Leave", second)):
@@ -198,6 +199,8 @@ class Administrator:
             ]
             if staying_shards:
                 yield staying_shards[0]
+                if outage:
+                    self.order("Move", shard=staying_shards[0], to=third)
             self.s.wait(outage)
             self.s.repair()
 
