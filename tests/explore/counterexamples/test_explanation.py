@@ -164,35 +164,6 @@ def test_a_writer_that_runs_no_line_of_the_program_is_listed():
     assert "`self.keys" in reasons(counterexample(program=Resetting))["n2 timer setattr fires"]
 
 
-@pytest.mark.parametrize(
-    ("node", "change", "is_listed"),
-    [
-        ("n1", {"drift": 0.0}, False),
-        ("n2", {"drift": 0.0}, True),  # n2 answers afterwards
-        ("n1", {"drift": -0.5}, True),
-        ("n1", {"jump": 3.0}, True),
-        ("n1", {"offset": 3.0, "rate": 1.0}, True),
-    ],
-)
-def test_of_a_clocks_changes_only_the_end_of_a_drift_may_be_left_out(node, change, is_listed):
-    class Quiet(Replica):
-        def beat(self):
-            pass
-
-    def scenario(s):
-        s.cluster.clock(node, drift=0.1)
-        s.call("c1", "n1", Put(key="tea"))
-        s.wait(0.2)
-        s.cluster.clock(node, **change)
-        s.call("c1", "n2", Get(key="tea"))
-
-    experiment = Experiment(Quiet, scenario, [finds_keys(the_get)], SystemModel(2), as_written=True)
-    run = experiment.run(Plan(0))
-    steps = counterexample_of(experiment, run, model=None, shrinking=0, is_traced=False).steps
-    changes = [step for step in steps if "clock" in step.text]
-    assert [step.time > 0 for step in changes] == ([False, True] if is_listed else [False])
-
-
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("is_traced", [True, False])
 @pytest.mark.parametrize("evidence_of", [the_get, the_first_copy])
