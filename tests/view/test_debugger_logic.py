@@ -14,6 +14,7 @@ from tests.view.debugged_run import debugged_run
 def evaluate(expression: str, document: dict[str, Any], folder: Path) -> Any:
     """Evaluate JavaScript that may use `trace`, its `record`, `step(number)` and `historyOf`."""
     script = f"""
+    import {{ callsOf, openingVisit }} from "./frontend/player/debugger/calls.js";
     import {{ attributeOf, historyOf }} from "./frontend/player/debugger/history.js";
     import {{ StepRecord }} from "./frontend/player/debugger/record.js";
     import {{ Trace }} from "./frontend/data/trace.js";
@@ -134,6 +135,25 @@ def test_a_violation_at_a_client_opens_at_the_code_that_answered_it(tmp_path):
     document["debugger"]["steps"][-1] |= {"kind": "client", "cause": 3, "lines": []}
     expression = "[record.violatingStep.number, record.firstShownStep.number]"
     assert evaluate(expression, document, tmp_path) == [5, 3]
+
+
+@pytest.mark.usefixtures("nodejs")
+def test_a_step_opens_at_the_line_whose_message_a_key_step_receives(tmp_path):
+    lines = ["def heal(self):", "    self.send('n2', Drop(15))", "    self.send('n3', Drop(1))"]
+    visits = [{"line": 2}, {"line": 3}]
+    sender = {
+        "invocations": [{"source": 0, "first_line": 1, "last_line": 3, "visits": visits}],
+        "sent": [{"received": 2}, {"received": 3}],
+    }
+    steps = [
+        step | {"number": number, "time": 0, "count": 0}
+        for number, step in enumerate([sender, {}, {}], start=1)
+    ]
+    document = run_with(steps=steps, sources=[{"lines": lines}])
+    expression = """[2, 3].map((key) =>
+      openingVisit(callsOf(step(1), record.sources), step(1), null, [], [step(key)]).statement.first
+    )"""
+    assert evaluate(expression, document, tmp_path) == [2, 3]
 
 
 @pytest.mark.parametrize("debugger", [None, 3, {"evidence": [[]]}, {"steps": [{}]}])

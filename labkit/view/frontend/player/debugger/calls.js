@@ -237,9 +237,10 @@ export function raisingVisit(visits, step) {
  * @param {Step} step
  * @param {string | null} focusedPlace The value by whose link or history the reader came.
  * @param {Fact[]} facts The evidence in this step.
+ * @param {Step[]} keySteps
  * @returns {Visit | undefined}
  */
-export function openingVisit(calls, step, focusedPlace, facts) {
+export function openingVisit(calls, step, focusedPlace, facts, keySteps) {
   const visits = visitsIn(calls);
   const ownVisits = visits.filter(({ call }) => !call.source.is_given);
   const citedPlaces = facts.flatMap((fact) => placesOf(fact, step));
@@ -252,6 +253,7 @@ export function openingVisit(calls, step, focusedPlace, facts) {
     raisingVisit(visits, step) ??
     // If a cited value stayed as it was, the line that looked at it decided so.
     citedPlaces.map((place) => visitReading(ownVisits, place)).find(Boolean) ??
+    visitSendingTo(keySteps, ownVisits, step) ??
     sendingVisit(resumedRound, step) ??
     resumedRound.find(hasChanges) ??
     resumedRound.findLast(({ outcome }) => outcome !== null) ??
@@ -323,6 +325,27 @@ export function isAt(value, place) {
 }
 
 /**
+ * Of several visits that send, guess the first whose message a key step receives. The nth visit is
+ * taken to have sent the nth message, which is not so after a broadcast.
+ * @param {Step[]} keySteps
+ * @param {Visit[]} visits
+ * @param {Step} step
+ */
+function visitSendingTo(keySteps, visits, { sent }) {
+  const senders = visits.filter(hasSendingCall);
+  const index = sent.findIndex(({ received }) => keySteps.some((key) => key.number === received));
+  const followsBroadcast = senders.slice(0, index).some(({ statement }) =>
+    statement.text.includes(".broadcast(")
+  );
+  return senders.length < 2 || followsBroadcast ? undefined : senders[index];
+}
+
+/** @param {Visit} visit */
+function hasSendingCall(visit) {
+  return !isResumption(visit) && SENDING_CALL.test(visit.statement.text);
+}
+
+/**
  * The record does not say which line sent a message. This guess only decides where a step opens.
  * @param {Visit[]} visits
  * @param {Step} step
@@ -335,7 +358,7 @@ function sendingVisit(visits, { sent }) {
     return className && sent.some((message) => message.text?.includes(className));
   };
   return visits.find(({ values }) => values.some(isReply)) ??
-    visits.find((visit) => !isResumption(visit) && SENDING_CALL.test(visit.statement.text));
+    visits.find(hasSendingCall);
 }
 
 /**

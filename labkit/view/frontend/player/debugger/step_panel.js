@@ -121,7 +121,8 @@ export class StepPanel {
     }
 
     const calls = callsOf(step, record.sources);
-    const markedVisit = openingVisit(calls, step, focusedPlace, record.factsOf(step));
+    const facts = record.factsOf(step);
+    const markedVisit = openingVisit(calls, step, focusedPlace, facts, record.keySteps);
     const gap = whatIsMissing(step, record.status(step), calls.length > 0);
     return [
       gap && html("p", { class: "lk-missing", role: "status" }, gap),
