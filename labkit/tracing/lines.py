@@ -84,6 +84,7 @@ class LineTracer:
     Attributes:
         executed: How many lines it has seen, repetitions included.
         resumed: The step that last ran the first coroutine that this one resumes, if any.
+        coroutine: The name of the first function that it resumes, of those whose code is shown.
         was_cut: Whether tracing has ended before the step did, for whatever reason.
     """
 
@@ -110,6 +111,7 @@ class LineTracer:
         self._is_tracing = False
         self.executed = 0
         self.resumed: int | None = None
+        self.coroutine = ""
 
     def start(self) -> None:
         """Begin to trace."""
@@ -171,6 +173,8 @@ class LineTracer:
         code = frame.f_code
         if is_resumed(frame):
             self._enter_awaiting_frame(frame)
+            if not self.coroutine and file.source is not None:
+                self.coroutine = code.co_name
             # A suspended frame keeps its trace function, which tells in which step it last ran.
             earlier_tracer = getattr(frame.f_trace, "__self__", None)
             if type(earlier_tracer) is LineTracer:

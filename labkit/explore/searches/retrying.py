@@ -16,6 +16,7 @@ from labkit.check.histories.runner import collector_paused
 from labkit.check.runs.invariants import Violation
 from labkit.engine.stdlib.isolation import standard_library
 from labkit.engine.trace.descriptions import count_of
+from labkit.engine.trace.faults_in_force import FaultsInForce
 from labkit.explore.runs.experiment import Experiment, Plan, Run
 from labkit.explore.runs.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.runs.schedule import Schedule
@@ -25,6 +26,8 @@ from labkit.explore.searches.search import collecting_garbage
 SIMILAR_SHARE = 0.25
 # A search of a few runs gets twice as many similar ones, up to this number.
 FEW_RUNS = 12
+# A fault that lasts this many virtual seconds outlasts every usual timeout, so retries pile up.
+LONG_FAULT_SECONDS = 2.0
 
 _STARVED = "it used up its steps, as even a correct program may under such a long fault"
 
@@ -156,7 +159,7 @@ def first_failure(
             if run.violation is None:
                 if run.undecided:
                     unjudged[index] = run.undecided.rstrip(".")
-            elif _is_starved(run, experiment):
+            elif _is_starved(run):
                 unjudged[index] = _STARVED
             else:
                 return Sweep(run, index + 1, unjudged)
@@ -164,7 +167,7 @@ def first_failure(
     return Sweep(None, len(plans), unjudged)
 
 
-def _is_starved(run: Run, experiment: Experiment) -> bool:
+def _is_starved(run: Run) -> bool:
     """Return whether a run has used up its budget while its messages were withheld unfairly.
 
     A correct program may do that: it keeps retrying, for longer than any fault of the model lasts.
@@ -172,8 +175,18 @@ def _is_starved(run: Run, experiment: Experiment) -> bool:
     """
     violation = run.violation
     assert violation is not None
-    replays_long_fault = run.plan.scripted and experiment.model.long_fault > 0
-    if not (run.plan.withholds or replays_long_fault) or violation.property != BOUNDED_WORK:
+    if violation.property != BOUNDED_WORK:
         return False
     has_endless_step = run.trace[violation.seq].kind == "error"
-    return not has_endless_step
+    replays_long_fault = run.plan.scripted and _longest_fault(run) >= LONG_FAULT_SECONDS
+    return (run.plan.withholds or replays_long_fault) and not has_endless_step
+
+
+def _longest_fault(run: Run) -> float:
+    """Return the seconds for which the run's longest crash or partition has lasted."""
+    durations = [
+        (run.trace.now if fault.end is None else fault.end.time) - fault.event.time
+        for fault in FaultsInForce.of(run.trace).history
+        if fault.event.kind in ("crash", "partition")
+    ]
+    return max(durations, default=0.0)

@@ -105,6 +105,17 @@ def test_a_program_is_not_blamed_for_retrying_while_its_messages_are_withheld():
     assert retry(experiment, plan, runs=1).violation is None
 
 
+def test_a_runaway_without_a_long_fault_is_the_run_that_failed_before():
+    class Storm(Node):
+        def start(self):
+            self.every(0.01, self.start)
+
+    model = SystemModel(clusters=2, long_fault=5.0)
+    experiment = Experiment(Storm, lambda s: s.wait(1.0), model=model, steps=100, as_written=True)
+    retrial = retry(experiment, Plan(0, scripted=True), runs=1)
+    assert retrial.account == "This is the run that failed before."
+
+
 def test_liveness_is_not_judged_if_withheld_messages_make_an_expectation_fail():
     progress = Rule("Progress", "An offer arrives within a second.", kind="liveness")
 
