@@ -437,6 +437,22 @@ def test_a_crash_and_its_restart_are_listed_together_or_not_at_all():
     assert crashed == restarted != []
 
 
+def test_nodes_that_crash_in_one_caption_are_listed_with_all_their_restarts():
+    cluster = Cluster(Node, size=5)
+    cluster.run(0.1)
+    cluster.crash("n1")
+    cluster.crash("n2")
+    changes = [(cluster.restart, "n1"), (cluster.restart, "n2")]
+    for id in ("n3", "n4", "n5"):
+        changes += [(cluster.pause, id), (cluster.resume, id)]
+    for change, id in changes:
+        cluster.run(0.1)
+        change(id)
+    cluster.run(0.1)
+    alt = Replay(cluster).still().alt
+    assert len({words in alt for words in ("n1 and n2 crash", "n1 restarts", "n2 restarts")}) == 1
+
+
 @pytest.mark.parametrize(
     ("fault", "recover", "words"),
     [

@@ -67,22 +67,28 @@ def key_beats(footage: Footage) -> list[Beat]:
 
 
 def _partners(footage: Footage, beats: list[Beat]) -> dict[int, set[int]]:
-    """Pair the indexes of each fault and its recovery, since either misleads without the other."""
+    """Group the indexes of faults and their recoveries, since either misleads without the other."""
     faults = FaultsInForce(footage)
     for event in footage.events(*FAULT_AND_REPAIR_KINDS):
         faults.apply(event)
-    indexes = {beat.fault.seq: index for index, beat in enumerate(beats) if beat.fault}
+    # One caption may tell of the same fault at several nodes, as in "n1 and n2 crash".
+    indexes = {
+        (beat.fault.kind, beat.fault.time, node): index
+        for index, beat in enumerate(beats)
+        if beat.fault
+        for node in (beat.fault.node, *beat.nodes)
+    }
     beginnings = {fault.event.seq for fault in faults.history}
 
-    partners = defaultdict(set)
+    partners: dict[int, set[int]] = defaultdict(set)
     for fault in faults.history:
         if fault.end is None or fault.end.seq in beginnings:
             continue  # It lasts, or another fault has taken its place.
-        first = indexes.get(fault.event.seq)
-        last = indexes.get(fault.end.seq)
+        first = indexes.get((fault.event.kind, fault.event.time, fault.event.node))
+        last = indexes.get((fault.end.kind, fault.end.time, fault.end.node))
         if first is not None and last is not None:
-            partners[first].add(last)
-            partners[last].add(first)
+            group = partners[first] | partners[last] | {first, last}
+            partners.update(dict.fromkeys(group, group))
     return partners
 
 
