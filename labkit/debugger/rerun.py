@@ -28,7 +28,7 @@ from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.errors import BudgetExceeded
 from labkit.node import Node
-from labkit.tracing.wakeups import wakeup_text
+from labkit.tracing.wakeups import wakeup_text, waking_coroutine
 
 # One call of `advance` makes at most this many moves at one instant, and this many in all. Either
 # takes a few seconds, so that a message storm leaves the kernel usable.
@@ -135,7 +135,8 @@ class Rerun(ABC):
     def begin_step(self, process: ObservedProcess, kind: NodeStepKind) -> None:
         """Implement `StepObserver`."""
         if kind == "wakeup":
-            self._woken = (process.id, wakeup_text(process, process.event))
+            coroutine = waking_coroutine(process, process.event)
+            self._woken = (process.id, wakeup_text(coroutine))
             self.wakeup_count += 1
 
     def end_step(self, process: Process, error: BaseException | None) -> None:  # noqa: B027

@@ -27,7 +27,7 @@ from labkit.tracing.scan import Scan
 from labkit.tracing.sources import HIDDEN_CODE_NOTICE
 from labkit.tracing.step_list import StepList
 from labkit.tracing.values import ValueTexts, state_of
-from labkit.tracing.wakeups import wakeup_text
+from labkit.tracing.wakeups import wakeup_text, waking_coroutine
 
 # Tracing a line takes a few microseconds. A step may run many lines while the run's reserve lasts,
 # and after that still enough for an ordinary handler. So the last steps are always traced.
@@ -164,7 +164,7 @@ class Recorder:
         step = self._steps.begin(process.id, kind, first_seq, time)
         self._running_step = step
         if kind == "wakeup":
-            step.text = wakeup_text(process, process.event)
+            step.text = wakeup_text(waking_coroutine(process, process.event))
         if kind == "boot":
             self._inboxes[process.id] = Inbox(process)
         detail = self._detail_of(step, self._traced_lines)
@@ -231,6 +231,8 @@ class Recorder:
         step.lines = tracer.lines(error)
         if step.kind == "wakeup":
             step.cause = tracer.resumed
+            # The tracer has seen what resumed, even where that could not be told in advance.
+            step.text = wakeup_text(tracer.coroutine)
         has_values = traced.invocations is not None and traced.invocations.has_values
         self._traced_lines += tracer.executed * (VALUES_WEIGHT if has_values else 1)
         self._line_reserve -= max(0, tracer.executed - MIN_LINES_PER_STEP)

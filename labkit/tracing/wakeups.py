@@ -1,4 +1,4 @@
-"""Says which coroutine a wakeup is for. The trace does not record that.
+"""Says which coroutine a wakeup is for, in a step that is not traced or has not run yet.
 
 asyncio has no public way from a future to the task that awaits it, so this reads private
 attributes. Where one is missing, the wakeup has no name.
@@ -16,19 +16,21 @@ from labkit.engine.runtime.process import Process
 from labkit.engine.trace.descriptions import WAKES_UP
 from labkit.tracing.sources import origin_of
 
+_ASYNCIO_MODULES = ("asyncio.futures", "asyncio.tasks")
 
-def wakeup_text(process: Process, event: Any) -> str:
-    """Return what a node does when a wait ends, as in "wakes up in replicate".
+
+def wakeup_text(coroutine: str) -> str:
+    """Return what a node does when a wait ends, as in "wakes up in replicate"."""
+    return f"{WAKES_UP} in {coroutine}" if coroutine else WAKES_UP
+
+
+def waking_coroutine(process: Process, event: Any) -> str:
+    """Return the name of the coroutine that an event is about to resume, or "" if it is unknown.
 
     Args:
         process: The node, which has not handled the event yet.
         event: The end of a sleep, the timeout of a call, or a callback of asyncio.
     """
-    name = _waking_coroutine(process, event)
-    return f"{WAKES_UP} in {name}" if name else WAKES_UP
-
-
-def _waking_coroutine(process: Process, event: Any) -> str:
     task = _task_awaiting(_awaited_in(event))
     if task is None:
         return ""
@@ -37,7 +39,8 @@ def _waking_coroutine(process: Process, event: Any) -> str:
     # The task runs only library code, such as a `call` that the program has given to `gather`.
     for other in process.tasks.waiting:
         awaited = getattr(other, "_fut_waiter", None)
-        if task in getattr(awaited, "_children", ()):
+        pending = [child for child in getattr(awaited, "_children", ()) if not child.done()]
+        if pending == [task]:
             return _outermost_coroutine(other)
     return ""
 
@@ -47,7 +50,8 @@ def _awaited_in(event: Any) -> Any:
     if isinstance(event, partial):  # a call's timeout
         return getattr(event.func, "__self__", None)
     if isinstance(event, Handle):  # `asyncio.sleep` and `wait_for` pass it the awaited future
-        return next(iter(event.args), None)
+        module = getattr(event.callback, "__module__", None)
+        return event.args[0] if event.args and module in _ASYNCIO_MODULES else None
     return event
 
 

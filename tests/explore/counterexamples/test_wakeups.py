@@ -9,6 +9,8 @@ from labkit import Message, Node
 from labkit.check import Rule, Violation, cite, describe_step
 from labkit.explore import Experiment, Plan, SystemModel
 from labkit.explore.counterexamples.counterexample import counterexample_of
+from labkit.explore.runs.recorded import record_with
+from labkit.tracing import Detail, Recorder
 
 
 class Ping(Message):
@@ -32,6 +34,10 @@ async def gathers_calls(node):
     await asyncio.gather(node.call("n2", Ping(), timeout=0.1), return_exceptions=True)
 
 
+async def gathers_sleeps(node):
+    await asyncio.gather(node.sleep(0.1), node.sleep(0.5))
+
+
 async def waits_for_an_event(node):
     with suppress(TimeoutError):
         await asyncio.wait_for(asyncio.Event().wait(), 0.1)
@@ -47,19 +53,45 @@ async def sets_a_callback(node):
     await is_over.wait()
 
 
+@pytest.mark.parametrize("detail", [Detail.LINES, Detail.OUTLINE])
 @pytest.mark.parametrize(
-    ("wait", "expected"),
+    ("wait", "coroutine"),
     [
-        (sleeps, "n1 wakes up in start"),
-        (sleeps_with_asyncio, "n1 wakes up in start"),
-        (calls, "n1 wakes up in start"),
-        (gathers_calls, "n1 wakes up in start"),
-        (waits_for_an_event, "n1 wakes up in start"),
-        (starts_a_task, "n1 wakes up in sleeps"),
-        (sets_a_callback, "n1 wakes up"),
+        (sleeps, "start"),
+        (sleeps_with_asyncio, "start"),
+        (calls, "start"),
+        (gathers_calls, "start"),
+        (waits_for_an_event, "start"),
+        (starts_a_task, "sleeps"),
     ],
 )
-def test_a_wakeup_names_the_coroutine_whose_wait_has_ended(wait, expected):
+def test_a_wakeup_names_its_coroutine_whether_it_is_traced_or_not(wait, coroutine, detail):
+    assert wakeups(wait, detail) == [f"wakes up in {coroutine}"]
+
+
+@pytest.mark.parametrize("detail", [Detail.LINES, Detail.OUTLINE])
+def test_a_coroutine_that_goes_on_waiting_is_not_named(detail):
+    assert wakeups(gathers_sleeps, detail) == ["wakes up", "wakes up in start"]
+
+
+def test_only_tracing_shows_what_a_plain_callback_resumes():
+    assert wakeups(sets_a_callback, Detail.OUTLINE) == ["wakes up"]
+    assert wakeups(sets_a_callback, Detail.LINES) == ["wakes up in start"]
+
+
+def test_the_evidence_names_the_coroutine():
+    experiment = experiment_with(sleeps)
+    found = counterexample_of(experiment, experiment.run(Plan(0)), model=None, shrinking=0)
+    assert f"Step {found.steps[-1].number}: n1 wakes up in start." in found.text()
+
+
+def wakeups(wait, detail):
+    experiment = experiment_with(wait)
+    recording = record_with(Recorder(detail), experiment, experiment.run(Plan(0)))
+    return [step.text for step in recording.steps if step.kind == "wakeup"]
+
+
+def experiment_with(wait):
     class Waiting(Node):
         async def start(self):
             if self.id == "n1":
@@ -74,8 +106,4 @@ def test_a_wakeup_names_the_coroutine_whose_wait_has_ended(wait, expected):
             return Violation("a wait has ended", evidence=[cite(step, describe_step(step))])
         return None
 
-    experiment = Experiment(Waiting, lambda s: s.wait(1.0), [rule], SystemModel(clusters=2))
-    found = counterexample_of(experiment, experiment.run(Plan(0)), model=None, shrinking=0)
-    step = found.steps[-1]
-    assert f"{step.node} {step.text}" == expected
-    assert f"Step {step.number}: {expected}." in found.text()
+    return Experiment(Waiting, lambda s: s.wait(1.0), [rule], SystemModel(clusters=2))
