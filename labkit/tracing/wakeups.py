@@ -49,10 +49,14 @@ def _awaited_in(event: Any) -> Any:
     """Return the `Waiter` or future that an event is about, if it is about one."""
     if isinstance(event, partial):  # a call's timeout
         return getattr(event.func, "__self__", None)
-    if isinstance(event, Handle):  # `asyncio.sleep` and `wait_for` pass it the awaited future
-        module = getattr(event.callback, "__module__", None)
-        return event.args[0] if event.args and module in _ASYNCIO_MODULES else None
-    return event
+    if not isinstance(event, Handle):
+        return event
+    owner = getattr(event.callback, "__self__", None)
+    if isinstance(owner, asyncio.Timeout):  # From Python 3.12, `wait_for` uses one too.
+        return getattr(getattr(owner, "_task", None), "_fut_waiter", None)
+    # `asyncio.sleep` passes the awaited future to its callback.
+    module = getattr(event.callback, "__module__", None)
+    return event.args[0] if event.args and module in _ASYNCIO_MODULES else None
 
 
 def _task_awaiting(awaited: Any) -> asyncio.Task[Any] | None:

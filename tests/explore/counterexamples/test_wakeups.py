@@ -43,6 +43,12 @@ async def waits_for_an_event(node):
         await asyncio.wait_for(asyncio.Event().wait(), 0.1)
 
 
+async def times_out(node):
+    with suppress(TimeoutError):
+        async with asyncio.timeout(0.1):
+            await node.receive()
+
+
 async def starts_a_task(node):
     await asyncio.create_task(sleeps(node))
 
@@ -62,6 +68,7 @@ async def sets_a_callback(node):
         (calls, "start"),
         (gathers_calls, "start"),
         (waits_for_an_event, "start"),
+        (times_out, "start"),
         (starts_a_task, "sleeps"),
     ],
 )
