@@ -116,7 +116,7 @@ def test_problem_2_an_acknowledgement_that_overtakes_a_post_breaks_the_order():
     chat = Cluster(nodes=dict.fromkeys(("ann", "bob"), names["Ordered"]), latency=0.1)
     names["type_on"](chat, "ann", "A")
     names["type_on"](chat, "bob", "B")
-    chat.run(0.05)
+    chat.run(0.15)
     chat.delay("ann", "bob", seconds=2.0)
     chat.run(1.0)
     assert chat.nodes["bob"].heard == {"ann": 3}

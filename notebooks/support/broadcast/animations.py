@@ -76,6 +76,8 @@ def _tag_claim(flight: SendRecord) -> Tag | None:
 
 def _tag_question_or_answer(flight: SendRecord) -> Tag:
     text = flight.message["text"]
+    if flight.name == "Typed":
+        return Tag(text if flight.sender.istitle() else "ok")  # Ann types at the phone "ann"
     is_own_post = flight.sender == flight.message.get("origin")
     is_question_for_cleo = flight.message.get("origin") == "ann" and flight.receiver == "cleo"
     if not is_own_post and not is_question_for_cleo:
@@ -84,7 +86,7 @@ def _tag_question_or_answer(flight: SendRecord) -> Tag:
 
 
 CONFUSION = Focus(
-    columns=("ann bob", "cleo"),
+    columns=("Ann Bob", "ann bob", "cleo"),
     pictograms=PICTOGRAMS,
     watch=no_label,
     draw=_draw_screen,

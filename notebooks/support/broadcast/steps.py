@@ -159,7 +159,6 @@ def check_confusion(find: Callable[[str], Any]) -> tuple[str, Trace]:
     phones = dict.fromkeys(PHONES[:3], find("Fifo"))
     chat = Cluster(nodes=phones, latency=0.1, title="What does Cleo see first?")
     find("confuse")(chat)
-    chat.run(0)  # Bob's phone handles his answer, even if Cleo has a post already.
     chat.run(until=_cleo_has_a_post, limit=LONGEST_ATTACK)
     past = Past.of(chat.trace)
     only_delays = all(
@@ -167,17 +166,14 @@ def check_confusion(find: Callable[[str], Any]) -> tuple[str, Trace]:
         for fault in past.faults
     )
     assert only_delays, "Change only the latency of links. Other faults do not count."
-    originals: dict[tuple[str, int], Envelope] = {}  # the first copy of each post
-    for copy in past.sent(kind="Post"):
-        originals.setdefault((copy["origin"], copy["number"]), copy)
-    assert list(originals) == [("ann", 1), ("bob", 1)], (
+    assert [call.node for call in past.calls] == ["ann", "bob"], (
         "Post twice with `type_on`: first Ann's question, and then Bob's answer."
     )
-    question = originals["ann", 1]["text"]
-    answer = originals["bob", 1]["text"]
+    question = past.calls[0].request["text"]
+    answer = past.calls[1].request["text"]
     assert question != answer, "Give the question and the answer different texts."
 
-    bobs_screen = Past.of(chat.trace, until=originals["bob", 1].seq).state["bob"]["shown"]
+    bobs_screen = Past.of(chat.trace, until=past.calls[1].seq).state["bob"]["shown"]
     assert question in (bobs_screen or []), (
         f"Bob types “{answer}” before “{question}” is on his screen, so it is no answer. Let the "
         "chat run in between."
