@@ -288,9 +288,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                     return None
 
                 self.tidy_up()
-                if (
-                    steps % GC_INTERVAL < batch_steps
-                ):  # The batch crossed a multiple of GC_INTERVAL.
+                is_collection_due = steps % GC_INTERVAL < batch_steps
+                if is_collection_due:
+                    self.current = None  # The watchdog must not blame a node for a slow collection.
                     gc.collect(1)
 
                 if self.now == batch_start_time:

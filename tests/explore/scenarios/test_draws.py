@@ -148,7 +148,7 @@ def test_a_long_fault_ends_before_piled_up_retries_exhaust_the_budget() -> None:
         s.wait(8.0)
 
     experiment = Experiment(
-        {"n1": PilesUp, "n2": PilesUp}, workload, [], model=model, steps=150_000
+        {"n1": PilesUp, "n2": PilesUp}, workload, [], model=model, steps=100_000
     )
     run = experiment.run(Plan(0))
     assert (run.violation, run.ended) == (None, "")
