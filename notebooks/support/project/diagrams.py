@@ -77,8 +77,8 @@ def _first_loss(trace: Trace) -> _Loss | None:
     """Find the first leader that has stored an acknowledged record, and has deleted it again."""
     requests = {}  # by client, the value of its latest one
     acknowledgements = {}  # by value, the client's event
-    stored = {broker: {} for broker in BROKERS}  # by value, the time
-    deleted = {broker: {} for broker in BROKERS}
+    stored: dict[str, dict[str, float]] = {broker: {} for broker in BROKERS}  # by value, the time
+    deleted: dict[str, dict[str, float]] = {broker: {} for broker in BROKERS}
     for event in trace.select("send", "ok", "state"):
         if event.kind == "send" and isinstance(event.data, Produce):
             requests[event.node] = event.data.value
@@ -104,7 +104,7 @@ def _first_loss(trace: Trace) -> _Loss | None:
                     value=value,
                     broker=broker,
                     stored=stored[broker][value],
-                    client=acknowledgement.node,
+                    client=str(acknowledgement.node),
                     acknowledged=acknowledgement.time,
                     deleted=time,
                     elected=event.time,
@@ -114,14 +114,14 @@ def _first_loss(trace: Trace) -> _Loss | None:
 
 def _outages(trace: Trace, since: float, until: float) -> list[tuple[str, float, float, str]]:
     """Return a span for each crashed broker, cut to a period."""
-    spans = []
+    spans: list[tuple[str, float, float, str]] = []
     for crash in trace.select("crash"):
         starts = trace.select("start", node=crash.node)
         end = next((event.time for event in starts if event.seq > crash.seq), until)
         if since < end and crash.time < until:
             has_crashed_before = any(span[0] == crash.node for span in spans)
             text = "crashed again" if has_crashed_before else "crashed"
-            spans.append((crash.node, max(crash.time, since), min(end, until), text))
+            spans.append((str(crash.node), max(crash.time, since), min(end, until), text))
     return spans
 
 
@@ -129,7 +129,7 @@ def lost_record(report: Report) -> Figure | None:
     """Draw what happens to the record that a counterexample loses, if it loses one."""
     trace = report.counterexample.replay().trace if report.counterexample else None
     loss = None if trace is None else _first_loss(trace)
-    if loss is None:
+    if trace is None or loss is None:
         print("The search has found no run in which a leader has deleted an acknowledged record.")
         return None
 
