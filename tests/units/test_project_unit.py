@@ -1,5 +1,7 @@
 """The tasks and the problem of the unit "Final project"."""
 
+from importlib import import_module
+
 import nbformat
 import pytest
 
@@ -8,7 +10,6 @@ from labkit.explore import explore
 from tests.harness.plays import NEXT, play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved
-from notebooks.support.project import diagrams
 
 CELLS = {cell.id: cell.source for cell in nbformat.read(COURSE.unit("project").solved, 4).cells}
 STEP_OF_CELL = {
@@ -124,6 +125,8 @@ def test_the_diagram_of_the_counterexample_follows_the_record_that_the_rule_miss
     names = solved("project", "needed = kafka, Broker, workload, durability, system_model")
     program = names["kafka"](names["Broker"])
     report = explore(program, names["workload"], names["durability"], names["system_model"]())
+    # A test that opens another course unloads this one's modules and message classes.
+    diagrams = import_module("notebooks.support.project.diagrams")
     (axes,) = diagrams.lost_record(report).axes
     times = {text.get_text(): text.xy[0] for text in axes.texts}
     value = report.counterexample.violation.message.partition("without ")[2]
