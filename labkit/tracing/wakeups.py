@@ -7,7 +7,9 @@ attributes. Where one is missing, the wakeup has no name.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterator
 from functools import partial
+from types import FrameType
 from typing import Any
 
 from labkit.engine.runtime.futures import Waiter
@@ -37,12 +39,24 @@ def waking_coroutine(process: Process, event: Any) -> str:
     if name := _outermost_coroutine(task):
         return name
     # The task runs only library code, such as a `call` that the program has given to `gather`.
-    for other in process.tasks.waiting:
-        awaited = getattr(other, "_fut_waiter", None)
-        pending = [child for child in getattr(awaited, "_children", ()) if not child.done()]
-        if pending == [task]:
-            return _outermost_coroutine(other)
-    return ""
+    parents = (other for other in process.tasks.waiting if _resumes_after(other, task))
+    return next(map(_outermost_coroutine, parents), "")
+
+
+def _resumes_after(parent: asyncio.Task[Any], task: asyncio.Task[Any]) -> bool:
+    """Return whether the end of a task ends a parent's `await`, as of `gather` or `wait`."""
+    awaited = getattr(parent, "_fut_waiter", None)
+    children = getattr(awaited, "_children", [awaited] if awaited is task else [])
+    for frame in _frames(parent):
+        if frame.f_globals.get("__name__") != "asyncio.tasks":
+            continue
+        arguments = frame.f_locals
+        if arguments.get("fut") is task:
+            return True
+        children = arguments.get("fs", children)
+        if arguments.get("return_when") == asyncio.FIRST_COMPLETED:
+            return task in children
+    return [child for child in children if not child.done()] == [task]
 
 
 def _awaited_in(event: Any) -> Any:
@@ -71,9 +85,13 @@ def _task_awaiting(awaited: Any) -> asyncio.Task[Any] | None:
 
 def _outermost_coroutine(task: asyncio.Task[Any]) -> str:
     """Return the name of the first coroutine in a task's chain of awaits whose code is shown."""
+    shown = (frame for frame in _frames(task) if origin_of(frame) in ("own", "given"))
+    return next((frame.f_code.co_name for frame in shown), "")
+
+
+def _frames(task: asyncio.Task[Any]) -> Iterator[FrameType]:
+    """Yield the frames in a task's chain of awaits, from the outermost."""
     coroutine: Any = task.get_coro()
     while frame := getattr(coroutine, "cr_frame", None):
-        if origin_of(frame) in ("own", "given"):
-            return str(frame.f_code.co_name)
+        yield frame
         coroutine = coroutine.cr_await
-    return ""

@@ -38,6 +38,27 @@ async def gathers_sleeps(node):
     await asyncio.gather(node.sleep(0.1), node.sleep(0.5))
 
 
+async def waits_for_all_sleeps(node):
+    await asyncio.wait([asyncio.create_task(node.sleep(seconds)) for seconds in (0.1, 0.5)])
+
+
+async def waits_for_the_first_sleep(node):
+    tasks = [asyncio.create_task(wait) for wait in (node.sleep(0.1), asyncio.Event().wait())]
+    await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+
+
+async def waits_in_vain(node):
+    await asyncio.wait([asyncio.create_task(asyncio.Event().wait())], timeout=0.1)
+
+
+async def waits_for_a_sleep(node):
+    await asyncio.wait_for(node.sleep(0.1), 5.0)
+
+
+async def awaits_a_task_that_only_sleeps(node):
+    await asyncio.create_task(node.sleep(0.1))
+
+
 async def waits_for_an_event(node):
     with suppress(TimeoutError):
         await asyncio.wait_for(asyncio.Event().wait(), 0.1)
@@ -68,6 +89,10 @@ async def sets_a_callback(node):
         (calls, "start"),
         (gathers_calls, "start"),
         (waits_for_an_event, "start"),
+        (waits_for_the_first_sleep, "start"),
+        (waits_in_vain, "start"),
+        (waits_for_a_sleep, "start"),
+        (awaits_a_task_that_only_sleeps, "start"),
         (times_out, "start"),
         (starts_a_task, "sleeps"),
     ],
@@ -77,8 +102,9 @@ def test_a_wakeup_names_its_coroutine_whether_it_is_traced_or_not(wait, coroutin
 
 
 @pytest.mark.parametrize("detail", [Detail.LINES, Detail.OUTLINE])
-def test_a_coroutine_that_goes_on_waiting_is_not_named(detail):
-    assert wakeups(gathers_sleeps, detail) == ["wakes up", "wakes up in start"]
+@pytest.mark.parametrize("wait", [gathers_sleeps, waits_for_all_sleeps])
+def test_a_coroutine_that_goes_on_waiting_is_not_named(wait, detail):
+    assert wakeups(wait, detail) == ["wakes up", "wakes up in start"]
 
 
 def test_only_tracing_shows_what_a_plain_callback_resumes():
