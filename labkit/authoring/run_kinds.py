@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from labkit.explore.scenarios.attack import MIN_LONG_FAULT
 from labkit.explore.scenarios.draws import Range
 from labkit.explore.scenarios.nemeses import NodeLoss
 from labkit.explore.scenarios.scenario import Scenario
@@ -21,9 +22,8 @@ REPEATED_ATTACKS = (
     f"The adversary may attack one cluster up to {OLD_ATTACKS.high} times, with calm periods in "
     "between."
 )
-# A fault this long, in virtual seconds, outlasts every usual timeout. It exposes a node that gives
-# up, and a backoff without a limit.
-LONG_FAULT = Range(2.0, 30.0)
+# A fault of so many virtual seconds exposes a node that gives up, and a backoff without a limit.
+LONG_FAULT = Range(MIN_LONG_FAULT, 30.0)
 # One usual run in 23 has such a fault, which makes a search hardly any longer. The number is prime,
 # so that the fault meets every value of a workload's shorter choices.
 HAS_LONG_FAULT = (*[False] * 22, True)

@@ -118,7 +118,9 @@ class Rerun(ABC):
         self.printed: dict[int, str] = {}
         self.first_intervention: int | None = None
         self.wakeup_count = 0
-        self._woken = ("", "")  # `RerunMove.woken` and `wakeup` of the current move
+        # These two are as in `RerunMove`, for the move that is being made.
+        self._woken = ""
+        self._wakeup = ""
         self._output = _Output()
 
     @property
@@ -135,8 +137,8 @@ class Rerun(ABC):
     def begin_step(self, process: ObservedProcess, kind: NodeStepKind) -> None:
         """Implement `StepObserver`."""
         if kind == "wakeup":
-            coroutine = waking_coroutine(process, process.event)
-            self._woken = (process.id, wakeup_text(coroutine))
+            self._woken = process.id
+            self._wakeup = wakeup_text(waking_coroutine(process, process.event))
             self.wakeup_count += 1
 
     def end_step(self, process: Process, error: BaseException | None) -> None:  # noqa: B027
@@ -238,14 +240,22 @@ class Rerun(ABC):
     def _move(self, intervention: Intervention | None) -> None:
         index = len(self.moves)
         label = ""
-        self._woken = ("", "")
+        self._woken = self._wakeup = ""
         if intervention is None:
             self._make_next_move()
         else:
             label = self._carry_out(intervention)
             if self.first_intervention is None:
                 self.first_intervention = index
-        self.moves.append(RerunMove(self.now, len(self.trace), *self._woken, intervention, label))
+        move = RerunMove(
+            time=self.now,
+            events=len(self.trace),
+            woken=self._woken,
+            wakeup=self._wakeup,
+            intervention=intervention,
+            label=label,
+        )
+        self.moves.append(move)
         if text := self._output.take():
             self.printed[index] = text
 

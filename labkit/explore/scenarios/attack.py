@@ -55,6 +55,7 @@ PCT_NEMESES_PROBABILITY = 0.5
 # early when the run has this many events. The bugs that it is for make a cluster quiet, not busy.
 LONG_FAULT_EVENTS = 50_000
 LONG_FAULT_SLICE = 0.5  # the virtual seconds between two looks at that number
+MIN_LONG_FAULT = 2.0  # virtual seconds, which outlast every usual timeout
 
 
 def attack_phases(

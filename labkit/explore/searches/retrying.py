@@ -20,19 +20,18 @@ from labkit.engine.trace.faults_in_force import FaultsInForce
 from labkit.explore.runs.experiment import Experiment, Plan, Run
 from labkit.explore.runs.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.runs.schedule import Schedule
+from labkit.explore.scenarios.attack import MIN_LONG_FAULT
 from labkit.explore.searches.search import collecting_garbage
 
 # There are this many similar runs for one ordinary run, so they add a quarter to a search's time.
 SIMILAR_SHARE = 0.25
 # A search of a few runs gets twice as many similar ones, up to this number.
 FEW_RUNS = 12
-# A fault that lasts this many virtual seconds outlasts every usual timeout, so retries pile up.
-LONG_FAULT_SECONDS = 2.0
 
 _STARVED = "it used up its steps, as even a correct program may under such a long fault"
 
 
-class Sweep(NamedTuple):
+class Attempts(NamedTuple):
     """The outcome of making runs until one fails.
 
     Attributes:
@@ -99,24 +98,24 @@ def retry(experiment: Experiment, plan: Plan, *, runs: int) -> Retrial:
     """
     similar_plans = _similar_plans(plan, similar_runs(runs))
     plans = [plan, *similar_plans, *map(Plan, range(runs))]
-    sweep = first_failure(experiment, plans)
-    return Retrial(sweep.failing_run, sweep.made, _account(sweep, len(similar_plans)))
+    attempts = first_failure(experiment, plans)
+    return Retrial(attempts.failing_run, attempts.made, _account(attempts, len(similar_plans)))
 
 
-def _account(sweep: Sweep, similar_count: int) -> str:
-    """Say what has become of a sweep whose first plan is the run that failed before."""
-    if sweep.failing_run is not None and sweep.made == 1:
+def _account(attempts: Attempts, similar_count: int) -> str:
+    """Say what has become of runs of which the first is the run that failed before."""
+    if attempts.failing_run is not None and attempts.made == 1:
         return "This is the run that failed before."
 
-    unknown = sweep.unjudged.get(0)
+    unknown = attempts.unjudged.get(0)
     outcome = f"could not be judged ({unknown})" if unknown else "now passes"
     first = f"The run that failed before {outcome}"
-    if sweep.failing_run is not None:
+    if attempts.failing_run is not None:
         return f"{first}, {'and' if unknown else 'but'} another one fails."
-    if sweep.made == 1:
+    if attempts.made == 1:
         return f"{first}."
 
-    passed = [index for index in range(1, sweep.made) if index not in sweep.unjudged]
+    passed = [index for index in range(1, attempts.made) if index not in attempts.unjudged]
     similar = sum(index <= similar_count for index in passed)
     ordinary = len(passed) - similar
     others = f"{count_of(similar, 'similar run')} and {count_of(ordinary, 'ordinary run')}"
@@ -150,7 +149,7 @@ def first_failure(
     experiment: Experiment,
     plans: Sequence[Plan],
     progress: Callable[[int, int], None] = lambda done, total: None,
-) -> Sweep:
+) -> Attempts:
     """Make runs until one fails."""
     unjudged = {}
     with collector_paused(), standard_library.applied():
@@ -162,9 +161,9 @@ def first_failure(
             elif _is_starved(run):
                 unjudged[index] = _STARVED
             else:
-                return Sweep(run, index + 1, unjudged)
+                return Attempts(run, index + 1, unjudged)
             progress(index + 1, len(plans))
-    return Sweep(None, len(plans), unjudged)
+    return Attempts(None, len(plans), unjudged)
 
 
 def _is_starved(run: Run) -> bool:
@@ -178,7 +177,7 @@ def _is_starved(run: Run) -> bool:
     if violation.property != BOUNDED_WORK:
         return False
     has_endless_step = run.trace[violation.seq].kind == "error"
-    replays_long_fault = run.plan.scripted and _longest_fault(run) >= LONG_FAULT_SECONDS
+    replays_long_fault = run.plan.scripted and _longest_fault(run) >= MIN_LONG_FAULT
     return (run.plan.withholds or replays_long_fault) and not has_endless_step
 
 
