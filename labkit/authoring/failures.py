@@ -31,7 +31,9 @@ def part_counterexample(part: Part, judge: Judge, run: Run) -> Counterexample:
     """Reproduce a failing run of a part, and shrink it within the lab's system model."""
     experiment = replace(part.experiment(judge.build), strict=False)
     program = _notebook_classes(experiment, judge.nodes)
-    write_test = partial(experiment_test, replace(experiment, program=program))
+    search_runs = min(run.plan.seed + 1, part.runs)
+    exported = replace(experiment, program=program)
+    write_test = partial(experiment_test, exported, search_runs=search_runs)
     if judge.lab:
         write_test = partial(lab_test, judge.lab, part.name, program)
     assert run.violation is not None

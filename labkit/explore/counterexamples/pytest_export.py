@@ -31,13 +31,19 @@ _RUNS_FACTOR = 3
 _MIN_RUNS = 40
 _MAX_RUNS = 3_000
 _RETRY_COMMENT = (
-    "# After an edit this run may miss the bug, so similar and ordinary runs follow it."
+    "# After an edit this run may miss the bug, so similar and ordinary runs follow it.\n"
+    "# With fewer runs the test is quicker, but more likely to miss the bug."
 )
 _INDENT = " " * 4
 
 
-def experiment_test(experiment: Experiment, plan: Plan, violation: Violation) -> str:
-    """Return the source of a test that fails if a plan's run, or one like it, violates a rule."""
+def experiment_test(
+    experiment: Experiment, plan: Plan, violation: Violation, *, search_runs: int = 1
+) -> str:
+    """Return the source of a test that fails if a plan's run, or one like it, violates a rule.
+
+    The more `search_runs` it took to find the violation, the more runs the test makes.
+    """
     writer = _Writer()
     arguments = [
         writer.value(experiment.program, "program"),
@@ -46,7 +52,7 @@ def experiment_test(experiment: Experiment, plan: Plan, violation: Violation) ->
     ]
     arguments += writer.keywords(experiment, omitted=("program", "workload", "rules", "title"))
     writer.imports[_EXPLORE].add("Experiment")
-    runs = min(max(_RUNS_FACTOR * (plan.seed + 1), _MIN_RUNS), _MAX_RUNS)
+    runs = min(max(_RUNS_FACTOR * search_runs, _MIN_RUNS), _MAX_RUNS)
     if isinstance(plan.schedule, Schedule):
         runs = 0  # Random faults would not keep to the bounds of the exhaustive search.
     setup = f"experiment = {_call('Experiment', arguments)}"

@@ -11,6 +11,7 @@ from functools import partial
 from labkit.check.histories.verdict import HOLDS, UNKNOWN, VIOLATED
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample, counterexample_of
+from labkit.explore.counterexamples.pytest_export import experiment_test
 from labkit.explore.runs.experiment import Experiment, Plan
 from labkit.explore.runs.properties import name_of
 from labkit.explore.runs.repeatability import repeatability_warning
@@ -78,7 +79,7 @@ def randomized(
     outcome = HOLDS
     gaps = []
     if search.failed is not None:
-        counterexample = _counterexample(experiment, result, progress)
+        counterexample = _counterexample(experiment, result, search.runs, progress)
         outcome = VIOLATED
     elif search.undecided:
         stopped = f"{len(search.undecided):,} could not be decided"
@@ -141,7 +142,7 @@ def _status(search: Search, coverage: Coverage, seconds: float) -> str:
 
 
 def _counterexample(
-    experiment: Experiment, result: RunReport, progress: Progress
+    experiment: Experiment, result: RunReport, search_runs: int, progress: Progress
 ) -> Counterexample:
     seed = result.summary.seed
     violation = result.summary.violation
@@ -149,7 +150,8 @@ def _counterexample(
     progress.update(lambda: f"Seed {seed} violates {violation.property}. Shrinking …", force=True)
 
     assert result.run is not None
-    return counterexample_of(experiment, result.run, model=experiment.model)
+    write_test = partial(experiment_test, experiment, search_runs=search_runs)
+    return counterexample_of(experiment, result.run, model=experiment.model, write_test=write_test)
 
 
 def _method(experiment: Experiment, search: Search, coverage: Coverage) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 from click.testing import CliRunner
 
+from labkit import Node
 from labkit.check import Violation
 from labkit.cli import main
 from labkit.explore import Crashes, SystemModel, explore
@@ -58,6 +59,16 @@ def test_an_exported_test_lists_the_names_that_it_cannot_import(monkeypatch):
     monkeypatch.setattr(Forgetful, "__module__", "passed.raft-log")
     report = explore(Forgetful, elect, lambda trace: Violation("always"), runs=1)
     assert "# Define here, or import: Forgetful" in report.counterexample.as_test()
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(("first_seed", "test_runs"), [(1_000, 150), (1_049, 40)])
+def test_an_exported_tests_runs_follow_from_the_search_and_not_the_seed(first_seed, test_runs):
+    def is_usual(trace):
+        return Violation("rare") if trace.seed == 1_049 else None
+
+    report = explore(Node, rules=is_usual, model=SystemModel(), seed=first_seed, workers=1)
+    assert f"retry(experiment, plan, runs={test_runs})" in report.counterexample.as_test()
 
 
 @pytest.mark.usefixtures("subprocesses")
