@@ -2,13 +2,14 @@
 
 import re
 from itertools import combinations
+from operator import methodcaller
 from xml.etree import ElementTree
 
 import pytest
 
 from labkit import Cluster, Message, Node, on
 from labkit.view import Replay
-from labkit.view.director import Item, Queue, Records, Tag
+from labkit.view.director import Item, Queue, Records, Tag, transcript
 from labkit.view.layout.text import text_width
 from labkit.view.pictures import Picture
 from labkit.view.pictures.spacetime import MAX_EQUAL_LABELS
@@ -470,6 +471,77 @@ def test_a_recovery_before_a_marked_step_is_listed_with_its_fault(fault, recover
     cluster.crash("n2")
     cluster.trace.mark(next(cluster.trace.select("crash")).seq, "Here.", "bookmark")
     assert words in Replay(cluster.trace).still().alt
+
+
+def interrupted(fault, recover, start: float = 0.1) -> Cluster:
+    cluster = Cluster(Node, size=3)
+    cluster.run(start)
+    fault(cluster)
+    cluster.run(0.3 - start)
+    recover(cluster)
+    cluster.run(0.1)
+    return cluster
+
+
+@pytest.mark.parametrize("why_untold", ["is told", "is silenced", "precedes the story"])
+@pytest.mark.parametrize(
+    ("kind", "fault", "recover", "sentence"),
+    [
+        ("crash", methodcaller("crash", "n1"), methodcaller("restart", "n1"), "n1 crashes."),
+        ("pause", methodcaller("pause", "n1"), methodcaller("resume", "n1"), "n1 pauses."),
+        (
+            "partition",
+            methodcaller("partition", "n1"),
+            Cluster.heal,
+            "A partition separates n1 from n2 and n3.",
+        ),
+        (
+            "link",
+            methodcaller("link", "n1", "n2", cut=True),
+            Cluster.heal,
+            "Between n1 and n2, no message gets through.",
+        ),
+    ],
+)
+def test_a_recovery_follows_its_fault_once(kind, fault, recover, sentence, why_untold):
+    options = {"is silenced": {"says": {kind: ""}}, "precedes the story": {"start": 0.2}}
+    still = Replay(interrupted(fault, recover), **options.get(why_untold, {})).still()
+    legend = texts(still)
+    assert legend.count(sentence) == still.alt.count(sentence) == 1
+    assert legend[legend.index(sentence) - 1] == "0.100 s"
+    # A number of the legend is also in the diagram, and a fault without a caption has none.
+    assert (legend.count("1"), legend.count("2")) == (2, 2 if why_untold == "is told" else 0)
+
+
+def test_a_fault_that_sets_up_the_run_is_listed_with_its_recovery():
+    cluster = interrupted(methodcaller("link", "n1", "n2", cut=True), Cluster.heal, start=0)
+    assert "no message gets through. The network heals." in Replay(cluster).still().alt
+
+
+def test_a_silenced_fault_is_not_listed_without_its_recovery():
+    cluster = interrupted(methodcaller("crash", "n1"), methodcaller("restart", "n1"))
+    assert "n1 crashes" not in Replay(cluster, says={"crash": "", "start": ""}).still().alt
+
+
+def test_the_untold_faults_of_one_heal_share_a_line():
+    def cut_all(cluster):
+        for ends in combinations(cluster.ids, 2):
+            cluster.link(*ends, cut=True)
+
+    alt = Replay(interrupted(cut_all, Cluster.heal), start=0.2).still().alt
+    assert "no message gets through (2 later faults not listed). The network heals." in alt
+
+
+def test_a_restart_follows_a_crash_that_the_story_skips_as_a_repetition():
+    cluster = Cluster(Node, size=12)
+    for id in cluster.ids:
+        cluster.run(0.1)
+        cluster.crash(id)
+    cluster.run(0.1)
+    cluster.restart("n9")
+    cluster.run(0.1)
+    assert "n9 crashes" not in transcript(cluster.trace)
+    assert re.search("n9 crashes.*n9 restarts", Replay(cluster).still().alt)
 
 
 def test_a_ring_and_a_growing_queue_are_drawn_as_such():

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any
 
-from labkit.engine.data.kinds import EVENTS, LINK_SETTINGS, SETTING_KINDS, EventKind, EventRow
+from labkit.engine.data.kinds import EVENTS, LINK_SETTINGS, SETTING_KINDS, EventKind
 from labkit.engine.data.values import is_number
 from labkit.engine.trace.descriptions import sides
 from labkit.view.director.caption import (
@@ -40,10 +40,8 @@ class DefaultNarrator(Narrator):
     def tell(self, step: NarratedStep) -> Iterable[Caption]:
         if step.time == 0.0 and step.kind in SETTING_KINDS:
             return ()  # This only sets up the run.
-        if step.kind in _CAPTIONERS:
-            return _CAPTIONERS[step.kind](step)
-        if step.kind != "own" and EVENTS[step.kind].caption:
-            return _caption_from_row(step, EVENTS[step.kind])
+        if (captions := captions_by_kind(step)) is not None:
+            return captions
         if step.notes:
             why = _describe_cause(step) if step.flight or step.kind == "timer" else ()
             return [
@@ -235,6 +233,16 @@ def _as_sentence(text: str) -> str:
 # if its caption depends on its data. The other captions are in `labkit.engine.data.kinds`.
 
 
+def captions_by_kind(step: NarratedStep) -> Sequence[Caption] | None:
+    """Return the usual captions of a fault or a client operation, or None for any other step."""
+    if step.kind in _CAPTIONERS:
+        return _CAPTIONERS[step.kind](step)
+    if step.kind == "own" or not EVENTS[step.kind].caption:
+        return None
+    row = EVENTS[step.kind]
+    return _fault_chapter(step, row.caption, row.why, HEADLINE if row.is_headline else STEP)
+
+
 def _fault_chapter(
     step: NarratedStep, template: str, why: str = "", weight: int = STEP
 ) -> list[Caption]:
@@ -246,10 +254,6 @@ def _fault_chapter(
     words = (placeholder.sub("{}", template), *(end or "any node" for end in named_ends))
     reason = (why,) if why else ()
     return [Caption(words, reason, nodes, weight=weight, kind="fault", chapter=words)]
-
-
-def _caption_from_row(step: NarratedStep, row: EventRow) -> Sequence[Caption]:
-    return _fault_chapter(step, row.caption, row.why, HEADLINE if row.is_headline else STEP)
 
 
 def _caption_start(step: NarratedStep) -> Sequence[Caption]:

@@ -191,7 +191,7 @@ class NarratedSteps:
             head = _bare_step(event.time, "deliver", node)
             return self._complete(head, event.data, responses)
 
-        head = _bare_step(event.time, event.kind, node, _step_data(event))._replace(peer=event.peer)
+        head = event_as_step(event)
         if event.kind == "crash":
             head = head._replace(before=self._run.state.pop(node, {}))
         elif event.kind == "damage":
@@ -300,6 +300,12 @@ class NarratedSteps:
             due=envelope.due,
             data=inner_message(message, self._parts.get(envelope.sender)),
         )
+
+
+def event_as_step(event: Event) -> NarratedStep:
+    """Return a fault or a client's operation as a step, without the node's responses."""
+    node: Any = event.node  # None for a fault of the network
+    return _bare_step(event.time, event.kind, node, _step_data(event))._replace(peer=event.peer)
 
 
 def _bare_step(time: float, kind: NarratedKind, node: str, data: Any = None) -> NarratedStep:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import math
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import chain, pairwise
 
+from labkit.engine.trace.descriptions import count_of
 from labkit.engine.trace.faults_in_force import FAULT_AND_REPAIR_KINDS, FaultsInForce
+from labkit.engine.trace.state import Event
 from labkit.view.cited import cited_steps
-from labkit.view.director import HEADLINE
+from labkit.view.director import HEADLINE, say
+from labkit.view.director.default_captions import captions_by_kind
+from labkit.view.director.narrated_steps import event_as_step
 from labkit.view.pictures.footage import Beat, Footage, Journey, family
 
 # A reader follows this many numbered events and arrows in one figure.
@@ -68,6 +72,47 @@ def key_beats(footage: Footage) -> list[Beat]:
 
 def _partners(footage: Footage, beats: list[Beat]) -> dict[int, set[int]]:
     """Group the indexes of faults and their recoveries, since either misleads without the other."""
+    partners: dict[int, set[int]] = defaultdict(set)
+    for _, first, last in _recoveries(footage, beats):
+        if first is not None:
+            group = partners[first] | partners[last] | {first, last}
+            partners.update(dict.fromkeys(group, group))
+    return partners
+
+
+def untold_faults(footage: Footage, beats: list[Beat]) -> list[Beat]:
+    """Return a usual caption for each recovery among the beats whose fault they do not tell of.
+
+    That fault may precede the story, or its caption may be silenced or skipped as a repetition.
+    """
+    # A cited step replaces the caption with the same words, but does not know its fault.
+    listed = {(beat.instant.time, beat.sentence) for beat in beats}
+    captions = [beat for beat in footage.beats if (beat.instant.time, beat.sentence) in listed]
+    faults_by_recovery: dict[int, dict[int, Beat]] = defaultdict(dict)
+    for fault, first, last in _recoveries(footage, captions):
+        if first is None:
+            for caption in captions_by_kind(event_as_step(fault)) or ():
+                faults_by_recovery[last][fault.seq] = Beat(
+                    instant=footage.after(fault.seq),
+                    sentence=say(caption.words),
+                    weight=caption.weight,
+                    nodes=list(caption.nodes),
+                    kind=caption.kind,
+                    fault=fault,
+                )
+
+    untold = []
+    for faults in faults_by_recovery.values():
+        earliest, *others = faults.values()
+        if others:  # One heal may repair every link, and a line for each would bury the story.
+            remark = f"({count_of(len(others), 'later fault')} not listed)"
+            earliest = earliest._replace(sentence=f"{earliest.sentence[:-1]} {remark}.")
+        untold.append(earliest)
+    return untold
+
+
+def _recoveries(footage: Footage, beats: list[Beat]) -> Iterator[tuple[Event, int | None, int]]:
+    """Yield each fault that a beat repairs, the index of its own beat if any, and that beat's."""
     faults = FaultsInForce(footage)
     for event in footage.events(*FAULT_AND_REPAIR_KINDS):
         faults.apply(event)
@@ -80,16 +125,13 @@ def _partners(footage: Footage, beats: list[Beat]) -> dict[int, set[int]]:
     }
     beginnings = {fault.event.seq for fault in faults.history}
 
-    partners: dict[int, set[int]] = defaultdict(set)
     for fault in faults.history:
         if fault.end is None or fault.end.seq in beginnings:
             continue  # It lasts, or another fault has taken its place.
         first = indexes.get((fault.event.kind, fault.event.time, fault.event.node))
         last = indexes.get((fault.end.kind, fault.end.time, fault.end.node))
-        if first is not None and last is not None:
-            group = partners[first] | partners[last] | {first, last}
-            partners.update(dict.fromkeys(group, group))
-    return partners
+        if last is not None:
+            yield fault.event, first, last
 
 
 def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import count
 
 from labkit.engine.trace.descriptions import join_names
 from labkit.view.director import say, short
@@ -12,7 +13,13 @@ from labkit.view.pictures import svg
 from labkit.view.pictures.endings import ending
 from labkit.view.pictures.footage import Beat, Footage, Journey
 from labkit.view.pictures.frames import MARGIN, subject
-from labkit.view.pictures.key_events import MAX_ARROWS, key_beats, key_journeys, key_lanes
+from labkit.view.pictures.key_events import (
+    MAX_ARROWS,
+    key_beats,
+    key_journeys,
+    key_lanes,
+    untold_faults,
+)
 from labkit.view.pictures.picture import Picture
 from labkit.view.pictures.queue_chart import queue_chart, queue_lengths
 from labkit.view.pictures.ring import Ring
@@ -28,6 +35,7 @@ FRAME_HEIGHT = 240
 TITLE_SIZE = 17
 OUTCOME_SIZE = 14
 TEXT_SIZE = 13
+DOT_SIZE = 7
 MAX_LANES = 12  # more do not fit on a page
 MAX_CURVES = 6
 MAX_DESCRIBED_NODES = 8  # a text alternative is heard in one piece
@@ -42,13 +50,16 @@ def still(footage: Footage) -> Picture:
     beats = key_beats(footage)
     journeys = key_journeys(footage, beats)
     lanes = key_lanes(footage, beats, journeys, MAX_LANES)
+    # These have no number, since the diagram may begin after them.
+    unnumbered = [_with_unaffected(footage, beat, lanes) for beat in untold_faults(footage, beats)]
     beats = [_with_unaffected(footage, beat, lanes) for beat in beats]
+    listed = sorted(unnumbered + beats, key=lambda beat: beat.instant)
     diagram = _diagram(footage, beats, journeys, lanes)
     outcome = _outcome(footage)
     heading = svg.paragraph(title, MARGIN, TEXT_WIDTH, TITLE_SIZE, bold=True)
     box = _outcome_box(outcome, "red" if footage.violation else "muted")
-    whole = svg.stack([heading, diagram, _legend(beats), box], gap=GAP)
-    sentences = [title, *(beat.sentence for beat in beats), *outcome, *_elements(footage)]
+    whole = svg.stack([heading, diagram, _legend(listed, unnumbered), box], gap=GAP)
+    sentences = [title, *(beat.sentence for beat in listed), *outcome, *_elements(footage)]
     alt = " ".join(map(_with_full_stop, sentences))
 
     body_height = whole.height - heading.height - box.height - 2  # 2 for the box's outline
@@ -96,16 +107,21 @@ def _diagram(
     return svg.stack([last_frame, chart.indented(MARGIN)], gap=6)
 
 
-def _legend(beats: list[Beat]) -> Drawing:
-    """List the events with their numbers and times."""
+def _legend(beats: list[Beat], unnumbered: list[Beat]) -> Drawing:
+    """List the events with their times, and with their numbers in the diagram or else a dot."""
     times = [f"{beat.instant.time:.3f} s" for beat in beats]
     time_right = MARGIN + BADGE_SIZE + 4 + max(map(text_width, times), default=0)
     left = time_right + 10
     y = BADGE_SIZE / 2
+    centre = (MARGIN + BADGE_SIZE / 2, y)
+    numbers = count(1)
     rows = []
     for index, beat in enumerate(beats):
         words = svg.paragraph(beat.sentence, left, WIDTH - MARGIN - left, TEXT_SIZE)
-        badge = svg.badge(index + 1, (MARGIN + BADGE_SIZE / 2, y), beat.colour)
+        if beat in unnumbered:
+            badge = svg.dots([centre], DOT_SIZE, beat.colour)
+        else:
+            badge = svg.badge(next(numbers), centre, beat.colour)
         time = svg.note(times[index], (time_right, y + 1), anchor="end")
         rows.append(Drawing(badge + time + words.shapes, words.height))
     return svg.stack(rows, gap=3)
