@@ -523,6 +523,12 @@ def test_a_silenced_fault_is_not_listed_without_its_recovery():
     assert "n1 crashes" not in Replay(cluster, says={"crash": "", "start": ""}).still().alt
 
 
+def test_a_crash_with_an_immediate_restart_can_be_told_in_one_caption():
+    cluster = interrupted(methodcaller("crash", "n1"), methodcaller("restart", "n1"), start=0.3)
+    says = {"crash": "", "start": "{node} crashes, and restarts."}
+    assert Replay(cluster, says=says, start=0.2).still().alt.count("n1 crashes") == 1
+
+
 def test_the_untold_faults_of_one_heal_share_a_line():
     def cut_all(cluster):
         for ends in combinations(cluster.ids, 2):

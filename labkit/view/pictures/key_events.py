@@ -90,7 +90,8 @@ def untold_faults(footage: Footage, beats: list[Beat]) -> list[Beat]:
     captions = [beat for beat in footage.beats if (beat.instant.time, beat.sentence) in listed]
     faults_by_recovery: dict[int, dict[int, Beat]] = defaultdict(dict)
     for fault, first, last in _recoveries(footage, captions):
-        if first is None:
+        # A crash with an immediate restart is one event, which an author may tell in one caption.
+        if first is None and fault.time < captions[last].instant.time:
             for caption in captions_by_kind(event_as_step(fault)) or ():
                 faults_by_recovery[last][fault.seq] = Beat(
                     instant=footage.after(fault.seq),

@@ -231,6 +231,11 @@ def _caption_gate(step: NarratedStep) -> str | None:
     return None if step.sender == "bob" else animations.caption_gate(step)
 
 
+def _caption_restart(step: NarratedStep) -> str | None:
+    is_first_boot = step.data <= 1
+    return None if is_first_boot else f"{step.node} crashes, and restarts at once."
+
+
 def _caption_reply(step: NarratedStep) -> str | None:
     """Name each reply that counts towards Bob's read quorum."""
     before = step.before.get("phases", {}).get("read")
@@ -344,7 +349,13 @@ CHALLENGES = (
         parameters=(Parameter("has_disks", "Disks", values=(False, True), default=False),),
         focus=replace(
             _focus("Is one shared server enough?"),
-            says={"gate": _caption_gate, "Gate": _caption_reply, "link": "", "crash": ""},
+            says={
+                "gate": _caption_gate,
+                "Gate": _caption_reply,
+                "link": "",
+                "crash": "",
+                "start": _caption_restart,
+            },
         ),
         status=_describe_links,
         speed=SPEED,
