@@ -346,6 +346,19 @@ def test_the_same_label_is_not_written_on_every_arrow():
     assert texts(still).count("ball") == MAX_EQUAL_LABELS
 
 
+def test_a_still_leaves_out_the_messages_that_its_author_does_not_tag():
+    def tag(flight):
+        return Tag("serve") if flight.message["n"] == 1 else None
+
+    def caption(step):
+        return "n2 returns the serve." if step.message["n"] == 1 else None
+
+    words = texts(rally(messages=tag, says={"Ball": caption}).still())
+    assert "serve" in words
+    assert not any(text.startswith("Ball") for text in words)
+    assert any("other messages are left out" in text for text in words)
+
+
 class Server(Node):
     def start(self):
         self.broadcast(Ball(n=int(self.id[1:])))

@@ -98,16 +98,11 @@ def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
         journey.send.id: journey for journey in footage.journeys if journey.source != journey.target
     }
     steps = {(node, beat.instant.time) for beat in beats for node in beat.nodes[:1]}
-    of_clients = [
-        id
-        for id, journey in journeys.items()
-        if journey.source in footage.clients or journey.target in footage.clients
-    ]
-    if len(journeys) > MAX_ARROWS and footage.authors_tags:
-        # An author who tags messages has chosen which of them matter. Those of clients, and those
-        # with which an event begins an exchange, are needed to understand the others.
+    if footage.authors_tags:
+        # An author who tags messages has chosen which of them matter. Those with which an event
+        # begins an exchange are needed to understand the others.
         initiatives = steps - {journey.last_step for journey in journeys.values()}
-        wanted = {*footage.tags, *of_clients}
+        wanted = set(footage.tags)
         wanted |= {id for id, journey in journeys.items() if journey.first_step in initiatives}
         journeys = {id: journey for id, journey in journeys.items() if id in wanted}
     labelled = {id for beat in beats for id in beat.messages}
@@ -124,6 +119,11 @@ def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
 
     last_time = beats[-1].instant.time if beats else math.inf
     earlier = [id for id, journey in journeys.items() if journey.start.time <= last_time]
+    of_clients = [
+        id
+        for id, journey in journeys.items()
+        if journey.source in footage.clients or journey.target in footage.clients
+    ]
     if not footage.bookmark:
         classes += [
             of_clients,
