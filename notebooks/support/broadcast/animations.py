@@ -12,7 +12,13 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import Element, Focus, Item, Label, NarratedStep, Records, SendRecord, Tag
 
-TINTS = {"Come at 7": "tint1", "for Ann": "tint1", "for Bob": "tint2"}
+TINTS = {
+    "Come at 7": "tint1",
+    "for Ann": "tint1",
+    "for Bob": "tint2",
+    "Pizza?": "tint1",
+    "Yes!": "tint2",
+}
 PICTOGRAMS = {"ann bob cleo dan": "smartphone"}
 
 
@@ -74,15 +80,23 @@ def _tag_claim(flight: SendRecord) -> Tag | None:
     return tag_post(flight)
 
 
-def _tag_question_or_answer(flight: SendRecord) -> Tag:
-    text = flight.message["text"]
-    if flight.name == "Typed":
-        return Tag(text if flight.sender.istitle() else "ok")  # Ann types at the phone "ann"
-    is_own_post = flight.sender == flight.message.get("origin")
-    is_question_for_cleo = flight.message.get("origin") == "ann" and flight.receiver == "cleo"
-    if not is_own_post and not is_question_for_cleo:
-        return Tag("relayed")  # too late to matter
-    return Tag(text, colour="tint1" if flight.message["origin"] == "ann" else "tint2")
+def _caption_question_or_answer(step: NarratedStep) -> str | None:
+    origin = step.message.get("origin")
+    if origin == "ann" and step.node == "bob":
+        return f"Bob's phone delivers Ann's question, “{step.message['text']}”."
+    if origin == "bob" and step.node == "cleo":
+        return f"Cleo's phone delivers Bob's answer, “{step.message['text']}”."
+    return None
+
+
+def _tag_question_or_answer(flight: SendRecord) -> Tag | None:
+    """Tag the question on its two ways to Cleo, and the answer that must overtake it on both."""
+    origin = flight.message.get("origin")
+    if origin == "ann" and flight.sender != "cleo" and flight.receiver != "ann":
+        return Tag(flight.message["text"], colour="tint1")
+    if origin == "bob" and flight.sender == "bob" and flight.receiver == "cleo":
+        return Tag(flight.message["text"], colour="tint2")
+    return None
 
 
 CONFUSION = Focus(
@@ -91,5 +105,5 @@ CONFUSION = Focus(
     watch=no_label,
     draw=_draw_screen,
     messages=_tag_question_or_answer,
-    says={"shown": _caption_delivery},
+    says={"shown": _caption_question_or_answer},
 )

@@ -173,6 +173,7 @@ def _tag(flight: SendRecord) -> Tag | None:
     tags = {
         "Append": Tag("order"),
         "Done": Tag("confirmed", colour="green"),
+        "Merge": Tag("copy"),
         "Refused": Tag("not here"),
     }
     return tags.get(flight.name)

@@ -102,6 +102,8 @@ def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 def _tag_booking(flight: SendRecord) -> Tag | None:
     message = flight.message
+    if flight.name == "Book":
+        return Tag("book")
     if flight.name == "Prepare":
         return Tag("prepare", colour="amber")
     if flight.name in ("Finish", "Booked"):

@@ -260,7 +260,7 @@ def _tag(flight: SendRecord) -> Tag | None:
         return Tag(f"list: {', '.join(message['value']) or 'empty'}")
     if flight.name == "Store":
         return Tag(f"store {', '.join(message['value'])}", colour="amber")
-    return None
+    return Tag("confirmed", colour="green") if flight.name == "Added" else None
 
 
 def _caption_holder(step: NarratedStep) -> str | None:

@@ -89,7 +89,7 @@ def sloppy(cluster: Cluster) -> Replay:
         pictograms=PICTOGRAMS,
         watch=gate_label,
         draw=draw,
-        messages=tag_gate,
+        messages=_tag_gate_or_read,
         groups={"replicas": HOMES, "stand-ins": STAND_INS},
         says={"gate": caption_arrival, "Hinted": "{node} keeps the write for {home}.", "drop": ""},
         outcome="The replicas agree in the end, but too late for Bob.",
@@ -154,6 +154,10 @@ def tag_gate(flight: SendRecord) -> Tag | None:
         return None
     gate = flight.message["number"]
     return Tag(str(gate), colour=gate_tint(gate))
+
+
+def _tag_gate_or_read(flight: SendRecord) -> Tag | None:
+    return Tag("read") if flight.name == "Read" else tag_gate(flight)
 
 
 def caption_gate(step: NarratedStep) -> str:

@@ -43,6 +43,8 @@ def five(cluster: Cluster) -> Replay:
     switch_time = max(event.time for event in changes if "members" in event.data)
 
     def tag(flight: SendRecord) -> Tag | None:
+        if flight.name == "ChangeMembers":
+            return Tag("add n4, n5")
         # The endless retries to the servers that are cut off stay without a tag.
         is_to_newcomer = flight.receiver in ("n4", "n5") and flight.time > switch_time
         if flight.message.get("entries") and (flight.time == switch_time or is_to_newcomer):
@@ -107,6 +109,8 @@ def _tag_request_or_vote(flight: SendRecord) -> Tag | None:
         return Tag(f"remove {message['server']}")
     if flight.name == "Put":
         return Tag(f"price {message['value']}")
+    if flight.name == "Done":
+        return Tag("done")
     return Tag("vote") if flight.name == "Vote" and message["granted"] else None
 
 

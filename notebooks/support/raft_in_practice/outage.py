@@ -46,7 +46,9 @@ REPLACED_LATE = "replaced after {} s"
 CUT_TIME = 1.65
 REPLAY_START_TIME = 4.9  # after the elections that the first goal has shown, before any promotion
 SWITCH_SECONDS = 6.0
-FAILURE_TIME = 12.0
+FIRST_REPLAYED_TERM = 5  # from here on, failed elections only repeat those of the first goal
+# By now, so many reports are stored that a still draws only the messages of its captions.
+FAILURE_TIME = 15.0
 RECOVERY_SECONDS = 12.0
 
 
@@ -302,13 +304,15 @@ def _caption_role(step: NarratedStep) -> str | None:
         return f"{step.node} is elected: reports are stored again."
     if step.before["role"] == "leader":
         return f"{step.node} learns of a higher term from {step.sender}, and steps down."
-    if step.changed["role"] == "candidate":
+    if step.changed["role"] == "candidate" and step.changed.get("term", 0) < FIRST_REPLAYED_TERM:
         return f"{step.node} hears no leader, and calls an election."
     return None
 
 
 def _caption_vote(step: NarratedStep) -> str | None:
     if step.node != "node2" or any(reply.message.get("granted") for reply in step.sent):
+        return None
+    if step.message["term"] >= FIRST_REPLAYED_TERM:
         return None
     if "term" in step.changed:
         return f"{step.node} takes {step.sender}'s higher term, but refuses its outdated log."
@@ -319,6 +323,15 @@ def _caption_pre_vote(step: NarratedStep) -> str | None:
     if any(reply.message.get("granted") for reply in step.sent):
         return None
     return f"{step.node} refuses {step.sender}'s pre-vote, and keeps its term."
+
+
+def _caption_silence(step: NarratedStep) -> str | None:
+    """Tell of a silence that the hasty manager would not have sat out."""
+    if step.changed["silence"] == HASTY_WAIT:
+        return f"No report has been stored for {HASTY_WAIT} s, but the manager keeps waiting."
+    if step.changed["silence"] == 0 and step.before["silence"] >= HASTY_WAIT:
+        return f"A report is stored after {step.before['silence']:g} s: the healthy primary stays."
+    return None
 
 
 FOCUS = Focus(
@@ -335,6 +348,7 @@ FOCUS = Focus(
         "RequestPreVote": _caption_pre_vote,
         "primary": "The primary really fails.",
         "promoted": "No report for {wait} s: the manager promotes a replica.",
+        "silence": _caption_silence,
         "heal": "The switch works again.",
         "drop": "",
     },

@@ -118,6 +118,8 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 
 def _tag(flight: SendRecord) -> Tag | None:
+    if flight.name == "Vote" and flight.message["granted"]:
+        return Tag("vote")
     return Tag("log") if flight.name == "AppendEntries" else tag_write(flight)
 
 

@@ -172,6 +172,8 @@ def _draw(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 
 def _tag(flight: SendRecord) -> Tag | None:
+    if flight.name == "Joined":
+        return Tag("joined")
     if "client" not in flight.message:
         return None
     return Tag(flight.message["client"], colour="tint2" if flight.name == "Transfer" else "tint1")

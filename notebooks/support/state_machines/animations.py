@@ -132,9 +132,14 @@ def twice(cluster: Cluster) -> Replay:
             f"the rover is at {step.changed['place']} m."
         )
 
+    def draw_one_log(node: str, state: Mapping[str, Any]) -> list[Element]:
+        """Draw only one log, since five long copies of it would fill a page."""
+        return _draw_log(node, state) if node == captioned_replica else []
+
     outcome = (
         describe_agreement(cluster),
-        f"Ann ordered {cluster.nodes['ann'].done} m. Each red entry of a log is a retry.",
+        f"Ann ordered {cluster.nodes['ann'].done} m.",
+        f"Only the log of {captioned_replica} is drawn, and each red entry is a retry.",
     )
     return _replay_rover(
         cluster,
@@ -142,6 +147,7 @@ def twice(cluster: Cluster) -> Replay:
         {"Order": order, "place": caption_apply},
         _first_order_time(cluster),
         outcome,
+        draw=draw_one_log,
     )
 
 
