@@ -36,8 +36,10 @@ def waking_coroutine(process: Process, event: Any) -> str:
     task = _task_awaiting(_awaited_in(event))
     if task is None:
         return ""
-    if name := _outermost_coroutine(task):
-        return name
+    # A `wait_for` that times out first cancels the task that it waits for, which then resumes.
+    for waking in (_asyncio_arguments(task).get("fut"), task):
+        if isinstance(waking, asyncio.Task) and (name := _outermost_coroutine(waking)):
+            return name
     # The task runs only library code, such as a `call` that the program has given to `gather`.
     parents = (other for other in process.tasks.waiting if _resumes_after(other, task))
     return next(map(_outermost_coroutine, parents), "")
@@ -46,17 +48,22 @@ def waking_coroutine(process: Process, event: Any) -> str:
 def _resumes_after(parent: asyncio.Task[Any], task: asyncio.Task[Any]) -> bool:
     """Return whether the end of a task ends a parent's `await`, as of `gather` or `wait`."""
     awaited = getattr(parent, "_fut_waiter", None)
-    children = getattr(awaited, "_children", [awaited] if awaited is task else [])
-    for frame in _frames(parent):
-        if frame.f_globals.get("__name__") != "asyncio.tasks":
-            continue
-        arguments = frame.f_locals
-        if arguments.get("fut") is task:
-            return True
-        children = arguments.get("fs", children)
-        if arguments.get("return_when") == asyncio.FIRST_COMPLETED:
-            return task in children
+    arguments = _asyncio_arguments(parent)
+    if task in (awaited, arguments.get("fut")):
+        return True
+    children = arguments.get("fs", getattr(awaited, "_children", ()))
+    if arguments.get("return_when") == asyncio.FIRST_COMPLETED:
+        return task in children
     return [child for child in children if not child.done()] == [task]
+
+
+def _asyncio_arguments(task: asyncio.Task[Any]) -> dict[str, Any]:
+    """Return the arguments of the calls of `wait` and `wait_for` in which a task is suspended."""
+    arguments: dict[str, Any] = {}
+    for frame in _frames(task):
+        if frame.f_globals.get("__name__") == "asyncio.tasks":
+            arguments.update(frame.f_locals)
+    return arguments
 
 
 def _awaited_in(event: Any) -> Any:

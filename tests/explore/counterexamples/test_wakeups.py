@@ -59,6 +59,19 @@ async def awaits_a_task_that_only_sleeps(node):
     await asyncio.create_task(node.sleep(0.1))
 
 
+async def gives_up_on_a_task(node):
+    task = asyncio.create_task(tidies_up(node))
+    with suppress(TimeoutError):
+        await asyncio.create_task(asyncio.wait_for(task, 0.1))
+
+
+async def tidies_up(node):
+    try:
+        await node.receive()
+    finally:
+        await node.sleep(0.1)
+
+
 async def waits_for_an_event(node):
     with suppress(TimeoutError):
         await asyncio.wait_for(asyncio.Event().wait(), 0.1)
@@ -105,6 +118,11 @@ def test_a_wakeup_names_its_coroutine_whether_it_is_traced_or_not(wait, coroutin
 @pytest.mark.parametrize("wait", [gathers_sleeps, waits_for_all_sleeps])
 def test_a_coroutine_that_goes_on_waiting_is_not_named(wait, detail):
     assert wakeups(wait, detail) == ["wakes up", "wakes up in start"]
+
+
+@pytest.mark.parametrize("detail", [Detail.LINES, Detail.OUTLINE])
+def test_a_timeout_names_the_task_that_it_cancels_and_not_one_that_waits_for_its_end(detail):
+    assert wakeups(gives_up_on_a_task, detail) == ["wakes up in tidies_up"] * 2
 
 
 def test_only_tracing_shows_what_a_plain_callback_resumes():
