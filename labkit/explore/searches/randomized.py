@@ -79,7 +79,9 @@ def randomized(
     outcome = HOLDS
     gaps = []
     if search.failed is not None:
-        counterexample = _counterexample(experiment, result, search.runs, progress)
+        # A single run repeats a seed, which an earlier search has probably reached from 0.
+        search_runs = seed + 1 if runs == 1 else search.runs
+        counterexample = _counterexample(experiment, result, search_runs, progress)
         outcome = VIOLATED
     elif search.undecided:
         stopped = f"{len(search.undecided):,} could not be decided"

@@ -62,12 +62,18 @@ def test_an_exported_test_lists_the_names_that_it_cannot_import(monkeypatch):
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("first_seed", "test_runs"), [(1_000, 150), (1_049, 40)])
-def test_an_exported_tests_runs_follow_from_the_search_and_not_the_seed(first_seed, test_runs):
+@pytest.mark.parametrize(
+    ("first_seed", "runs", "test_runs"), [(1_000, 99, 150), (1_049, 99, 40), (1_049, 1, 3_000)]
+)
+def test_an_exported_tests_runs_follow_from_the_search_unless_it_repeats_a_seed(
+    first_seed, runs, test_runs
+):
     def is_usual(trace):
         return Violation("rare") if trace.seed == 1_049 else None
 
-    report = explore(Node, rules=is_usual, model=SystemModel(), seed=first_seed, workers=1)
+    report = explore(
+        Node, rules=is_usual, model=SystemModel(), runs=runs, seed=first_seed, workers=1
+    )
     assert f"retry(experiment, plan, runs={test_runs})" in report.counterexample.as_test()
 
 
