@@ -360,6 +360,18 @@ def test_a_still_leaves_out_the_messages_that_its_author_does_not_tag():
     assert any("other messages are left out" in text for text in words)
 
 
+def test_a_small_still_keeps_the_messages_that_lead_to_a_tagged_one():
+    def tag(flight):
+        return Tag("smash") if flight.message["n"] == 3 else None
+
+    words = texts(rally(messages=tag, says={"Ball": ""}).still())
+    assert [text for text in words if text.startswith(("Ball", "smash"))] == [
+        "Ball 1",
+        "Ball 2",
+        "smash",
+    ]
+
+
 class Server(Node):
     def start(self):
         self.broadcast(Ball(n=int(self.id[1:])))
@@ -534,6 +546,14 @@ def test_a_fault_that_sets_up_the_run_is_listed_with_its_recovery():
 def test_a_silenced_fault_is_not_listed_without_its_recovery():
     cluster = interrupted(methodcaller("crash", "n1"), methodcaller("restart", "n1"))
     assert "n1 crashes" not in Replay(cluster, says={"crash": "", "start": ""}).still().alt
+
+
+def test_a_fault_that_is_repaired_in_two_steps_is_listed_once():
+    fault = methodcaller("link", "n1", "n2", cut=True, loss=0.3)
+    cluster = interrupted(fault, methodcaller("link", "n1", "n2", loss=0.0))
+    cluster.link("n1", "n2", cut=False)
+    cluster.run(0.1)
+    assert texts(Replay(cluster, start=0.2).still()).count("0.100 s") == 1
 
 
 def test_a_crash_with_an_immediate_restart_can_be_told_in_one_caption():

@@ -6,6 +6,7 @@ import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import chain, pairwise
+from typing import Any
 
 from labkit.engine.trace.descriptions import count_of
 from labkit.engine.trace.faults_in_force import FAULT_AND_REPAIR_KINDS, FaultsInForce
@@ -108,7 +109,8 @@ def untold_faults(footage: Footage, beats: list[Beat]) -> list[Beat]:
         if others:  # One heal may repair every link, and a line for each would bury the story.
             remark = f"({count_of(len(others), 'later fault')} not listed)"
             earliest = earliest._replace(sentence=f"{earliest.sentence[:-1]} {remark}.")
-        untold.append(earliest)
+        if earliest not in untold:  # A link's settings may be repaired one by one.
+            untold.append(earliest)
     return untold
 
 
@@ -147,6 +149,8 @@ def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
         initiatives = steps - {journey.last_step for journey in journeys.values()}
         wanted = set(footage.tags)
         wanted |= {id for id, journey in journeys.items() if journey.first_step in initiatives}
+        if len(journeys) <= MAX_ARROWS:
+            wanted |= _causes(footage, list(journeys.values()), wanted)
         journeys = {id: journey for id, journey in journeys.items() if id in wanted}
     labelled = {id for beat in beats for id in beat.messages}
     arrivals = {journey.last_step: id for id, journey in journeys.items()}
@@ -185,6 +189,22 @@ def key_journeys(footage: Footage, beats: list[Beat]) -> list[Journey]:
     if not chosen and not beats:
         chosen.update(list(journeys)[:MAX_ARROWS])
     return [journey for id, journey in journeys.items() if id in chosen]
+
+
+def _causes(footage: Footage, journeys: list[Journey], ids: set[Any]) -> set[Any]:
+    """Return the ids of the nodes' messages that have led to some messages, directly or not.
+
+    Without them, a node would seem to act unprompted. An untagged request of a client is not among
+    them, since it would take a lane only to start the story.
+    """
+    causes = set()
+    sending_steps = set()
+    for journey in reversed(journeys):
+        if journey.last_step in sending_steps and journey.source not in footage.clients:
+            causes.add(journey.send.id)
+        if journey.send.id in ids or journey.send.id in causes:
+            sending_steps.add(journey.first_step)
+    return causes
 
 
 def _gaps(journeys: list[Journey], shown: list[Journey]) -> list[int | None]:

@@ -171,7 +171,7 @@ RAFT = Focus(
 NIGHT = replace(
     RAFT,
     title="What if a server forgets its vote?",
-    says={**RAFT.says, "crash": "", "start": "{node} crashes, and restarts with an empty disk."},
+    says={**RAFT.says, "crash": "", "start": "{node} restarts with an empty disk."},
     start=NIGHT_START,
 )
 
