@@ -9,8 +9,8 @@ from labkit.view.layout.plan import MIN_SCALE
 from labkit.view.pictures.floor import Floor, Seat
 from labkit.view.pictures.svg import Box
 
-# A notebook's cell, the debugger and a phone.
-WIDTHS = (1160, 790, 360)
+# A notebook's cell, the debugger, the room between a prediction and the file browser, and a phone.
+WIDTHS = (1160, 790, 660, 360)
 HEIGHT = 340
 # The corners of cards and emblems are round, so a link may enter their boxes by this much.
 ROUNDING = 5

@@ -35,6 +35,7 @@ SPACES = (
     WIDE,
     Space(width=925, height=330, corridor=170),  # beside a prediction or the file browser
     Space(width=750, height=330, corridor=120),  # the debugger, or a page of the book
+    Space(width=705, height=330, corridor=100),  # between a prediction and the file browser
     Space(width=520, height=330, corridor=90),  # beside the inspector
     NARROW,
 )
