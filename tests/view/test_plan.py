@@ -145,6 +145,23 @@ def test_a_long_text_is_clipped_and_does_not_displace_its_element():
     assert all(shape["rooms"] for floor in plan["floors"][:3] for shape in floor["shapes"])
 
 
+def test_cards_keep_their_records_between_a_prediction_and_the_file_browser():
+    plan = plan_of(mesh(5), ELEMENTS["a ledger and votes"], ring=True)
+    seats = Floor(plan, (660, HEIGHT)).seats
+    assert all(seats[f"n{number}"].shape["rooms"] for number in range(1, 6))
+
+
+def test_a_column_that_holds_nothing_reserves_no_room_for_what_its_kin_hold():
+    cluster = Cluster(Greeter, size=3)
+    cluster.run(0.1)
+    focus = Focus(columns=("n1", "n*"), draw=lambda id, _: ELEMENTS["a log"] if id == "n2" else [])
+    floor = story(cluster.trace, focus)["plan"]["floors"][0]
+    rooms = {
+        id: len(floor["shapes"][card["shape"]]["rooms"]) for id, card in floor["cards"].items()
+    }
+    assert rooms == {"n1": 0, "n2": 1, "n3": 1}
+
+
 def test_a_cut_link_is_planned_although_nothing_has_used_it():
     cluster = Cluster(Greeter, size=20)
     cluster.link("n7", "n3", cut=True)

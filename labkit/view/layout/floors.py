@@ -35,7 +35,7 @@ SPACES = (
     WIDE,
     Space(width=925, height=330, corridor=170),  # beside a prediction or the file browser
     Space(width=750, height=330, corridor=120),  # the debugger, or a page of the book
-    Space(width=705, height=330, corridor=100),  # between a prediction and the file browser
+    Space(width=708, height=330, corridor=105),  # between a prediction and the file browser
     Space(width=520, height=330, corridor=90),  # beside the inspector
     NARROW,
 )
@@ -46,6 +46,9 @@ COMFORTABLE_SHARE = 0.88
 MIN_CARD_GAP = 5
 MAX_CARD_GAP = 30
 SHARE_STEP = 8  # the precision with which columns share a width
+# A column's least width is sought at both of these. At the first alone, a name and its status would
+# take two lines, which can make the narrowest form too high.
+SQUEEZED_WIDTHS = (cards.MIN_CARD_WIDTH, 220)
 HEADING_HEIGHT = 20  # of a group's title
 UNGROUPED_HEADING = "others"  # without it, cards below a group would seem to belong to that group
 MAX_STRETCH = 190  # of one corridor; on a longer link, the cards would seem unrelated
@@ -55,7 +58,7 @@ COMMON_STATUS_WIDTH = 74
 RING_INSET = 0.4
 # The links of a ring bend inwards, or they would graze the emblems between their ends.
 MAX_STRAIGHT_RING_SIZE = 5
-BEND_PER_NODE = 0.1
+BEND_PER_NODE = 0.15
 MAX_BEND = 0.5
 
 MAX_LARGE_DISCS = 12  # these have a status below their names
@@ -230,8 +233,10 @@ def _contents(cast: Cast, id: str, column: Party) -> Contents:
     own_slots = cast.demands[id].keys()
     kin = [other for other in cast.nodes if _kind(cast, other) == _kind(cast, id)]
     neighbours = [other for other in column if cast.demands[other].keys() == own_slots]
+    # In a column that holds nothing, there is nothing to line up, and others may need the width.
+    holders = [*kin, *neighbours] if any(cast.demands[other] for other in column) else []
     demands: dict[str, Demand] = {}
-    for peer in [*kin, *neighbours]:
+    for peer in holders:
         for slot, demand in cast.demands[peer].items():
             if slot in own_slots or not slot.startswith("moves"):
                 demands[slot] = demand | demands.get(slot, Demand())
@@ -289,7 +294,11 @@ def _fit_columns(
         widest = _fit_column(cast, party, groups, width, height)
         if widest is None:
             return None
-        squeezed = _candidates(cast, party, groups, cards.MIN_CARD_WIDTH, height)
+        squeezed = [
+            column
+            for max_width in SQUEEZED_WIDTHS
+            for column in _candidates(cast, party, groups, max_width, height)
+        ]
         complete = [column.width for column in squeezed if column.form.max_elements is None]
         limits.append((min([widest.width, *complete]), widest.width))
     if sum(least for least, _ in limits) > width:  # some elements must go
