@@ -71,7 +71,8 @@ def stale(cluster: Cluster, reported_at: float) -> Replay:
     def draw_with_report(node: str, state: Mapping[str, Any]) -> list[Element]:
         if "reported" in state:
             return [_draw_counts(state["reported"], "latest report")]
-        return draw(node, state)
+        # With further texts, the queues would not fit beside the prediction.
+        return [Queue([Item()] * state["queue"], title="")] if "queue" in state else []
 
     def caption_report(step: NarratedStep) -> str:
         lengths = step.changed["reported"]

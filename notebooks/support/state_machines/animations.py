@@ -12,7 +12,6 @@ from labkit import Cluster
 from labkit.view import Replay
 from labkit.view.director import (
     Element,
-    Gauge,
     Item,
     Label,
     NarratedStep,
@@ -23,7 +22,6 @@ from labkit.view.director import (
 )
 
 TINTS = {"go": "tint1", "turn": "tint2"}
-DISTANCE = 10  # the metres that Ann orders
 COLUMNS = ("ann", "n*", "bob")
 PICTOGRAMS = {"ann bob": "user"}
 
@@ -165,8 +163,7 @@ def where(cluster: Cluster) -> Replay:
         says,
         _partition_time(cluster),
         outcome,
-        watch=_label_beside_gauge,
-        draw=_draw_place,
+        draw=lambda node, state: [],
     )
 
 
@@ -207,19 +204,6 @@ def draw_moves(node: str, state: Mapping[str, Any]) -> list[Element]:
     if "moves" not in state:
         return []
     return [Records([Item(move, colour=TINTS.get(move)) for move in state["moves"]])]
-
-
-def _draw_place(node: str, state: Mapping[str, Any]) -> list[Element]:
-    """Draw how far a computer believes the rover to have come."""
-    if "place" not in state:
-        return []
-    return [Gauge(state["place"], maximum=DISTANCE, title="rover", unit="m")]
-
-
-def _label_beside_gauge(node: str, state: Mapping[str, Any]) -> Label:
-    if "place" not in state:
-        return label_place(node, state)
-    return "", "blue" if state["role"] == "leader" else None
 
 
 def _draw_log(node: str, state: Mapping[str, Any]) -> list[Element]:
