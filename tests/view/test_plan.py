@@ -151,15 +151,16 @@ def test_cards_keep_their_records_between_a_prediction_and_the_file_browser():
     assert all(seats[f"n{number}"].shape["rooms"] for number in range(1, 6))
 
 
-def test_a_column_that_holds_nothing_reserves_no_room_for_what_its_kin_hold():
+@pytest.mark.parametrize("is_live", [False, True])
+def test_an_empty_column_keeps_room_for_what_its_kin_hold_only_in_a_live_run(is_live):
     cluster = Cluster(Greeter, size=3)
     cluster.run(0.1)
     focus = Focus(columns=("n1", "n*"), draw=lambda id, _: ELEMENTS["a log"] if id == "n2" else [])
-    floor = story(cluster.trace, focus)["plan"]["floors"][0]
+    floor = Director(cluster.trace, focus, cast=Cast(is_live=is_live)).since()["plan"]["floors"][0]
     rooms = {
         id: len(floor["shapes"][card["shape"]]["rooms"]) for id, card in floor["cards"].items()
     }
-    assert rooms == {"n1": 0, "n2": 1, "n3": 1}
+    assert rooms == {"n1": int(is_live), "n2": 1, "n3": 1}
 
 
 def test_a_cut_link_is_planned_although_nothing_has_used_it():

@@ -71,7 +71,7 @@ class Cast:
     """
 
     def __init__(self, *, is_live: bool = False):
-        self._is_live = is_live
+        self.is_live = is_live
         self.version = 0
         self.nodes: list[str] = []
         self.clients: list[str] = []
@@ -141,9 +141,9 @@ class Cast:
         """Make room for the elements that a node or client shows at one moment."""
         demands = self.demands[id]
         for slot, element in by_slot(elements):
-            if is_blank(element) and not self._is_live:
+            if is_blank(element) and not self.is_live:
                 continue
-            demand = demand_of(element, is_live=self._is_live) | demands.get(slot, Demand())
+            demand = demand_of(element, is_live=self.is_live) | demands.get(slot, Demand())
             if demand != demands.get(slot):
                 demands[slot] = demand
                 self.version += 1

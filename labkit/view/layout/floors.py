@@ -46,8 +46,8 @@ COMFORTABLE_SHARE = 0.88
 MIN_CARD_GAP = 5
 MAX_CARD_GAP = 30
 SHARE_STEP = 8  # the precision with which columns share a width
-# A column's least width is sought at both of these. At the first alone, a name and its status would
-# take two lines, which can make the narrowest form too high.
+# Cards are arranged at both widths to find a column's least width. At the first, a name and its
+# status take two lines, which can make the narrowest form too high.
 SQUEEZED_WIDTHS = (cards.MIN_CARD_WIDTH, 220)
 HEADING_HEIGHT = 20  # of a group's title
 UNGROUPED_HEADING = "others"  # without it, cards below a group would seem to belong to that group
@@ -229,12 +229,15 @@ def _kind(cast: Cast, id: str) -> tuple[str, tuple[str, ...] | None]:
 
 
 def _contents(cast: Cast, id: str, column: Party) -> Contents:
-    """Return what a card holds. It has the same room as its peers, so that their slots line up."""
+    """Return what a card holds. It has the same room as its peers, so that their slots line up.
+
+    A column that holds nothing throughout a finished run leaves that room to the other columns.
+    """
     own_slots = cast.demands[id].keys()
     kin = [other for other in cast.nodes if _kind(cast, other) == _kind(cast, id)]
     neighbours = [other for other in column if cast.demands[other].keys() == own_slots]
-    # In a column that holds nothing, there is nothing to line up, and others may need the width.
-    holders = [*kin, *neighbours] if any(cast.demands[other] for other in column) else []
+    may_hold_something = cast.is_live or any(cast.demands[other] for other in column)
+    holders = [*kin, *neighbours] if may_hold_something else []
     demands: dict[str, Demand] = {}
     for peer in holders:
         for slot, demand in cast.demands[peer].items():

@@ -174,7 +174,6 @@ def _replay_rover(
     start: float,
     outcome: Any,
     *,
-    watch: Callable[[str, Mapping[str, Any]], Label] | None = None,
     draw: Callable[[str, Mapping[str, Any]], list[Element]] | None = None,
 ) -> Replay:
     return Replay(
@@ -182,7 +181,7 @@ def _replay_rover(
         title=title,
         columns=COLUMNS,
         pictograms=PICTOGRAMS,
-        watch=watch or label_place,
+        watch=label_place,
         draw=draw or _draw_log,
         messages=_tag,
         says=says,
