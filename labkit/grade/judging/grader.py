@@ -27,7 +27,7 @@ from labkit.grade.grades import (
     PartGrade,
 )
 from labkit.grade.judging import unsafe
-from labkit.grade.judging.recordings import with_recording
+from labkit.grade.judging.recordings import with_recordings
 from labkit.grade.judging.referee import Referee, Scorer
 from labkit.grade.judging.units import grade_units
 from labkit.grade.review import similarity
@@ -286,7 +286,7 @@ def run(
 
     status, message = _status_and_message(referee)
     cpu = budget.cpu + budget.uncharged
-    results = with_recording(referee.results, program, exercise.nodes, sandbox, budget.limits)
+    results = with_recordings(referee.results, program, exercise.nodes, sandbox, budget.limits)
     result = exercise.result(results, program.own)
     return JudgingSummary(
         status,
@@ -312,7 +312,7 @@ def _run_unsafely(
     try:
         with unsafe.UnsafeScorer(exercise, program, job, limits) as scorer:
             scorer.judge()
-            results = scorer.with_recording()
+            results = scorer.with_recordings()
     except LoadError as error:
         return _load_failure(error, program, NO_SANDBOX)
     except (SubmissionError, BudgetSpent) as error:

@@ -1,4 +1,4 @@
-"""Gives the first failure of a submission the debugger, with the lines of the student's code.
+"""Gives each failure of a submission the debugger, with the lines of the student's code.
 
 This happens after all parts have been judged, on a budget of its own, and whatever goes wrong only
 leaves the plain report. So it cannot affect a mark.
@@ -11,6 +11,7 @@ process.
 
 import pickle
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from itertools import pairwise
 
@@ -45,11 +46,12 @@ from labkit.tracing import (
 )
 from labkit.tracing.recording import result_name
 
-# The processor time for tracing, as a multiple of the time for one event of a node. Tracing takes
-# about as long as the strict run did, and a few seconds at most.
+# The processor time for tracing one run, as a multiple of the time for one event of a node. That
+# takes about as long as the strict run did, and a few seconds at most.
 TRACING_CPU_FACTOR = 3
-# Checking the recording and choosing the steps to show may take as long again.
-TOTAL_CPU_FACTOR = 2 * TRACING_CPU_FACTOR
+# The same for all runs together, including the checks of their recordings and the choice of steps.
+# Four long runs take a quarter of this, so a page does not depend on the speed of the machine.
+TOTAL_CPU_FACTOR = 5 * TRACING_CPU_FACTOR
 # The recording of a run with `MAX_TRACED_EVENTS` takes less than half of this many bytes.
 MAX_RECORDING_BYTES = 32 << 20
 # An honest recording has no longer text, no more notices, and no more invocations in a step.
@@ -64,14 +66,16 @@ MAX_SLEEP = 2.0  # Seconds of real time. A recording is not worth waiting for a 
 _decode_traced = msgspec.json.Decoder(Traced).decode
 
 
-def with_recording(
-    results: list[PartResult],
+def with_recordings(
+    results: Sequence[PartResult],
     program: Program,
     nodes: Sequence[str],
     sandbox: Sandbox,
     limits: SubmissionLimits,
 ) -> list[PartResult]:
-    """Return the results of a program's parts, with the first counterexample traced if possible.
+    """Return the results of a program's parts, with each counterexample traced if possible.
+
+    The counterexamples share one budget, so the last ones of a very slow program stay as they are.
 
     Args:
         results: The results of the strict runs.
@@ -80,12 +84,16 @@ def with_recording(
         sandbox: The sandbox in which to trace.
         limits: The submission's limits, from which those of tracing are derived.
     """
-    for index, result in enumerate(results):
-        counterexample = result.counterexample
-        if counterexample is not None and isinstance(counterexample.run, Run):
-            traced = _traced(counterexample, program, nodes, sandbox, limits)
-            return [*results[:index], replace(result, counterexample=traced), *results[index + 1 :]]
-    return results
+    budget = ResourceBudget(
+        replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR, sleep=MAX_SLEEP)
+    )
+    recorded = list(results)
+    with suppress(BudgetSpent), budget.enforced():
+        for index, result in enumerate(results):
+            if result.counterexample is not None:
+                traced = _traced(result.counterexample, program, nodes, sandbox, budget)
+                recorded[index] = replace(result, counterexample=traced)
+    return recorded
 
 
 def _traced(
@@ -93,30 +101,28 @@ def _traced(
     program: Program,
     nodes: Sequence[str],
     sandbox: Sandbox,
-    limits: SubmissionLimits,
+    budget: ResourceBudget,
 ) -> Counterexample:
-    run: Run = counterexample.run
-    if run.ended == ENDLESS:  # Repeating it would use up the budget.
+    run = counterexample.run
+    # A model checker's run has its lines already, and an endless one would use up the budget.
+    if not isinstance(run, Run) or run.ended == ENDLESS:
         return counterexample
 
-    budget = ResourceBudget(
-        replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR, sleep=MAX_SLEEP)
-    )
     try:
-        with budget.enforced():
-            try:
-                with Child(program.cells, nodes, sandbox, budget, program.given) as child:
-                    reply = _decode_traced(_ask(child, run, counterexample.violation))
-            except Exception:  # The student's code can make that process fail in any way.
-                return counterexample
-            if reply.digest != run.trace.digest() or not is_valid(reply.recording, run.trace):
-                return counterexample
-            traced = replace(counterexample, recording=with_sources(reply.recording, program))
-            # This works out the picture now, while a failure does no harm.
-            if len(traced.to_json()) > MAX_COUNTEREXAMPLE_LENGTH:
-                return counterexample
-            return traced
-    except (BudgetSpent, RecursionError):  # A program's values can be nested to any depth.
+        with Child(program.cells, nodes, sandbox, budget, program.given) as child:
+            reply = _decode_traced(_ask(child, run, counterexample.violation))
+    except Exception:  # The student's code can make that process fail in any way.
+        return counterexample
+
+    try:
+        if reply.digest != run.trace.digest() or not is_valid(reply.recording, run.trace):
+            return counterexample
+        traced = replace(counterexample, recording=with_sources(reply.recording, program))
+        # This works out the picture now, while a failure does no harm.
+        if len(traced.to_json()) > MAX_COUNTEREXAMPLE_LENGTH:
+            return counterexample
+        return traced
+    except RecursionError:  # A program's values can be nested to any depth.
         return counterexample
     except Exception as error:
         TracingWarning.issue(error)

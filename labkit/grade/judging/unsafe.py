@@ -182,6 +182,7 @@ class UnsafeScorer(Scorer):
         self._program = program
         self._job = job
         self._limits = limits
+        self._traceable_parts: set[str] = set()  # those whose failing runs the server still has
         self._server: Server | None = start(program, limits)
 
     def __enter__(self) -> "UnsafeScorer":
@@ -194,6 +195,7 @@ class UnsafeScorer(Scorer):
         if self._server is not None:
             self._server.close()
             self._server = None
+            self._traceable_parts.clear()
 
     def _run_part(self, part: AnyPart) -> PartResult:
         if self._server is None:
@@ -218,6 +220,8 @@ class UnsafeScorer(Scorer):
         self.searched += judged.searched
         self.search_failed |= judged.search_failed
         text = judged.counterexample
+        if text:
+            self._traceable_parts.add(part.name)
         return PartResult(
             name=part.name,
             title=part.title,
@@ -232,17 +236,19 @@ class UnsafeScorer(Scorer):
             status=judged.status,
         )
 
-    def with_recording(self) -> list[PartResult]:
-        """Return the results, with the first counterexample traced if that is possible.
+    def with_recordings(self) -> list[PartResult]:
+        """Return the results, with each counterexample traced if that is possible.
 
         As in a sandbox, this comes after all parts, so that it cannot affect a mark.
         """
         results = list(self.results)
-        failures = [index for index, part in enumerate(results) if part.counterexample is not None]
-        if not failures or self._server is None:
+        if self._server is None:
             return results
-        first = results[failures[0]]
+        # An error ends all tracing, because a late reply would be taken for the next part's.
         with suppress(LabkitError, BudgetSpent):
-            text = self._server.ask(Record(first.name), str, seconds=self._limits.event_wall)
-            results[failures[0]] = replace(first, counterexample=Counterexample.from_json(text))
+            for index, result in enumerate(self.results):
+                if result.name in self._traceable_parts:
+                    request = Record(result.name)
+                    text = self._server.ask(request, str, seconds=self._limits.event_wall)
+                    results[index] = replace(result, counterexample=Counterexample.from_json(text))
         return results

@@ -13,12 +13,32 @@ from labkit.grade.grades import Job
 from labkit.grade.judging import grader, recordings
 from labkit.grade.judging.recordings import is_valid, with_sources
 from labkit.grade.sandboxing.processes import Child
-from labkit.grade.sandboxing.sandbox import probe
+from labkit.grade.sandboxing.sandbox import NO_SANDBOX, probe
 from labkit.tracing import Invocation, Line, Read, Recorder, Sent, Source, Value, Visit
 from tests.grade import echo
 from tests.tracing.recording import in_steps
 
 WRONG = echo.wrong("n == 1").replace("n = msg.items[0].n", "n = msg.items[0].n; on_forward()")
+
+# Each part asks for its own number under its own rule, so each failure gets a counterexample.
+THREE_PARTS = """
+def part(n):
+    rule = Rule(f"Echo {n}", "The answer equals the question.")
+    rule.on_end(lambda past: Violation("the answer differs"))
+    return Part(str(n), "A number", 1, lambda s: s.call("c1", "n1", "Ask", n=n), (rule,), runs=1)
+
+exercise = Exercise("Echo", ("Echo",), (part(1), part(2), part(3)))
+"""
+SLEEPY = """
+import os, sys
+
+class Echo(Node):
+    @on(Ask)
+    async def ask(self, msg, sender):
+        await self.sleep(0.1)
+        {statement}
+        return Answer(n=-9)
+"""
 
 
 def graded(on_forward):
@@ -31,7 +51,7 @@ def graded(on_forward):
 
 @pytest.mark.usefixtures("sandbox")
 @pytest.mark.usefixtures("echo_course")
-def test_the_first_failure_shows_the_students_lines_and_output():
+def test_a_failure_shows_the_students_lines_and_output():
     result, debugger = graded("print('</script><b>hello')")
     (step,) = [step for step in debugger["steps"] if "printed" in step]
     path = step["lines"]
@@ -58,6 +78,45 @@ def test_sabotage_of_tracing_leaves_the_mark_and_the_plain_report(sabotage):
     result, debugger = graded(f"if sys.gettrace(): {sabotage}")
     assert (result.verdict.status, result.verdict.score, result.verdict.notes) == ("wrong", 0, [])
     assert debugger["steps"] and not any("is_traced" in step for step in debugger["steps"])
+
+
+@pytest.fixture
+def three_part_course(tmp_path, monkeypatch, subprocesses):
+    monkeypatch.setattr(echo, "CHECKS", echo.CHECKS + THREE_PARTS)
+    echo.course(tmp_path)
+
+
+def wakeups_by_part(sandbox, statement):
+    """Grade an answer that sleeps and then runs a statement. Return each replay's last wakeup."""
+    job = Job("echo", echo.notebook(SLEEPY.format(statement=statement)), echo.SEEDS.secret("echo"))
+    wakeups = {}
+    for part, text in grader.grade(job, sandbox).evidence.counterexamples.items():
+        steps = json.loads(text)["picture"]["debugger"]["steps"]
+        wakeups[part] = [step["text"] for step in steps if step["kind"] == "wakeup"][-1]
+    return wakeups
+
+
+@pytest.mark.usefixtures("three_part_course")
+def test_every_failure_is_traced_except_one_whose_tracing_crashes(sandbox):
+    wakeups = wakeups_by_part(sandbox, "if sys.gettrace() and msg.n == 1: os._exit(3)")
+    assert wakeups == {"1": "wakes up", "2": "wakes up in ask", "3": "wakes up in ask"}
+
+
+@pytest.mark.usefixtures("three_part_course")
+def test_the_failures_that_were_traced_stay_so_when_the_budget_is_spent(sandbox):
+    wakeups = wakeups_by_part(sandbox, "if sys.gettrace() and msg.n == 2: os.read(3, 1)")
+    assert wakeups == {"1": "wakes up in ask", "2": "wakes up", "3": "wakes up"}
+
+
+@pytest.mark.usefixtures("three_part_course")
+def test_without_a_sandbox_every_failure_is_traced():
+    assert wakeups_by_part(NO_SANDBOX, "pass") == dict.fromkeys("123", "wakes up in ask")
+
+
+@pytest.mark.usefixtures("three_part_course")
+def test_without_a_sandbox_a_crash_leaves_only_the_failures_before_it_untraced():
+    wakeups = wakeups_by_part(NO_SANDBOX, "if msg.n == 2: os._exit(3)")
+    assert wakeups == {"1": "wakes up", "3": "wakes up in ask"}
 
 
 @pytest.mark.usefixtures("sandbox")
