@@ -151,6 +151,22 @@ def test_cards_keep_their_records_between_a_prediction_and_the_file_browser():
     assert all(seats[f"n{number}"].shape["rooms"] for number in range(1, 6))
 
 
+def test_four_servers_keep_their_queues_between_a_prediction_and_the_file_browser():
+    servers = ["s1", "s2", "s3", "s4"]
+    nodes = {"crowd": greeter("balancer"), "balancer": greeter(*servers)}
+    cluster = Cluster(nodes=nodes | dict.fromkeys(servers, Greeter))
+    cluster.run(0.1)
+    elements = {id: [Queue([Item()] * 12, title="")] for id in servers}
+    elements["balancer"] = [Records([f"{id}: 0" for id in servers], title="latest report")]
+    focus = Focus(
+        columns=("crowd", "balancer", "s*"),
+        draw=lambda id, _: elements.get(id, []),
+        watch=lambda *_: ("busy", None),
+    )
+    seats = Floor(story(cluster.trace, focus)["plan"], (660, HEIGHT)).seats
+    assert all(seats[id].shape["rooms"] for id in elements)
+
+
 @pytest.mark.parametrize("is_live", [False, True])
 def test_an_empty_column_keeps_room_for_what_its_kin_hold_only_in_a_live_run(is_live):
     cluster = Cluster(Greeter, size=3)
