@@ -82,9 +82,9 @@ def _partners(footage: Footage, beats: list[Beat]) -> dict[int, set[int]]:
 
 
 def untold_faults(footage: Footage, beats: list[Beat]) -> list[Beat]:
-    """Return a usual caption for each recovery among the beats whose fault they do not tell of.
+    """Return the usual captions of the faults that the beats omit, although they tell of recovery.
 
-    That fault may precede the story, or its caption may be silenced or skipped as a repetition.
+    Such a fault may precede the story, or its caption may be silenced or skipped as a repetition.
     """
     # A cited step replaces the caption with the same words, but does not know its fault.
     listed = {(beat.instant.time, beat.sentence) for beat in beats}
