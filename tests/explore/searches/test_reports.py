@@ -68,11 +68,11 @@ def test_an_exported_test_lists_the_names_that_it_cannot_import(monkeypatch):
 def test_an_exported_tests_runs_follow_from_the_search_unless_it_repeats_a_seed(
     first_seed, runs, test_runs
 ):
-    def is_usual(trace):
+    def fails_at_one_seed(trace):
         return Violation("rare") if trace.seed == 1_049 else None
 
     report = explore(
-        Node, rules=is_usual, model=SystemModel(), runs=runs, seed=first_seed, workers=1
+        Node, rules=fails_at_one_seed, model=SystemModel(), runs=runs, seed=first_seed, workers=1
     )
     assert f"retry(experiment, plan, runs={test_runs})" in report.counterexample.as_test()
 
