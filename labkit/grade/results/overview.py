@@ -216,12 +216,10 @@ def _example(hand_ins: Sequence[Mark], parts: Mapping[str, PartGrade]) -> Counte
     marks = [mark for mark in marks if parts[mark.student].seed is not None]
     marks.sort(key=lambda mark: -causes[parts[mark.student].cause])
 
-    examples = []
+    examples_by_rank: dict[tuple[int, int], Counterexample] = {}
     for mark in marks[:EXAMPLE_CANDIDATES]:
         part = parts[mark.student]
         if text := mark.evidence().counterexamples.get(part.name):
-            examples.append((-causes[part.cause], len(text), text))
-    if not examples:
-        return None
-    *_, shortest_text = min(examples)
-    return Counterexample.from_json(shortest_text)
+            example = Counterexample.from_json(text)
+            examples_by_rank.setdefault((-causes[part.cause], example.length), example)
+    return examples_by_rank[min(examples_by_rank)] if examples_by_rank else None

@@ -21,6 +21,7 @@ from labkit.explore.counterexamples.presentation import Presentation
 from labkit.grade.grades import Grade, GradingResult, Job
 from labkit.grade.judging.grader import grade
 from labkit.grade.results.anonymous import AnonymousRun, anonymous_run
+from labkit.grade.results.overview import MIN_HAND_INS
 from labkit.grade.sandboxing.sandbox import probe
 from tests.grade import echo
 
@@ -69,6 +70,17 @@ def unpacked(file: Path) -> tuple[str, list[dict[str, Any]]]:
     packed_runs = re.findall(r'id="labkit-run">([^<]+)<', html)
     runs = [json.loads(zlib.decompress(base64.b64decode(run))) for run in packed_runs]
     return re.sub(r'id="labkit-(run|player)">[^<]+', "", html), runs
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_the_example_is_the_shortest_run_however_much_code_it_has(tmp_path):
+    forwards = echo.wrong("True")
+    call = 'await self.call("n2", Forward(items=[Item(n=msg.n)]), timeout=0.5)'
+    answers_at_once = forwards.replace(call, "Answer(n=-9)  # " + "a long comment " * 1_000)
+    notebooks = map(echo.notebook, (forwards, answers_at_once))
+    results = [grade(Job("echo", notebook, "secret"), probe()) for notebook in notebooks]
+    _, (run,) = unpacked(overview(tmp_path, "echo", results * MIN_HAND_INS))
+    assert "Ask" in json.dumps(run) and "Forward" not in json.dumps(run)
 
 
 @pytest.mark.usefixtures("sandbox")
