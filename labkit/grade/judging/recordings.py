@@ -49,8 +49,8 @@ from labkit.tracing.recording import result_name
 # The processor time for tracing one run, as a multiple of the time for one event of a node. That
 # takes about as long as the strict run did, and a few seconds at most.
 TRACING_CPU_FACTOR = 3
-# The same for all runs together, including the checks of their recordings and the choice of steps.
-# Four long runs take a quarter of this, so a page does not depend on the speed of the machine.
+# The processor time for all runs, which includes checking their recordings and choosing the steps.
+# Four long runs take about a quarter of it, which leaves a margin for slow machines.
 TOTAL_CPU_FACTOR = 5 * TRACING_CPU_FACTOR
 # The recording of a run with `MAX_TRACED_EVENTS` takes less than half of this many bytes.
 MAX_RECORDING_BYTES = 32 << 20
