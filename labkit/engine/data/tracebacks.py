@@ -188,20 +188,17 @@ def _class_definition(cls: type) -> SourceLocation | None:
     return None
 
 
-def enclosing_loop(stack: Sequence[SourceLocation]) -> SourceLocation | None:
-    """Return the first line of the loop that a stack is most likely stuck in, if it is in any."""
-    loops = []
+def enclosing_loops(stack: Sequence[SourceLocation]) -> list[SourceLocation]:
+    """Return the first lines of all loops that a stack is in, the likeliest to be endless first."""
+    ranks = {}
     for depth, place in enumerate(stack):
         for node in _syntax_nodes(place.file):
             is_loop = isinstance(node, ast.While | ast.For)
             if is_loop and node.lineno <= place.line <= node.end_lineno:
-                # A `for` loop is rarely endless, so the outermost `while` loop comes first.
-                rank = (isinstance(node, ast.For), depth, node.lineno)
-                loops.append((rank, place._replace(line=node.lineno)))
-    if not loops:
-        return None
-    _, loop = min(loops)
-    return loop
+                # A `for` loop is rarely endless, and an outer `while` loop usually has an `await`.
+                rank = (isinstance(node, ast.For), -depth, -node.lineno)
+                ranks[place._replace(line=node.lineno)] = rank
+    return sorted(ranks, key=lambda loop: ranks[loop])
 
 
 def _syntax_nodes(file: str) -> Iterator[Any]:

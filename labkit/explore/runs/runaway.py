@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 
 from labkit.check import Envelope, Past, Rule, Violation, cite, first_violation
 from labkit.cluster import Cluster
-from labkit.engine.data.tracebacks import definition_of, enclosing_loop, label_of, stack_in
+from labkit.engine.data.tracebacks import definition_of, enclosing_loops, label_of, stack_in
 from labkit.engine.trace.descriptions import describe
 from labkit.engine.trace.trace import Event, Trace
 
@@ -51,7 +51,9 @@ def _endless_loop(cluster: Cluster) -> Violation | None:
     if not cluster.endless:
         return None
     event = list(cluster.trace.select("error"))[-1]
-    place = enclosing_loop(stack_in(event.data)) or event.data["where"]
+    # One stack does not show which of several nested loops is the endless one.
+    loops = enclosing_loops(stack_in(event.data))
+    place = ", or ".join(map(str, loops)) or event.data["where"]
     message = (
         f"{event.node} is stuck in an endless loop ({place}). While it runs, no "
         "message arrives and no time passes, so whatever it is waiting for can never happen: "

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from labkit.authoring.result_view import result_text
+from labkit.engine.data.tracebacks import SourceLocation, enclosing_loops
 from tests.harness.suites import lab_suite
 
 RAFT = lab_suite("raft-election")
@@ -16,6 +17,16 @@ PROGRAMS = {
         ASKS + "\n        while self.role == 'candidate':\n            pass",
         f"is stuck in an endless loop (line {LINE_AFTER_ASKS} of its cell, in stand: "
         "`while self.role == 'candidate':`)",
+    ),
+    "such a loop inside one that sleeps": (
+        "    def heartbeat(self):",
+        "    async def heartbeat(self):\n"
+        "        while True:\n"
+        "            await self.sleep(0.05)\n"
+        "            while self.role == 'leader':\n"
+        "                pass\n\n"
+        "    def unused(self):",
+        "in heartbeat: `while self.role == 'leader':`, or line ",
     ),
     "a timer that is never cancelled": (
         "    def heartbeat(self):",
@@ -46,3 +57,18 @@ def test_a_runaway_program_is_stopped_and_its_cause_is_reported(name: str) -> No
         part.counterexample is not None
         and len(part.counterexample.picture["events"]["time"]) < 1000
     )
+
+
+@pytest.mark.parametrize(
+    ("outer", "inner", "lines"),
+    [
+        ("while a", "while b", [3, 2]),
+        ("while a", "for b in c", [2, 3]),
+        ("for a in c", "while b", [3, 2]),
+    ],
+)
+def test_each_nested_loop_is_named_once_and_the_likeliest_first(tmp_path, outer, inner, lines):
+    file = tmp_path / "program.py"
+    file.write_text(f"def f():\n {outer}:\n  {inner}:\n   f()\n")
+    recursion = [SourceLocation(str(file), 4, "f")] * 2
+    assert [loop.line for loop in enclosing_loops(recursion)] == lines
