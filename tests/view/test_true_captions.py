@@ -7,6 +7,7 @@ import pytest
 
 from labkit import Cluster, Node
 from labkit.protocols import chandy_lamport
+from labkit.protocols.raft import RaftElection
 from labkit.view.director import say
 from tests.view.claims import CAPTIONS, REPORTS, false_claims, tell
 from tests.view.story_runs import EVERY, SHARED, run
@@ -32,6 +33,22 @@ def test_a_story_agrees_with_its_trace(name):
 def test_a_story_agrees_with_its_trace_under_a_nemesis(name, seed):
     trace = run(name, seed, faulty=True).trace
     assert not false_claims(trace, tell(trace))
+
+
+def test_a_server_that_is_down_from_the_start_counts_towards_the_majority():
+    servers = ["n1", "n2", "n3", "n4"]
+
+    class Server(RaftElection):
+        @property
+        def peers(self):
+            return tuple(id for id in servers if id != self.id)
+
+    cluster = Cluster(nodes=dict.fromkeys(servers, Server) | {"n5": Node, "bystander": Node})
+    cluster.crash("n4")
+    cluster.crash("bystander")
+    cluster.run(1.0)
+    reasons = [say(caption["why"]) for caption in tell(cluster.trace) if "why" in caption]
+    assert any(reason.startswith("3 of 4 ") for reason in reasons), reasons
 
 
 def test_a_transfer_that_overtakes_a_marker_is_not_part_of_the_recorded_balance():

@@ -11,6 +11,7 @@ from labkit.engine.data.values import plain
 from labkit.view.director.elements import Element
 from labkit.view.director.templates import Phrase
 from labkit.view.director.value_items import cell_records
+from labkit.view.layout.seating import family
 
 # The weights of captions, from the least to the most important.
 LABELS_ONLY = 0
@@ -158,6 +159,7 @@ class RunState:
         nodes: The ids of the cluster's nodes.
         drawn: For each node, the `drawn` attribute of its class.
         time: The virtual time of the latest step.
+        started: The nodes that have started at least once.
         state: The public attributes of each running node.
         disk: The durable contents of each node's disk.
         heard: When a node last received a message from another, by (receiver, sender).
@@ -167,6 +169,7 @@ class RunState:
         self.nodes = tuple(nodes)
         self.drawn = drawn
         self.time = 0.0
+        self.started: set[str] = set()
         self.state: dict[str, dict[str, Any]] = {}
         self.disk: dict[str, dict[str, Any]] = {}
         self.heard: dict[tuple[str, str], float] = {}
@@ -213,8 +216,17 @@ class Narrator:
 
     @property
     def members(self) -> list[str]:
-        """The nodes of this kind. Others may run beside them, such as clients."""
-        return [node for node in self.run.nodes if node in self.known]
+        """The nodes of this kind. Others may run beside them, such as clients.
+
+        A node that has been down from the start counts towards a majority too. It has shown no
+        attributes, so its name decides: n4 is a member if n1 is.
+        """
+        families = {family(node) for node in self.known}
+        return [
+            node
+            for node in self.run.nodes
+            if node in self.known or (node not in self.run.started and family(node) in families)
+        ]
 
     @property
     def majority(self) -> int:

@@ -176,6 +176,7 @@ class NarratedSteps:
     def _narrate_step(self, step: Step, responses: list[Step | Event]) -> NarratedStep | None:
         data: Any = None
         if step.cause == "boot":
+            self._run.started.add(step.node)
             self._run.state[step.node] = {}
             data = self._trace[step.first].id  # how often the node has started
         elif step.cause == "timer":
