@@ -93,8 +93,9 @@ class Facts:
     def majority(self) -> int:
         if members := self.of(self.node, "members"):  # the latest list that the node has adopted
             return len(members[-1]) // 2 + 1
-        # others may join later
-        there = {event.node for event in self.trace.select("start") if event.seq <= self.seq}
+        # A server counts even if it has never started, but not before it joins.
+        present = self.trace.members(self.trace.after(self.seq))
+        there = {node for node in present if not node.startswith("client")}
         clients = {node for node, state in self.state.items() if "role" not in state}
         return len(there - clients if len(clients) < len(self.state) else there) // 2 + 1
 
