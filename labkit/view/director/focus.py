@@ -82,6 +82,12 @@ class Focus:
         for name in self.pictograms.values():
             pictogram_path(name)
 
+    @property
+    def is_composed(self) -> bool:
+        """Whether an author has composed the picture, so that labkit adds nothing of its own."""
+        has_contents = self.draw or self.watch or self.says or self.messages or self.pictograms
+        return bool(has_contents or self.columns or self.ring)
+
     def for_any_run(self) -> Focus:
         """Return the options that stay true if the run takes another course.
 
