@@ -203,7 +203,7 @@ def main() -> None:
         for words, nodes, events, views in [
             ("", 9, 10_000, None),
             ("", 9, 100_000, None),
-            (", five views", 9, 100_000, ["cluster", "table", "spacetime", "logs", "history"]),
+            (", four views", 9, 100_000, ["cluster", "table", "spacetime", "history"]),
             ("", 1_000, 100_000, None),
         ]:
             name = f"recording, {nodes:,} nodes, {events:,} events{words}"

@@ -682,7 +682,7 @@ class Cluster(FaultInjection, display.Displayable):
         """Show the cluster live in a notebook, with its controls.
 
         Args:
-            *views: The names of the views, as in `cluster.view("cluster", "logs")`. By default
+            *views: The names of the views, as in `cluster.view("cluster", "table")`. By default
                 labkit chooses them.
             **options: The options of `labkit.view.show_live`.
         """

@@ -461,7 +461,7 @@ def show_live(
 
     Args:
         cluster: The cluster.
-        *views: The names of the views to open, in order, such as "cluster" and "logs".
+        *views: The names of the views to open, in order, such as "cluster" and "table".
             The default is "cluster".
         speed: A constant rate, in virtual seconds per real second. By default, playback slows
             down where something happens.

@@ -117,7 +117,7 @@ class Replay:
             first violation, or else the start.
         speed: A constant rate, in virtual seconds per real second. By default, playback slows
             down where something happens.
-        views: The names of the views to open, in order, such as `["cluster", "logs"]`. The default
+        views: The names of the views to open, in order, such as `["cluster", "table"]`. The default
             is those that a document names under "views", or else "cluster".
         verdict: A checker's verdict on this trace's history. From it, the view "history" shows
             the linearization points, or the operation that cannot be linearized.

@@ -33,7 +33,6 @@ class ViewHeight:
 VIEW_HEIGHTS = {
     "cluster": ViewHeight(base=340),
     "history": ViewHeight(base=120, per_client=40, maximum=600),
-    "logs": ViewHeight(base=110, per_node=33, maximum=540),
     "ring": ViewHeight(base=510),
     "spacetime": ViewHeight(base=60, per_node=25, per_client=25, maximum=260),
     "table": ViewHeight(base=60, per_node=26, maximum=450),

@@ -12,14 +12,11 @@ def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_n
 ):
     cluster = Cluster(Keeper, size=3)
     cluster.run(0.1)
-    path = Replay(cluster.trace, at=0.1, views=["cluster", "logs"]).save(tmp_path / "run.html")
+    path = Replay(cluster.trace, at=0.1).save(tmp_path / "run.html")
     page.goto(path.as_uri())
     node = page.locator(".lk-node[data-node=n1]")
     expect(node.locator(".lk-doing")).to_contain_text("epoch 3")
     expect(node).to_have_attribute("data-colour", "blue")
-    expect(page.locator("[data-view=logs] .lk-is-entry")).to_have_count(6)
-    # The latest step is the start of n3, which sets its journal.
-    expect(page.locator("[data-view=logs] .lk-is-new")).to_have_count(1)
 
 
 class Caller(Node):

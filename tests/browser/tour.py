@@ -19,7 +19,7 @@ from tests.view.runs import eventful_run
 
 # Rows of: a run, the views that it suits, and the keys that lead to the moments to inspect.
 VIEWS = [
-    (protocol_runs.divergent_logs, ["table", "spacetime", "logs"], ("Home", "End")),
+    (protocol_runs.divergent_logs, ["table", "spacetime"], ("Home", "End")),
     (data_runs.ring_run, ["ring"], ("End",)),
     (data_runs.lossy_run, ["history"], ("End",)),
 ]

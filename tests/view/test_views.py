@@ -54,23 +54,23 @@ def test_a_trace_saved_as_a_page_plays_the_views_asked_for(tmp_path):
 
 def test_more_views_make_the_frame_taller():
     usual = Replay(eventful_run())
-    assert usual._height() < Replay(eventful_run(), views=[*usual.views, "logs"])._height()
+    assert usual._height() < Replay(eventful_run(), views=[*usual.views, "history"])._height()
 
 
 @pytest.mark.usefixtures("slow")
 def test_the_views_argument_overrides_those_named_in_the_document():
-    document = eventful_run() | {"views": ["cluster", "logs"]}
-    assert unpack(Replay(document).html())["views"] == ["cluster", "logs"]
-    assert Replay(document, views=["logs"]).views == ["logs"]
+    document = eventful_run() | {"views": ["cluster", "history"]}
+    assert unpack(Replay(document).html())["views"] == ["cluster", "history"]
+    assert Replay(document, views=["history"]).views == ["history"]
 
 
 @pytest.mark.usefixtures("slow")
 @in_a_loop
 async def test_the_recording_of_a_live_view_shows_what_the_reader_chose():
     cluster = Cluster(Raft, size=3, seed=1)
-    view = FakeView(cluster, asyncio.get_running_loop(), speed=0.25, views=["logs"])
-    assert view.recording().views == ["logs"]
-    view.views = ["logs", "cluster"]  # as the page sets it
+    view = FakeView(cluster, asyncio.get_running_loop(), speed=0.25, views=["history"])
+    assert view.recording().views == ["history"]
+    view.views = ["history", "cluster"]  # as the page sets it
     cluster.run(0.2)
-    assert view.recording(0.1).views == ["logs", "cluster"]
+    assert view.recording(0.1).views == ["history", "cluster"]
     view.close()

@@ -553,9 +553,9 @@ export interface Cause {
 
 /* --- Views (see docs/views.md) --- */
 
-/** A kind of view, such as "logs". */
+/** A kind of view, such as "table". */
 export interface View {
-  /** The name by which a reader asks for it: `cluster.view("logs")`. */
+  /** The name by which a reader asks for it: `cluster.view("table")`. */
   name: string;
   /** Its heading, and its entry in the menu. */
   title: string;

@@ -5,14 +5,10 @@
 
 /**
  * For each meaning, the attribute names that are recognized, in order of preference. A node class
- * that uses another name declares it: `drawn = {"log": "journal"}`.
+ * that uses another name declares it: `drawn = {"tokens": "positions"}`.
  * @type {Record<string, string[]>}
  */
 export const CONVENTIONAL_NAMES = {
-  log: ["log", "entries"],
-  commit: ["commit_index", "commitIndex", "commit", "committed"],
-  discarded: ["discarded"],
-  applied: ["last_applied", "lastApplied", "applied"],
   tokens: ["tokens"],
   keys: ["keys"],
   space: ["ring_size"],
@@ -23,7 +19,7 @@ export const CONVENTIONAL_NAMES = {
  * @param {Trace} trace
  * @param {string} id The node.
  * @param {Values} attributes Its attributes.
- * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "commit".
+ * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "tokens".
  */
 export function attributeName(trace, id, attributes, meaning) {
   const declaredName = trace.drawn[id]?.[meaning];
@@ -36,7 +32,7 @@ export function attributeName(trace, id, attributes, meaning) {
  * @param {Trace} trace
  * @param {string} id The node.
  * @param {Values} attributes Its attributes.
- * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "commit".
+ * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "tokens".
  * @returns {Value}
  */
 export function readAttribute(trace, id, attributes, meaning) {

@@ -1,14 +1,13 @@
 /* The list of all views. docs/views.md explains how to write one. */
 import { clusterView } from "../views/cluster.js";
 import { historyView } from "../views/history.js";
-import { logsView } from "../views/logs.js";
 import { ringView } from "../views/ring.js";
 import { spacetimeView } from "../views/spacetime.js";
 import { tableView } from "../views/table.js";
 
 /** @import { View } from "../types.d.ts" */
 
-const views = [clusterView, historyView, logsView, ringView, spacetimeView, tableView];
+const views = [clusterView, historyView, ringView, spacetimeView, tableView];
 
 views.sort((a, b) => (a.name < b.name ? -1 : 1));
 
