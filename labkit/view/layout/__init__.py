@@ -1,8 +1,9 @@
 """Lays out the picture of a cluster, once for the player and for the stills.
 
 A `Cast` learns from a run who takes part and how much each has to show. `make_plan` turns that into
-a `Plan`: `seating` decides who stands in which column, `cards` how large each card is, and `floors`
-where it goes. The renderers only stretch and scale the result.
+a `Plan`: `seating` decides who stands in which column, `cards` and `fitting` how large each card
+is, and `floors` which layout places it: `columns`, `ring`, `discs` or `dots`.
+The renderers only stretch and scale the result.
 """
 
 from labkit.view.layout.cast import Cast

@@ -1,0 +1,94 @@
+"""Emblems with names but without cards, for a topology or for many nodes."""
+
+from __future__ import annotations
+
+import math
+
+from labkit.view.layout import cards, graphs
+from labkit.view.layout.cast import MAX_NAMED_NODES, Cast
+from labkit.view.layout.fitting import (
+    COMMON_STATUS_WIDTH,
+)
+from labkit.view.layout.plan import NAME_SIZE, Floor, Place, Shape
+from labkit.view.layout.ring import ring_bend
+from labkit.view.layout.seating import Party
+from labkit.view.layout.spaces import (
+    MARGIN,
+    MAX_STRETCH,
+    WIDE,
+    Space,
+    empty_floor,
+    make_card,
+)
+from labkit.view.layout.text import text_width
+
+MAX_LARGE_DISCS = 12  # these have a status below their names
+DISC_RADII = {MAX_LARGE_DISCS: 22, 30: 17, MAX_NAMED_NODES: 13}  # by the most discs
+MAX_DISC_TEXT_WIDTH = 130
+
+
+def as_discs(cast: Cast, ids: Party, space: Space, *, is_ring: bool) -> Floor:
+    """Put emblems with their names on a ring, or else in the shape of the topology."""
+    has_status = len(ids) <= MAX_LARGE_DISCS
+    radius = next(radius for count, radius in DISC_RADII.items() if len(ids) <= count)
+    text_widths = [text_width(id, NAME_SIZE, bold=True) + 2 for id in ids]
+    if has_status:
+        text_widths += [COMMON_STATUS_WIDTH, *(cast.status_widths[id] for id in ids)]
+    width = min(MAX_DISC_TEXT_WIDTH, space.width // 5, max(text_widths))
+    text_height = cards.LINE_HEIGHT * (2 if has_status else 1)
+    # From an emblem's centre to that of its texts, if they stand beside it or below it.
+    reach = radius + MARGIN + width // 2
+    rise = radius + MARGIN + text_height // 2
+
+    floor = empty_floor(bend=ring_bend(len(ids)) if is_ring else 0, height=space.height)
+    floor["width"] = space.width * 3 // 4 if space is WIDE else space.width
+    floor["stretch"] = MAX_STRETCH
+    left = reach + width // 2
+    top = rise + text_height // 2 if is_ring else radius + MARGIN
+    across = floor["width"] - 2 * left
+    down = space.height - 2 * top
+    if is_ring:
+        places = dict(zip(ids, graphs.on_ellipse(len(ids), across / down), strict=True))
+    else:
+        places = graphs.places(ids, [*(cast.edges or []), *sorted(cast.contacts)])
+        if down > across:
+            places = {id: (y, x) for id, (x, y) in places.items()}
+    centres = {id: (left + x * across, top + y * down) for id, (x, y) in places.items()}
+
+    # A name keeps away from the other emblems, from the links, and from the names before it.
+    taken = [*centres.values(), *(_middle(centres[a], centres[b]) for a, b in cast.edges or [])]
+    for id, (x, y) in centres.items():
+        offsets = [(0, rise), (0, -rise), (reach, 0), (-reach, 0)]
+        if is_ring:  # only outwards
+            outwards = (x - floor["width"] / 2, y - space.height / 2)
+            offsets = [(dx, dy) for dx, dy in offsets if dx * outwards[0] + dy * outwards[1] > 0]
+        else:
+            offsets = [
+                (dx, dy) for dx, dy in offsets if rise / 2 < y + dy < space.height - rise / 2
+            ]
+        name_x, text_y = _roomiest((x, y), offsets, taken)
+        taken.append((x + name_x, y + text_y))
+        name_y = text_y - (text_height - cards.LINE_HEIGHT) // 2
+        shape = Shape(
+            radius=radius,
+            box=None,
+            name=[name_x, name_y, width],
+            status=[name_x, name_y + cards.LINE_HEIGHT, width] if has_status else None,
+            rooms=[],
+        )
+        floor["cards"][id] = make_card(floor, shape, (x, y), drift=places[id][0])
+    return floor
+
+
+def _middle(first: Place, second: Place) -> Place:
+    return (first[0] + second[0]) / 2, (first[1] + second[1]) / 2
+
+
+def _roomiest(centre: Place, offsets: list[tuple[int, int]], taken: list[Place]) -> tuple[int, int]:
+    """Return the offset from a centre that leads furthest from all other places that are taken."""
+
+    def clearance(offset: tuple[int, int]) -> int:
+        place = (centre[0] + offset[0], centre[1] + offset[1])
+        return round(min(math.dist(place, other) for other in taken if other != centre))
+
+    return max(offsets, key=clearance)

@@ -1,0 +1,160 @@
+"""Fits a column of cards into a width and a height, in the form that leaves out least."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+
+from labkit.view.layout import cards, seating
+from labkit.view.layout.cards import FORMS, Contents, Form, Interior
+from labkit.view.layout.cast import Cast, Demand
+from labkit.view.layout.plan import NAME_SIZE, SMALL_SIZE
+from labkit.view.layout.seating import Groups, Party
+from labkit.view.layout.text import text_width
+
+MIN_CARD_GAP = 5
+SHARE_STEP = 8  # the precision with which columns share a width
+# Cards are arranged at both widths to find a column's least width. At the first, a name and its
+# status take two lines, which can make the narrowest form too high.
+SQUEEZED_WIDTHS = (cards.MIN_CARD_WIDTH, 220)
+HEADING_HEIGHT = 20  # of a group's title
+UNGROUPED_HEADING = "others"  # without it, cards below a group would seem to belong to that group
+# Every card has room for a status like this, which any node can get.
+COMMON_STATUS_WIDTH = 74
+
+
+@dataclass
+class Column:
+    """Cards of one form and one width, each in the middle of its row. The headings are by id."""
+
+    form: Form
+    interiors: dict[str, Interior]
+    headings: dict[str, str]
+    row_heights: list[int] = field(init=False)
+
+    def __post_init__(self) -> None:
+        interiors = self.interiors.values()
+        self.row_heights = [cards.card_height(interior, self.form) for interior in interiors]
+
+    @property
+    def width(self) -> int:
+        widths = [cards.card_width(interior, self.form) for interior in self.interiors.values()]
+        heading_widths = [
+            text_width(heading, SMALL_SIZE, bold=True) + cards.PADDING + self.form.radius
+            for heading in self.headings.values()
+        ]
+        return max(widths + heading_widths)
+
+    def height(self, gap: int = MIN_CARD_GAP) -> int:
+        gaps = gap * (len(self.row_heights) - 1)
+        return sum(self.row_heights) + gaps + HEADING_HEIGHT * len(self.headings)
+
+    def gap(self, height: int, max_gap: int) -> int:
+        """Return the gap at which the cards fill a height, as far as `max_gap` allows."""
+        gap = (height - self.height(gap=0)) // max(1, len(self.interiors) - 1)
+        return min(max(gap, MIN_CARD_GAP), max_gap)
+
+    def centres(self, floor_height: int, gap: int) -> dict[str, int]:
+        """Return the y of each emblem, with the column halfway up a floor."""
+        centres = {}
+        top = (floor_height - self.height(gap)) / 2
+        for id, height in zip(self.interiors, self.row_heights, strict=True):
+            top += HEADING_HEIGHT if id in self.headings else 0
+            centres[id] = math.ceil(top + height / 2)
+            top += height + gap
+        return centres
+
+
+def _kind(cast: Cast, id: str) -> tuple[str, tuple[str, ...] | None]:
+    return seating.family(id), cast.programs.get(id)
+
+
+def _contents(cast: Cast, id: str, column: Party) -> Contents:
+    """Return what a card holds. It has the same room as its peers, so that their slots line up.
+
+    A column that holds nothing throughout a finished run leaves that room to the other columns.
+    """
+    own_slots = cast.demands[id].keys()
+    kin = [other for other in cast.nodes if _kind(cast, other) == _kind(cast, id)]
+    neighbours = [other for other in column if cast.demands[other].keys() == own_slots]
+    may_hold_something = cast.is_live or any(cast.demands[other] for other in column)
+    holders = [*kin, *neighbours] if may_hold_something else []
+    demands: dict[str, Demand] = {}
+    for peer in holders:
+        for slot, demand in cast.demands[peer].items():
+            if slot in own_slots or not slot.startswith("moves"):
+                demands[slot] = demand | demands.get(slot, Demand())
+    peers = [id, *kin, *neighbours]
+    return Contents(
+        name_width=max(text_width(peer, NAME_SIZE, bold=True) for peer in peers) + 2,
+        status_width=max(COMMON_STATUS_WIDTH, *(cast.status_widths[peer] for peer in peers)),
+        demands=tuple(sorted(demands.items(), key=_rank_in_card)),
+    )
+
+
+def _rank_in_card(slot_and_demand: tuple[str, Demand]) -> int:
+    """Votes come and go, so they follow the other elements. The learner's moves are last."""
+    kind, _ = slot_and_demand[0].split()
+    return {"tally": 1, "moves": 2}.get(kind, 0)
+
+
+def _candidates(
+    cast: Cast, ids: Party, groups: Groups, max_width: int, max_height: int
+) -> list[Column]:
+    """Return a column in each form that is low enough."""
+    titles = {id: title for title, members in groups.items() for id in members}
+    headings = {
+        id: titles.get(id, UNGROUPED_HEADING)
+        for previous, id in zip(["", *ids], ids, strict=False)
+        if titles.get(id) != titles.get(previous)
+    }
+    contents = {id: _contents(cast, id, ids) for id in ids}
+    columns = [
+        Column(form, {id: cards.arrange(contents[id], form, max_width) for id in ids}, headings)
+        for form in FORMS
+    ]
+    return [column for column in columns if column.height() <= max_height]
+
+
+def fit_column(
+    cast: Cast, ids: Party, groups: Groups, max_width: int, max_height: int
+) -> Column | None:
+    """Return the column in the form that leaves out least, or None if none is low enough."""
+
+    def shortcomings(column: Column) -> tuple[int, float]:
+        loss = sum(interior.loss for interior in column.interiors.values())
+        return max(0, column.width - max_width), round(loss, 2)
+
+    candidates = _candidates(cast, ids, groups, max_width, max_height)
+    return min(candidates, key=shortcomings, default=None)
+
+
+def fit_columns(
+    cast: Cast, parties: list[Party], groups: Groups, width: int, height: int
+) -> list[Column] | None:
+    """Share a width evenly among columns, except where one needs more or has no use for it."""
+    limits = []
+    for party in parties:
+        widest = fit_column(cast, party, groups, width, height)
+        if widest is None:
+            return None
+        squeezed = [
+            column
+            for max_width in SQUEEZED_WIDTHS
+            for column in _candidates(cast, party, groups, max_width, height)
+        ]
+        complete = [column.width for column in squeezed if column.form.max_elements is None]
+        limits.append((min([widest.width, *complete]), widest.width))
+    if sum(least for least, _ in limits) > width:  # some elements must go
+        limits = [(0, most) for _, most in limits]
+
+    for even_share in range(width, -SHARE_STEP, -SHARE_STEP):
+        shares = [min(max(even_share, least), most) for least, most in limits]
+        if sum(shares) <= width:
+            break
+    columns = (
+        fit_column(cast, party, groups, share, height)
+        for party, share in zip(parties, shares, strict=True)
+    )
+    fitted_columns = [column for column in columns if column is not None]
+    return fitted_columns if len(fitted_columns) == len(parties) else None

@@ -1,0 +1,70 @@
+"""Cards around a ring, with the links inside it."""
+
+from __future__ import annotations
+
+import math
+
+from labkit.view.layout import cards
+from labkit.view.layout.cards import FORMS
+from labkit.view.layout.cast import Cast
+from labkit.view.layout.columns import in_columns
+from labkit.view.layout.fitting import (
+    Column,
+    fit_column,
+)
+from labkit.view.layout.plan import Floor
+from labkit.view.layout.seating import Party
+from labkit.view.layout.spaces import (
+    MARGIN,
+    MAX_STRETCH,
+    Space,
+    empty_floor,
+    make_card,
+)
+
+# The highest and lowest cards of a ring stand further in, by this share of the corridor.
+RING_INSET = 0.4
+# The links of a ring bend inwards, or they would graze the emblems between their ends.
+MAX_STRAIGHT_RING_SIZE = 5
+BEND_PER_NODE = 0.15
+MAX_BEND = 0.5
+
+
+def on_a_ring(cast: Cast, ids: Party, space: Space) -> Floor | None:
+    """Put emblems on a ring, clockwise from the upper left, with their cards pointing outwards."""
+    if len(ids) == 1:
+        return in_columns(cast, [ids], {}, space._replace(corridor=2 * MARGIN + FORMS[0].radius))
+    right_count = math.ceil(len(ids) / 2)
+    sides = [[ids[0], *reversed(ids[1 + right_count :])], ids[1 : 1 + right_count]]
+    if len(ids) == 2:
+        return in_columns(cast, sides, {}, space)
+
+    corridor = space.corridor * 3 // 2
+    max_height = space.height - 2 * MARGIN
+    max_width = (space.width - 2 * MARGIN - corridor) // 2
+    left, right = (fit_column(cast, side, {}, max_width, max_height) for side in sides)
+    if left is None or right is None:
+        return None
+    columns = [left, right]
+    full_height = max(space.comfortable_height - 2 * MARGIN, *map(Column.height, columns))
+    floor = empty_floor(bend=ring_bend(len(ids)), height=full_height + 2 * MARGIN)
+    floor["width"] = sum(column.width for column in columns) + corridor + 2 * MARGIN
+    floor["stretch"] = MAX_STRETCH
+    for index, column in enumerate(columns):
+        facing = -1 if index else 1
+        # The shorter side of an odd ring stands opposite the gaps of the longer one.
+        height = full_height if len(sides[index]) == right_count else full_height * 4 // 5
+        gap = column.gap(height, max_gap=height)
+        outer_x = MARGIN + column.width if facing > 0 else floor["width"] - MARGIN - column.width
+        for id, y in column.centres(floor["height"], gap).items():
+            inset = RING_INSET * (2 * y / floor["height"] - 1) ** 2
+            shape = cards.shape_of(column.interiors[id], column.form, column.width, facing)
+            drift = inset if facing > 0 else 1 - inset
+            card = make_card(floor, shape, (outer_x + facing * inset * corridor, y), drift)
+            floor["cards"][id] = card | {"column": index, "facing": facing}
+    return floor
+
+
+def ring_bend(size: int) -> float:
+    """Return the `bend` of a floor with this many emblems on a ring."""
+    return round(min(MAX_BEND, BEND_PER_NODE * max(0, size - MAX_STRAIGHT_RING_SIZE)), 2)

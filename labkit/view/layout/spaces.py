@@ -1,0 +1,58 @@
+"""The spaces in which a picture appears, and what every layout needs to fill one."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from labkit.view.layout.plan import Card, Floor, Place, Shape
+
+
+class Space(NamedTuple):
+    """The room for a floor, and the least width of the corridor that its links cross."""
+
+    width: int
+    height: int
+    corridor: int
+
+    @property
+    def comfortable_height(self) -> int:
+        return round(COMFORTABLE_SHARE * self.height)
+
+
+# Each of these fits its place when it is shrunk to `MIN_SCALE`.
+WIDE = Space(width=1120, height=330, corridor=230)  # a cell of a notebook
+NARROW = Space(width=340, height=580, corridor=64)  # a phone
+SPACES = (
+    WIDE,
+    Space(width=925, height=330, corridor=170),  # beside a prediction or the file browser
+    Space(width=750, height=330, corridor=120),  # the debugger, or a page of the book
+    Space(width=708, height=330, corridor=105),  # between a prediction and the file browser
+    Space(width=520, height=330, corridor=90),  # beside the inspector
+    NARROW,
+)
+
+MARGIN = 8  # around the floor, for the outlines of partitions
+# Gaps fill a floor only up to this share of its height, since a frame may have rows of buttons.
+COMFORTABLE_SHARE = 0.88
+MAX_STRETCH = 190  # of one corridor; on a longer link, the cards would seem unrelated
+
+
+def empty_floor(*, bend: float | None, height: int) -> Floor:
+    """Return a floor that has neither cards nor a width yet."""
+    return Floor(bend=bend, width=0, height=height, stretch=0, lane=0, shapes=[], cards={})
+
+
+def make_card(floor: Floor, shape: Shape, centre: Place, drift: float) -> Card:
+    """Return a card for a floor, and add its shape unless the floor has an equal one."""
+    if shape not in floor["shapes"]:
+        floor["shapes"].append(shape)
+    x, y = centre
+    return Card(
+        x=round(x),
+        y=round(y),
+        drift=round(drift, 2),
+        column=0,
+        facing=0,
+        shape=floor["shapes"].index(shape),
+        heading="",
+    )
