@@ -26,7 +26,7 @@ def test_a_move_after_rewinding_acts_at_the_moment_on_screen(page: Page):
 
     view.box.locator(".lk-challenge").press("Home")
     expect(view.box.locator(".lk-status")).to_contain_text("0 in all")
-    view.on_message("Ping: n1 → n2", "Drop")
+    view.move(view.message("Ping: n1 → n2"), "Enter")
     assert [move.time for move in game.attempt.moves] == [1.1]
     view.play()
     view.expect_stop("Goal reached")
@@ -103,7 +103,7 @@ def test_a_missed_turn_is_lost_rewound_and_won_while_the_buttons_stay_in_place(p
 
     view.press("Rewind")
     expect(view.box.locator(".lk-clock")).to_have_text("2.000 s")
-    view.on_first_message("Drop")
+    view.drop_first_message()
     view.play()
     view.expect_stop("Goal reached")
 
@@ -246,7 +246,7 @@ def test_with_reduced_motion_the_cluster_runs_on_between_captions(page: Page):
     page.emulate_media(reduced_motion="reduce")
     view = show_without_jupyter(page, Game(replace(COUNTING, focus=Focus(says={"drop": ""}))))
     view.hurry()
-    view.on_message("Ping: n1 → n2", "Drop")
+    view.move(view.message("Ping: n1 → n2"), "Enter")
     view.play()
     view.expect_stop("Goal reached")
 
@@ -369,7 +369,7 @@ def test_the_explanation_of_an_impossible_goal_leaves_the_picture_as_it_is(page:
 def test_a_move_in_a_pause_is_confirmed_in_place_of_the_prompt(page: Page):
     view = show_without_jupyter(page, Game(replace(ONE_CHANCE, speed=5)))
     view.expect_stop("The second pings are sent.")
-    view.on_first_message("Drop")
+    view.drop_first_message()
     expect(view.card).to_have_text("The message is dropped. Press Continue to let time run on.")
     view.play()
     view.expect_stop("Goal reached")

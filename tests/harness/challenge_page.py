@@ -87,11 +87,11 @@ class ChallengePage:
     def node(self, id: str) -> Locator:
         return self.box.locator(f".lk-node[data-node='{id}']")
 
-    def move(self, target: Locator, key: str | None = None) -> None:
+    def move(self, target: Locator, key: str | None = None, **click_options: Any) -> None:
         """Click something that makes a move, or press a `key` on it, and wait for the new run."""
         old_player = self.box.locator(".lk-story").element_handle()
         if key is None:
-            target.click()
+            target.click(**click_options)
         else:
             target.press(key)
         self.page.wait_for_function(
@@ -109,16 +109,27 @@ class ChallengePage:
         self.node(id).locator(".lk-emblem").click()
         self._use_menu(label)
 
+    def message(self, text: str) -> Locator:
+        """The button by which the keyboard reaches a message such as "Vote: n1 → n2" in a pause."""
+        return self.box.locator(".lk-flying button", has_text=text).first
+
     def on_message(self, text: str, label: str) -> None:
-        """Choose a message such as "Vote: n1 → n2" while paused, and then a button of its menu."""
-        self.box.locator(".lk-flying button", has_text=text).first.press("Enter")
+        """Choose a message, and then a button of its menu."""
+        self.message(text).press("Enter")
         self._use_menu(label)
 
     def on_first_message(self, label: str) -> None:
         """Click the oldest message in the picture, and then a button of its menu."""
-        spot = self.box.locator(".lk-flights").evaluate("canvas => canvas.spots[0]")
-        self.box.locator(".lk-picture").click(position={"x": spot["x"], "y": spot["y"]})
+        self.box.locator(".lk-picture").click(position=self._first_message_position())
         self._use_menu(label)
+
+    def drop_first_message(self) -> None:
+        """Click the oldest message in the picture, where dropping it is the only move."""
+        self.move(self.box.locator(".lk-picture"), position=self._first_message_position())
+
+    def _first_message_position(self) -> dict[str, float]:
+        spot = self.box.locator(".lk-flights").evaluate("canvas => canvas.spots[0]")
+        return {"x": spot["x"], "y": spot["y"]}
 
     def _use_menu(self, label: str) -> None:
         self.move(self.box.locator(".lk-inspector").get_by_role("button", name=label, exact=True))

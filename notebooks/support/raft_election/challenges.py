@@ -250,7 +250,7 @@ CHALLENGES = (
                 why_lost=why_one_leads,
             ),
         ),
-        controls=("crash", "link", "partition"),
+        controls=("drop", "crash", "link", "partition"),
         focus=MORNING,
         horizon=HORIZON,
         preview=Attempt.finish,

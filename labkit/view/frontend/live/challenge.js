@@ -278,8 +278,8 @@ export class ChallengePlayer extends Player {
    */
   select(selected) {
     if (selected && this.isLost) return;
-    if (selected?.type === "message" && this._isDeliveredByClick(selected.id)) {
-      this.fault("deliver", [this.trace.id[selected.id]]);
+    if (selected?.type === "message" && this._needsNoMenu(selected.id)) {
+      this.fault(this._messageControls[0], [this.trace.id[selected.id]]);
       return;
     }
     const target = this._targetOf(selected);
@@ -289,11 +289,11 @@ export class ChallengePlayer extends Player {
   }
 
   /**
-   * A puzzle about the order of messages takes a dozen deliveries, which need no menu.
+   * Return whether a click on a message can mean only one move, which has no settings.
    * @param {number} send
    */
-  _isDeliveredByClick(send) {
-    const isOnlyControl = this.offers("deliver") && this._messageControls.length === 1;
+  _needsNoMenu(send) {
+    const isOnlyControl = this._messageControls.length === 1 && !this.offers("delay");
     return isOnlyControl && this.trace.world(this.count).flying.has(send);
   }
 
