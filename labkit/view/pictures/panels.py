@@ -26,6 +26,7 @@ from labkit.view.pictures.shot import Shot, arriving, visible
 from labkit.view.pictures.svg import Box, Drawing
 
 CELL_RADIUS = 6
+BAR_RADIUS = 5
 MIN_WIDTH_FOR_TEXT = 20  # of a cell
 BAR_SHARE = 0.8  # a chart's bar takes this share of its period
 MARK_SHARE = 0.68  # a queue's mark takes this share of the distance to the next
@@ -118,7 +119,11 @@ class Panel:
                 max(1, round(room.width * min(1, (empty_at - time) / (empty_at - full_at))))
                 for time in (since, stop)
             )
-            bar = svg.tag("rect", width=last_width, height=room.height, rx=5, fill="bright amber")
+            # The corners are stretched with the bar, so they are made for its first width.
+            corners = {"rx": f"{BAR_RADIUS * last_width / first_width:.2g}", "ry": BAR_RADIUS}
+            bar = svg.tag(
+                "rect", width=last_width, height=room.height, fill="bright amber", **corners
+            )
             stretch = f"scaleX({first_width / last_width:.2f})"
             bar = arriving(bar, stretch, shot.clock(since), shot.clock(stop))
             shapes += visible(bar, shot.second(since), shot.second(min(until, empty_at)))
@@ -276,7 +281,7 @@ def _key(chart: Element, plot: Box) -> list[str]:
 
 
 def _bar_shapes(element: Element, bar: Box) -> list[str]:
-    trough = svg.rectangle(bar, rx=5, fill="cell")
+    trough = svg.rectangle(bar, rx=BAR_RADIUS, fill="cell")
     if element["kind"] == "countdown":
         return [trough]
 
@@ -284,7 +289,7 @@ def _bar_shapes(element: Element, bar: Box) -> list[str]:
         return bar.left + bar.width * min(1, max(0, value / element["maximum"]))
 
     filled_part = bar._replace(right=x_of(element["value"]))
-    level = svg.rectangle(filled_part, rx=5, fill=element.get("colour", "muted"))
+    level = svg.rectangle(filled_part, rx=BAR_RADIUS, fill=element.get("colour", "muted"))
     if "threshold" in element:
         level += _threshold(x_of(element["threshold"]), bar)
     return [trough, level]
