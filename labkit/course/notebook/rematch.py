@@ -97,7 +97,9 @@ class Rematch:
         self._original = original
         self._goal = original.goals[repair.goal]
         goal = _against_fix(self._goal, self.names, repair)
-        self.challenge = replace(original, goals=(goal,))
+        # The challenge's own title asks about the faulty code.
+        focus = replace(original.focus, title=f"An attack on your {self.names}")
+        self.challenge = replace(original, goals=(goal,), focus=focus)
 
     def find(self, name: str) -> Any:
         """Return the fix if this is the `name` of faulty code, and otherwise the unit's object."""

@@ -111,8 +111,9 @@ def _find_talkers(past: Past) -> Violation | None:
 def report_silence(trace: Trace) -> str:
     messages = Past.of(trace).sent()
     return (
-        f"All five heard the rumour, and fell silent after {messages[-1].time:.1f} s and "
-        f"{len(messages)} messages. A message that confirms another is called an acknowledgement."
+        "In a test with five villagers, all heard the rumour, and fell silent after "
+        f"{messages[-1].time:.1f} s and {len(messages)} messages. A message that confirms another "
+        "is called an acknowledgement."
     )
 
 
@@ -122,8 +123,8 @@ def report_spread(trace: Trace) -> str:
     heard_at = [step.time for step in past.steps() if step.changed.get("heard")]
     sent_at = [message.time for message in past.sent()]
     summary = (
-        f"All five heard the rumour within {heard_at[-1]:.1f} s. They sent {len(sent_at):,} "
-        "messages in five seconds"
+        f"In a test with five villagers, all heard the rumour within {heard_at[-1]:.1f} s. "
+        f"They sent {len(sent_at):,} messages in five seconds"
     )
     if sent_at[-1] < trace.now - 1:
         return f"{summary}, and then stopped. How did they know that everyone had heard it?"
