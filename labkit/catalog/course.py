@@ -236,6 +236,7 @@ class Course:
         include: Further files and folders that belong in a handout.
         plans: Other schedules, each for a part of the course.
         summary: What the course covers and leaves out, for the syllabus.
+        playground: The path, relative to `root`, of a notebook for free play, or "".
     """
 
     root: Path
@@ -245,6 +246,7 @@ class Course:
     include: tuple[str, ...]
     plans: tuple[CoursePlan, ...] = ()
     summary: str = ""
+    playground: str = ""
 
     @property
     def file(self) -> Path:
@@ -414,6 +416,7 @@ class _CourseTable(msgspec.Struct):
     title: str = ""
     summary: str = ""
     include: tuple[str, ...] = ()
+    playground: str = ""
     units: list[dict[str, Any]] = []
     labs: list[dict[str, Any]] = []
     plans: list[dict[str, Any]] = []
@@ -464,6 +467,7 @@ def _build_course(root: Path, table: _CourseTable) -> Course:
     units = _read_units(root, table.units)
     labs = _read_labs(root, table.labs, units)
     _check_assignments(list(units.values()), labs)
+    _check_playground(table.playground)
     return Course(
         root=root,
         title=table.title or root.name,
@@ -472,7 +476,17 @@ def _build_course(root: Path, table: _CourseTable) -> Course:
         include=table.include,
         plans=_read_plans(table.plans, units, labs),
         summary=table.summary,
+        playground=table.playground,
     )
+
+
+def _check_playground(path: str) -> None:
+    # A name begins with a letter, so it cannot be that of a generated notebook.
+    if path and not re.fullmatch(rf"notebooks/{VALID_NAME.pattern}\.ipynb", path):
+        raise ValueError(
+            f"`playground` cannot be {path!r}. Put the notebook into notebooks/, under a name in "
+            'lower case that begins with a letter, as in "notebooks/playground.ipynb".'
+        )
 
 
 def _read_units(root: Path, entries: list[dict[str, Any]]) -> dict[str, Unit]:

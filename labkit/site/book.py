@@ -152,6 +152,7 @@ def _front_pages(
         "pdf": pdf,
         "url": workbench_url,
         "start": START,
+        "has_playground": (course.root / course.playground).is_file(),
         "schedule": schedule,
         "page_of": {page.entry.package: page for page in pages},
         "points": {lab: lab.points or load(lab.name).max for lab in labs},

@@ -30,6 +30,7 @@ from labkit.course.publish.release import (
     FOLDERS,
     check_releasable,
     generated_files,
+    playground_files,
     released_answer,
 )
 from labkit.course.publish.start_page import start_notebook
@@ -60,8 +61,8 @@ def build(
     Args:
         course: The current course.
         week: Leave out the units and labs of later weeks.
-        self_study: Include every answer that a later lab builds on, even if it is not released,
-            and let the learner choose among the course's plans.
+        self_study: Include every answer that a later lab builds on, even if it is not released.
+            Also include the playground, and let the learner choose among the course's plans.
         hide_answers: Put the labs' answers into a hidden folder.
         previous: The manifest of the last release, whose date is kept if nothing has changed.
 
@@ -69,6 +70,8 @@ def build(
         CourseError: A solved notebook is unusable, or a secret would be revealed.
     """
     files = _read_public_files(course, [course.file, *included_files(course)])
+    if self_study:
+        files |= _read_public_files(course, playground_files(course))
     if course.plans and not self_study:  # A class follows its instructor's schedule.
         files[FILE] = _without_plans(files[FILE])
         course = replace(course, plans=())
@@ -76,7 +79,7 @@ def build(
     for owner in course.entries:
         if is_due(owner, week):
             files |= _files_of(course, owner, week)
-    files |= start_notebook(course, files)
+    files |= start_notebook(course, files, has_playground=course.playground in files)
 
     answers = _labs_with_answers(course, week, self_study)
     answer_folder = HIDDEN_SOLUTIONS if hide_answers else SOLUTIONS
@@ -229,7 +232,7 @@ def included_files(course: Course) -> list[Path]:
     """
     files: list[Path] = []
     for entry in course.include:
-        if not _is_safe_to_include(Path(entry)):
+        if not _is_safe_to_include(course, Path(entry)):
             raise CourseError(
                 f"{course.file}: `include` cannot name {entry!r}. List only paths inside the "
                 f"course's folder and outside {', '.join(PRIVATE)}."
@@ -245,11 +248,11 @@ def included_files(course: Course) -> list[Path]:
     return files
 
 
-def _is_safe_to_include(entry: Path) -> bool:
+def _is_safe_to_include(course: Course, entry: Path) -> bool:
     is_whole_course = not entry.parts
     if is_whole_course or entry.is_absolute() or ".." in entry.parts:
         return False
-    return entry.parts[0] not in PRIVATE
+    return entry.parts[0] not in PRIVATE or entry == Path(course.playground)
 
 
 def refuse_key(course: Course, files: Files) -> None:

@@ -61,7 +61,7 @@ def release(course: Course, dry_run: bool = False, *, redraw: bool = False) -> C
 
     for owner in course.entries:
         files |= generated_files(course, owner, redraw=redraw)
-    files |= start_notebook(course, files)
+    files |= start_notebook(course, files, has_playground=bool(playground_files(course)))
     changes = update(course.root, files, RELEASE_MANIFEST, dry_run=dry_run)
     return changes._replace(written=sorted({*given_changes.written, *changes.written}))
 
@@ -77,6 +77,23 @@ def check_sources(course: Course) -> None:
     """Raise `CourseError` if the course has a symbolic link, a wrong order or a wrong time."""
     refuse_links_in(course.root, [course.file.name, *FOLDERS])
     refuse(f"{course.file} cannot be taught as it is listed", list(order_problems(course)))
+
+
+def playground_files(course: Course) -> list[Path]:
+    """List the notebook that `playground` in `course.toml` names, if it names one.
+
+    Raises:
+        CourseError: The notebook does not exist.
+    """
+    if not course.playground:
+        return []
+    notebook = course.root / course.playground
+    if not notebook.is_file():
+        raise CourseError(
+            f"{course.file}: `playground` names {course.playground!r}, which does not exist. "
+            "Create that notebook, or remove the key."
+        )
+    return [notebook]
 
 
 def generated_files(

@@ -78,6 +78,7 @@ def _files_to_copy(root: Path, course_file: str) -> generated.Files:
     course = read_course(root, course_file)
     release.check_sources(course)
     paths = [*included_files(course), *source_files(root / SOLUTIONS), *_code_files(root)]
+    paths += release.playground_files(course)
     files = {path.relative_to(root).as_posix(): path.read_bytes() for path in paths}
     files[FILE] = course_file.encode()
     for owner in course.entries:

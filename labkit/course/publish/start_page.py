@@ -18,9 +18,10 @@ from labkit.display import Card
 
 _MAP_ID = "overview"  # of the cell that shows the map
 _UNITS_ID = "progress-in-units"  # of the cell that a course without units does not need
+_PLAYGROUND_ID = "playground"  # of the cell that links to the playground
 
 
-def start_notebook(course: Course, files: Files) -> Files:
+def start_notebook(course: Course, files: Files, *, has_playground: bool) -> Files:
     """Generate the notebook that shows the map of the course, unless a unit has its file name.
 
     Its saved output is the map of the notebooks among `files`, without any progress.
@@ -28,10 +29,13 @@ def start_notebook(course: Course, files: Files) -> Files:
     if any(unit.notebook == course.root / START for unit in course.units):
         return {}
     template = (Path(__file__).parents[1] / "template" / "start.ipynb").read_text("utf-8")
+    template = template.replace("PLAYGROUND_FILE", Path(course.playground).name)
     escaped_title = json.dumps(course.title, ensure_ascii=False)[1:-1]  # without the quotes
     start = json.loads(template.replace("COURSE_TITLE", escaped_title))
     if not course.units:
         start["cells"] = [cell for cell in start["cells"] if cell["id"] != _UNITS_ID]
+    if not has_playground:
+        start["cells"] = [cell for cell in start["cells"] if cell["id"] != _PLAYGROUND_ID]
 
     names = {entry: entry.notebook.relative_to(course.root).as_posix() for entry in course.entries}
     notebooks = {entry: files[name] for entry, name in names.items() if name in files}
