@@ -17,6 +17,7 @@ import uuid
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
+from dataclasses import replace
 from typing import Any
 
 import anywidget
@@ -25,11 +26,19 @@ import traitlets
 from labkit.errors import LabkitError
 from labkit.view import assets
 from labkit.view.director import Director, Focus
+from labkit.view.director import story as story_of
 from labkit.view.director.drawing_rows import without_first_events
 from labkit.view.kernel import main_loop, shell
 from labkit.view.layout import Cast
-from labkit.view.player_faults import PlayerFault, fork_with_fault, inject_now, requested_fault
+from labkit.view.player_faults import (
+    PlayerFault,
+    fork_at,
+    fork_with_fault,
+    inject_now,
+    requested_fault,
+)
 from labkit.view.replay import Replay
+from labkit.view.requests import RequestButtons, Requests
 from labkit.view.views import chosen, chosen_layout
 from labkit.view.widget_recovery import start_widget_recovery
 from labkit.view.window import last
@@ -80,6 +89,7 @@ class LiveView(anywidget.AnyWidget):
         at: float | None = None,
         layout: str = "full",
         focus: Focus | None = None,
+        buttons: RequestButtons | None = None,
     ):
         self._loop = loop
         self._focus = focus or Focus()
@@ -89,6 +99,8 @@ class LiveView(anywidget.AnyWidget):
         self._run = 0
         self._director: Director | None = None
         self._cast = Cast(is_live=True)  # all runs share it, so that the cards stay where they are
+        self._buttons = buttons
+        self._offer()
 
         # While a copy is shown: the time that the notebook's cluster had reached before that.
         self._original_time: float | None = None
@@ -203,7 +215,7 @@ class LiveView(anywidget.AnyWidget):
             until=lambda _: len(fork.trace) > max_events or not fork.loop.heap,
             limit=PREVIEW_SECONDS,
         )
-        return Replay(
+        replay = Replay(
             fork,
             at=open_at,
             speed=self.speed,
@@ -211,6 +223,12 @@ class LiveView(anywidget.AnyWidget):
             layout=self.header["layout"],
             **vars(self._focus),
         )
+        if self._buttons:
+            cast = Cast()
+            offer = self._buttons.offer(fork, cast)
+            focus = replace(self._focus, outcome=None)
+            replay.document["story"] = story_of(fork.trace, focus, cast) | {"offer": offer}
+        return replay
 
     def close(self) -> None:
         """Stop watching the cluster, and close the widget."""
@@ -240,7 +258,7 @@ class LiveView(anywidget.AnyWidget):
             error = self._try_action(self._advance, float(message["to"]))
             self._send_events(message, error=error)
         elif kind == "fault":
-            error = self._try_action(lambda: self._inject(requested_fault(message)))
+            error = self._try_action(self._change_present, message)
             self._send_events(message, error=error)
         elif kind == "fork":
             if error := self._try_action(self._change_past, message):
@@ -258,21 +276,36 @@ class LiveView(anywidget.AnyWidget):
         self._open_at = None
         self._stays_at_opening = False
 
+    def _change_present(self, request: dict[str, Any]) -> None:
+        """Inject a fault, or send a request from the card "you"."""
+        if self._buttons and request["action"] == "request":
+            self._buttons.send(self._cluster, *request["args"])
+        else:
+            self._inject(requested_fault(request))
+
     def _inject(self, fault: PlayerFault) -> None:
         inject_now(self._cluster, fault)
 
     def _fork(self, fork_time: float, count: int, fault: PlayerFault) -> Any:
         """Return a copy of the run on screen that has a fault after `count` events."""
-        fork = fork_with_fault(self._cluster, fork_time, count, fault)
+        return self._as_copy(fork_with_fault(self._cluster, fork_time, count, fault))
+
+    def _as_copy(self, fork: Any) -> Any:
+        """Note that a `fork` is about to be shown in place of the notebook's cluster."""
         if self._original_time is None:
             self._original_time = self._cluster.now
         return fork
 
     def _change_past(self, request: dict[str, Any]) -> None:
-        """Replace the run by one that has a fault at the requested moment."""
+        """Replace the run by one that has a fault, or a request, at a past moment."""
         fork_time = float(request["time"])
         count = int(request["count"])
-        fork = self._fork(fork_time, count, requested_fault(request))
+        if self._buttons and request["action"] == "request":
+            fork = fork_at(self._cluster, fork_time, count)
+            self._buttons.send(fork, *request["args"])
+            self._as_copy(fork)
+        else:
+            fork = self._fork(fork_time, count, requested_fault(request))
         self._replace_run(fork, shared=count, time=fork_time, count=count)
         self._record_soon()
 
@@ -354,7 +387,15 @@ class LiveView(anywidget.AnyWidget):
 
     def _story(self, have: int = 0, read: int = 0) -> dict[str, Any]:
         """Return the story of the run, without what the player has (see `Director.since`)."""
-        return self._current_director().since(have, read) | {"outcome": self._outcome()}
+        return (
+            self._offer()
+            | self._current_director().since(have, read)
+            | {"outcome": self._outcome()}
+        )
+
+    def _offer(self) -> dict[str, Any]:
+        """Make room for the buttons of the card "you", and return them as part of a story."""
+        return {"offer": self._buttons.offer(self._cluster, self._cast)} if self._buttons else {}
 
     def _outcome(self) -> dict[str, Any] | None:
         """Return the final outcome if nothing more can happen, or else the focus's, if any."""
@@ -452,6 +493,7 @@ def show_live(
     speed: float | None = None,
     at: float | None = None,
     layout: str = "full",
+    requests: Requests | None = None,
     **focus: Any,
 ) -> None:
     """Show a cluster live, with its controls. Outside a notebook, print its current state.
@@ -467,10 +509,14 @@ def show_live(
             down where something happens.
         at: The virtual time at which the view opens. The default is `start`, or else now.
         layout: "full", "compact" or "minimal", as for `Replay`.
+        requests: The messages that you can send to a node by clicking, on a card "you". It is a
+            list, or a function that returns one for the number of the click, from 1 on:
+            `lambda n: [Put("x", n), Get("x")]`.
         **focus: The options of `labkit.view.director.Focus`, such as `title`, `watch` and `draw`.
 
     Raises:
-        LabkitError: A view is unknown, or the run has not reached the time `at`.
+        LabkitError: A view is unknown, the run has not reached the time `at`, or no node handles
+            one of the `requests`.
     """
     view_names = chosen(views)
     view_focus = Focus(**focus)
@@ -482,6 +528,8 @@ def show_live(
             f"at={at:g}: the run has only reached {cluster.now:g} s; run the cluster longer, or "
             "choose an earlier time"
         )
+
+    buttons = None if requests is None else RequestButtons(requests, cluster)
 
     loop = main_loop()
     if loop is None:
@@ -497,6 +545,7 @@ def show_live(
         at=None if at is None else float(at),
         layout=layout,
         focus=view_focus,
+        buttons=buttons,
     )
     display(view)
     handle = display(view.recording(at), display_id=True)

@@ -41,6 +41,12 @@ def inject_now(cluster: Any, fault: PlayerFault) -> None:
         cluster.advance(cluster.now)
 
 
+def fork_at(cluster: Any, time: float, count: int) -> Any:
+    """Return a fork of a `cluster` after `count` events, at a virtual `time`."""
+    is_within_instant = 0 < count < cluster.trace.count(time)
+    return cluster.fork(at=count - 1 if is_within_instant else time)
+
+
 def fork_with_fault(cluster: Any, time: float, count: int, fault: PlayerFault) -> Any:
     """Return a fork of a `cluster` that has a `fault` after `count` events, at a virtual `time`."""
     # A fault before the first event has no event to be tied to, so it follows the nodes' boot.

@@ -28,8 +28,10 @@ from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
 from labkit.view.director.pacing import Occasion, Pacing
 from labkit.view.director.templates import say
+from labkit.view.director.your_requests import YourRequests, addressed
 from labkit.view.layout import Cast, Plan, make_plan
 from labkit.view.layout.seating import groups_by_name
+from labkit.view.layout.you import is_yours
 
 # A step of `Focus.says` labels the messages that it sends, unless they would clutter the picture.
 MAX_LABELLED_SENDS = 4
@@ -76,6 +78,7 @@ class Director:
         self._drawings = Drawings(
             self._run, self._focus, self._narrators, self._call_focus, self._cast
         )
+        self._your_requests = YourRequests(self._run)
         self._expects_reply: dict[str, bool] = {}  # by client, for its latest request
         self._client_states: dict[str, dict[str, list[Any]]] = {}
         self._failed_options: set[str] = set()
@@ -180,6 +183,9 @@ class Director:
     def _read_step(self, step: NarratedStep) -> None:
         self._caption_marks(before=step)
         self._run.time = step.time
+        if is_yours(step.node) and step.kind != "drop":
+            self._read_your_step(step)
+            return
         self._narrators.check_types(step)
         self._ranking.read(step)
         state = self._changed_state(step)
@@ -196,6 +202,15 @@ class Director:
             if step.node not in self._carries:
                 # Choose now, because the node may crash before the next call of `carries`.
                 self._carries[step.node] = self._choose_carry(step.node) or {}
+
+    def _read_your_step(self, step: NarratedStep) -> None:
+        """List and caption a request that the reader has sent from the picture, or its reply."""
+        self._cast.reserve_requests()
+        self._narrate(step)  # A narrator may have to know what was asked.
+        if row := self._your_requests.read(step):
+            self._drawings.rows.append(row)
+            if self._focus.start <= step.time <= self._focus.end:
+                self._add_captions(step, [self._your_requests.caption(step)])
 
     def _changed_state(self, step: NarratedStep) -> Mapping[str, Any] | None:
         """Return what `watch` and `draw` get to see after a step, or None if that is unchanged."""
@@ -381,6 +396,8 @@ class Director:
         occasion = Occasion(
             time=step.time, seq=step.seq, cause_sent_at=cause_sent_at, last_due=last_due
         )
+        if self._cast.has_requests:
+            captions = [addressed(caption) for caption in captions]
         for caption in captions:
             self._pacing.add(caption, occasion)
 

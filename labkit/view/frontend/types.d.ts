@@ -166,6 +166,24 @@ export interface Story {
   plan?: Plan;
   /** How many events the director has read. */
   read?: number;
+  /** What the card "you" offers for the next click. */
+  offer?: RequestOffer;
+}
+
+export interface RequestOffer {
+  /** The nodes that handle at least one of the requests. */
+  nodes: string[];
+  /** Each request in a few words and in full, and the nodes that handle it. */
+  buttons: { text: string; title: string; nodes: string[] }[];
+}
+
+/** A request on the card "you". Its `text` says all of this in one line. */
+export interface ListedRequest extends DrawnItem {
+  to: string;
+  request: string;
+  /** The reply, or a word that stands in for it. */
+  reply: string;
+  state: "waiting" | "answered";
 }
 
 /** A sentence, and the stretch of the run during which it is shown. */
@@ -275,6 +293,7 @@ export interface Plan {
   floors: FloorPlan[];
   links: string[][];
   clients: string[];
+  has_requests: boolean;
   emblems: Record<string, string>;
   pictograms: Record<string, string>;
 }
@@ -313,6 +332,7 @@ export interface Room {
   title: number[];
   note: number[];
   has_key: boolean;
+  node_columns?: number;
 }
 
 /** A rectangle in pixels. */
@@ -639,6 +659,8 @@ export interface Emphasis {
   pending: Map<string, string>;
   /** The nodes that the reader has picked so far for one side of a new partition. */
   partitionSide: Set<string>;
+  /** The node that the reader has chosen on the card "you". */
+  askedNode?: string;
   /** Whether the run is playing. */
   playing: boolean;
   /** Whether the reader is looking at a single step, in a debugger or a debugging session. */

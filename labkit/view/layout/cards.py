@@ -10,6 +10,8 @@ from typing import Literal, NamedTuple
 
 from labkit.view.layout.cast import Demand
 from labkit.view.layout.plan import CELL_GAP, CELL_HEIGHT, KEY_HEIGHT, QUORUM_GAP, Room, Shape
+from labkit.view.layout.request_card import request_room
+from labkit.view.layout.you import REQUESTS_SLOT
 
 PADDING = 14  # at the card's outer edge
 EMBLEM_CLEARANCE = 14  # leaves room for the ring of the timer
@@ -37,6 +39,9 @@ QUEUE_WIDTHS = (80, 260)
 QUEUE_PITCHES = (22, 18, 14, 11, 8, 6)  # the distances between its marks, the preferred one first
 MIN_WIDTH_FOR_KEY = 230
 MIN_ROWS_FOR_KEY = 3
+REPLY_ROWS = (2, 6)  # on the card "you", the least and the most
+REQUESTS_MARGIN = 10  # above and below that card's contents
+TIMER_CLEARANCE = 10  # the part of `EMBLEM_CLEARANCE` that it may use, since it has no timer
 
 
 class Form(NamedTuple):
@@ -135,6 +140,8 @@ def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
     status_width = min(contents.status_width, MAX_TEXT_WIDTH)
     line_width = name_width + TEXT_GAP + status_width
     demands = dict(contents.demands[: form.max_elements])
+    if REQUESTS_SLOT in demands:
+        return _arrange_requests(demands[REQUESTS_SLOT], name_width, form)
     is_below = form.elements == "below" and bool(demands)
 
     is_one_line = form.is_slim or (is_below and line_width <= max_width)
@@ -169,6 +176,23 @@ def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
         status=status,
         rooms=[_moved(room, left, top) for room in stack.rooms],
         loss=stack.loss + len(contents.demands) - len(demands),
+    )
+
+
+def _arrange_requests(demand: Demand, name_width: int, form: Form) -> Interior:
+    """Arrange the card "you". In every form its room is below its name."""
+    margin = max(0, REQUESTS_MARGIN - form.margin)
+    reply_rows = _within(form.max_rows, REPLY_ROWS)
+    room = request_room(demand, margin + LINE_HEIGHT + ELEMENT_GAP, reply_rows)
+    _, top, width, height = room["box"]
+    name_y = margin + LINE_HEIGHT // 2
+    return Interior(
+        width=width - TIMER_CLEARANCE,
+        height=top + height + margin,
+        name=[0, name_y, name_width],
+        status=[name_width + TEXT_GAP, name_y, 0],
+        rooms=[room],
+        loss=0.0,
     )
 
 

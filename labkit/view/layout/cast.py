@@ -12,6 +12,7 @@ from labkit.engine.data.kinds import EventKind
 from labkit.engine.trace.trace import Trace
 from labkit.view.layout.plan import MAX_TITLE_WIDTH, SMALL_SIZE, STATUS_SIZE
 from labkit.view.layout.text import text_width
+from labkit.view.layout.you import REQUESTS_SLOT, YOU, is_yours
 
 Element = Mapping[str, Any]  # in the format of `director.drawing_rows`
 
@@ -30,6 +31,8 @@ class Demand:
     Attributes:
         count: The number of items, or of a tally's slots.
         title_width: With the next two, the width in pixels of its longest text of each sort.
+        choice_count: On the card "you", the number of nodes to choose from.
+        choice_width: The width of their longest name.
         may_overflow: Whether there can be more items than `count`.
         has_key: Whether its marks need a key.
     """
@@ -38,6 +41,8 @@ class Demand:
     title_width: int = 0
     item_width: int = 0
     note_width: int = 0
+    choice_count: int = 0
+    choice_width: int = 0
     is_stacked: bool = False
     may_overflow: bool = False
     has_key: bool = False
@@ -88,6 +93,11 @@ class Cast:
     def ids(self) -> list[str]:
         return [*self.clients, *self.nodes]
 
+    @property
+    def has_requests(self) -> bool:
+        """Whether the card "you" takes part."""
+        return REQUESTS_SLOT in self.demands.get(YOU, {})
+
     def read(self, trace: Trace, start: int) -> None:
         """Learn the nodes of a trace, and who sends to whom from the event `start` on."""
         if list(trace.nodes) != self.nodes:
@@ -106,6 +116,8 @@ class Cast:
             elif kind == "state" and node not in self.programs:
                 self.programs[node] = tuple(sorted(data))
 
+        # The card "you" is linked only to the node that the reader has chosen.
+        pairs = {pair: None for pair in pairs if not any(map(is_yours, pair))}
         self._add_clients(id for pair in pairs for id in pair)
         if len(self.nodes) <= MAX_NAMED_NODES:
             self.contacts |= {(min(pair), max(pair)) for pair in pairs if pair[0] != pair[1]}
@@ -157,6 +169,20 @@ class Cast:
             item_width=max(text_width(text, SMALL_SIZE, bold=True) for text in texts),
         )
         self.version += 1
+
+    def reserve_requests(self, nodes: Sequence[str] = (), texts: Sequence[str] = ()) -> None:
+        """Add the card "you", with room for the `nodes` to ask and for buttons with these texts."""
+        self._add_clients([YOU])
+        previous = self.demands[YOU].get(REQUESTS_SLOT)
+        demand = (previous or Demand()) | Demand(
+            count=len(texts),
+            item_width=max((text_width(text, SMALL_SIZE, bold=True) for text in texts), default=0),
+            choice_count=len(nodes),
+            choice_width=max((text_width(id, SMALL_SIZE, bold=True) for id in nodes), default=0),
+        )
+        if demand != previous:
+            self.demands[YOU][REQUESTS_SLOT] = demand
+            self.version += 1
 
     def reserve_pictogram(self, name: str) -> None:
         """Include a message's pictogram in the plan."""

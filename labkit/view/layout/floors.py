@@ -49,6 +49,7 @@ def make_plan(
         floors=floors,
         links=[list(link) for link in sorted(_links(cast) | cast.cut_links)],
         clients=list(cast.clients),
+        has_requests=cast.has_requests,
         emblems=emblem_by_id,
         pictograms={
             name: pictograms.pictogram_path(name) for name in sorted(names | cast.pictograms)

@@ -5,7 +5,7 @@ The frontend's types.d.ts has the same types.
 
 from __future__ import annotations
 
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 Place = tuple[float, float]
 
@@ -34,6 +34,7 @@ class Room(TypedDict):
         title: Where its title begins.
         note: Where its amount ends, such as "3 waiting" or "+12".
         has_key: Whether there is a line for a key below the box.
+        node_columns: On the card "you", how many names of nodes stand side by side.
     """
 
     slot: str
@@ -43,6 +44,7 @@ class Room(TypedDict):
     title: list[int]
     note: list[int]
     has_key: bool
+    node_columns: NotRequired[int]
 
 
 class Shape(TypedDict):
@@ -111,6 +113,7 @@ class Plan(TypedDict):
         links: The pairs that are known to exchange messages, to be linked by the topology, or to
             be cut apart.
         clients: The ids that are not those of nodes.
+        has_requests: Whether the card "you" is among them.
         emblems: The name of the pictogram of each node or client that is not a plain server.
         pictograms: The SVG path of each pictogram that the run uses, in a square of 24 pixels.
     """
@@ -118,5 +121,6 @@ class Plan(TypedDict):
     floors: list[Floor]
     links: list[list[str]]
     clients: list[str]
+    has_requests: bool
     emblems: dict[str, str]
     pictograms: dict[str, str]

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 
 from labkit.engine.trace.descriptions import count_of, join_names
 from labkit.view.director import HEADLINE, short
+from labkit.view.layout.you import card_of, is_yours
 from labkit.view.pictures.footage import Footage
 from labkit.view.scene import moment
 
@@ -41,16 +42,17 @@ def _answers(footage: Footage) -> list[str]:
     else:
         sentences = [f"Every request has been answered ({len(requests)} in all)."]
 
-    last_requests = {request.node: request for request in requests}
+    last_requests = {card_of(str(request.node)): request for request in requests}
     if len(last_requests) > MAX_DESCRIBED_CLIENTS:
         return sentences
-    request_counts = Counter(request.node for request in requests)
+    request_counts = Counter(card_of(str(request.node)) for request in requests)
     for client, request in last_requests.items():
         verb = "last sent" if request_counts[client] > 1 else "sent"
-        reply = replies.get((client, request.id))
-        answer = "has no reply" if reply is None else f"got {short(reply, MAX_MESSAGE_LENGTH)}"
+        reply = replies.get((request.node, request.id))
+        subject, has = ("You", "have") if is_yours(request.node) else (client, "has")
+        answer = f"{has} no reply" if reply is None else f"got {short(reply, MAX_MESSAGE_LENGTH)}"
         sentences.append(
-            f"{client} {verb} {short(request.data, MAX_MESSAGE_LENGTH)}, and {answer}."
+            f"{subject} {verb} {short(request.data, MAX_MESSAGE_LENGTH)}, and {answer}."
         )
     return sentences
 

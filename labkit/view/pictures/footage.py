@@ -18,6 +18,7 @@ from labkit.view.director import say, short
 from labkit.view.director.colours import TINTS
 from labkit.view.director.default_captions import message_label
 from labkit.view.director.drawing_rows import ElementData, element_changes
+from labkit.view.layout.you import card_of
 from labkit.view.parts import inner_message
 from labkit.view.scene import SceneNode, node_changes, read_events
 
@@ -213,7 +214,7 @@ class Footage:
 
     def node_of(self, seq: int) -> str:
         """Return the node at which an event happens, or "" if there is none."""
-        return next(iter(self.data["events"]["node"][seq : seq + 1]), None) or ""
+        return card_of(next(iter(self.data["events"]["node"][seq : seq + 1]), None) or "")
 
     def after(self, seq: int) -> Instant:
         times = self.data["events"]["time"] or [0.0]
@@ -231,7 +232,7 @@ class Footage:
         """Who has sent to whom by the end of the story, also before its start."""
         ids = {*self.nodes, *self.clients}
         sends = (event for event in self.events("send") if (event.time, event.seq) <= self.end)
-        pairs = dict.fromkeys((str(event.node), str(event.peer)) for event in sends)
+        pairs = dict.fromkeys(map(_ends, sends))
         return [pair for pair in pairs if ids.issuperset(pair)]
 
     @cached_property
@@ -267,7 +268,7 @@ class Footage:
         for event in self.events(*JOURNEY_KINDS):
             if event.kind in ("send", "duplicate"):
                 due = Instant(event.due or event.time)
-                journeys[event.id] = Journey(event, str(event.node), str(event.peer), due)
+                journeys[event.id] = Journey(event, *_ends(event), due)
             elif event.id in journeys:
                 _continue_journey(journeys[event.id], event)
         for journey in journeys.values():
@@ -383,6 +384,11 @@ class Footage:
             network = Connectivity(self.nodes, state.sides, list(state.cuts.items()))
             track.set(self.after(event.seq), network)
         return track
+
+
+def _ends(send: Event) -> tuple[str, str]:
+    """Return the cards between which a message travels."""
+    return card_of(str(send.node)), card_of(str(send.peer))
 
 
 def _continue_journey(journey: Journey, event: Event) -> None:

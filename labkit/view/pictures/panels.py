@@ -20,8 +20,10 @@ from labkit.view.layout.plan import (
     Room,
 )
 from labkit.view.layout.text import clipped, text_width
+from labkit.view.layout.you import REQUESTS_SLOT
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Footage, Track
+from labkit.view.pictures.request_card import request_shapes
 from labkit.view.pictures.shot import Shot, arriving, visible
 from labkit.view.pictures.svg import Box, Drawing
 
@@ -73,12 +75,17 @@ class Panel:
 
     def emptiness(self) -> Track[bool]:
         """Return when there is nothing to draw."""
+        if REQUESTS_SLOT in self._rooms:
+            return Track(False)
         emptiness = Track(not self._buttons)
         for instant, elements in zip(self._track.instants, self._track.values, strict=True):
             emptiness.set(instant, not self._buttons and all(map(is_blank, elements)))
         return emptiness
 
     def _shapes(self, elements: list[ElementData]) -> list[str]:
+        if room := self._rooms.get(REQUESTS_SLOT):
+            requests = elements[0]["items"] if elements else []
+            return request_shapes(self._footage.story.get("offer"), requests, room)
         shapes = []
         for slot, element in by_slot(elements):
             if slot in self._rooms and not is_blank(element):

@@ -51,6 +51,8 @@ export class Film {
   plan = null;
   /** @type {Plan | null} That of the run on screen, from which this one has branched off. */
   planOfReplacedRun = null;
+  /** @type {Story["offer"]} Undefined unless the view has `requests`. */
+  offer;
   /** The number of events whose elements, tags and labels have arrived. */
   read = 0;
   /** @type {number[]} The position at which each caption begins. */
@@ -109,7 +111,8 @@ export class Film {
    * Add a story's elements, tags and labels. Two answers of the kernel may have some in common.
    * @param {Story} story
    */
-  _addRows({ drawings = [], watched, plan, read = 0 }) {
+  _addRows({ drawings = [], watched, plan, offer, read = 0 }) {
+    this.offer = offer;
     /** @param {[number, ...unknown[]]} row */
     const isNew = ([seq]) => seq >= this.read;
     this.drawings.add(drawings.filter(isNew));

@@ -7,6 +7,7 @@ import { largestSide } from "./partition.js";
 import { isLeaderRole } from "./trace.js";
 import { brief } from "../base/words.js";
 import { blankNode } from "./world.js";
+import { cardOf } from "./you.js";
 
 /** @import { Trace } from "./trace.js" */
 /** @import { Flight, NodeRecord, Scene, SceneNode, Values } from "../types.d.ts" */
@@ -263,8 +264,8 @@ function flightsAt(trace, world, { time, count, fadeSeconds, captionedLosses }) 
     const hasEnded = trace.match[seq] >= 0 && trace.match[seq] < count;
     flights.push({
       seq,
-      from: trace.node[seq],
-      to: trace.peer[seq],
+      from: cardOf(trace.node[seq]),
+      to: cardOf(trace.peer[seq]),
       name: trace.name(seq),
       progress: flownFraction * stop,
       lost: lost && (hasEnded || trace.time[trace.match[seq]] === sentAt),

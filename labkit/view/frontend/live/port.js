@@ -91,7 +91,7 @@ export class KernelPort {
 
   /**
    * Inject a fault into the cluster.
-   * @param {Action} action
+   * @param {Action | "request"} action
    * @param {Value[]} args
    * @param {Values} options
    */

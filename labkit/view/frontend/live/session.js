@@ -7,7 +7,6 @@ import { Player } from "../player/player.js";
 import { alignBatch, KernelPort } from "./port.js";
 import { Trace } from "../data/trace.js";
 
-/** @import { Action } from "../base/kinds.js" */
 /** @import { PlayerOptions } from "../player/player.js" */
 /** @import { EventsMessage, KernelMessage, LiveModel, ReplacedMessage } from "../types.d.ts" */
 /** @import { TraceHeader, Value, Values } from "../types.d.ts" */
@@ -45,7 +44,7 @@ export class Session {
 
   /**
    * Ask the kernel to replace the run by a fork, which has a fault at a past moment.
-   * @param {{time: number, count: number, action: Action, args: Value[], options: Values}} request
+   * @param {{time: number, count: number, action: string, args: Value[], options: Values}} request
    */
   fork(request) {
     this.isForking = true;

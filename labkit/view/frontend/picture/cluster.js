@@ -7,6 +7,7 @@ import { cross } from "../base/geometry.js";
 import { clamp } from "../base/numbers.js";
 import { appearanceOf } from "../data/colours.js";
 import { flightEnd } from "../data/scene.js";
+import { cardOf, YOU } from "../data/you.js";
 import { Card } from "./card.js";
 import { Flights } from "./flights.js";
 import { Floor } from "./floor.js";
@@ -110,6 +111,7 @@ export class Picture {
       { class: "lk-canvas" },
       [this.background, this.flights.canvas, this.foreground],
     );
+    this.yourLink = svg("path", { class: "lk-link lk-your-link" });
     this.cutLine = svg("line", { class: "lk-cut-line" });
     this.cutText = svg("text", { class: "lk-cut-text" });
     this._listenToPointer();
@@ -177,6 +179,7 @@ export class Picture {
     this._drawPartition(scene.groups);
     this._drawCards(scene, emphasis);
     this.links.draw(scene, selected?.type === "link" ? selected.id : null);
+    this._drawYourLink(emphasis.askedNode);
     this._drawDrops(scene, emphasis);
     this._drawFlights(scene, emphasis);
     this._drawCauses(emphasis.causes);
@@ -295,6 +298,18 @@ export class Picture {
     this.flights.draw(flights, this.floor, emphasis, { inStory, labelled });
   }
 
+  /** @param {string | undefined} askedNode */
+  _drawYourLink(askedNode) {
+    if (!askedNode) return;
+    setAttribute(this.yourLink, "d", this.floor.route(YOU, askedNode)?.path ?? "");
+    if (!this.yourLink.isConnected) this.layers.links.append(this.yourLink);
+  }
+
+  /** @param {number} send */
+  _routeOf(send) {
+    return this.floor.route(cardOf(this.trace.node[send]), cardOf(this.trace.peer[send]));
+  }
+
   /**
    * Mark where messages were dropped on purpose, once they have faded.
    * @param {Scene} scene
@@ -313,7 +328,7 @@ export class Picture {
     this._dropBoxes = [];
     this.layers.drops.replaceChildren();
     for (const send of sends) {
-      const route = this.floor.route(trace.node[send], trace.peer[send]);
+      const route = this._routeOf(send);
       const name = film.drawings.tags.get(trace.id[send])?.text ?? trace.name(send);
       const mark = route && drawDrop(route, flightEnd(trace, send).stop, name, this.obstacles());
       if (!mark) continue;
@@ -332,7 +347,7 @@ export class Picture {
     this._causesKey = key;
 
     const arrows = [...causes].reverse().flatMap(({ send, label }, i) => {
-      const route = this.floor.route(this.trace.node[send], this.trace.peer[send]);
+      const route = this._routeOf(send);
       return route ? drawCause(route, label ?? String(i + 1)) : [];
     });
     this.layers.causes.replaceChildren(...arrows);

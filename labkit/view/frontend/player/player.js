@@ -19,6 +19,7 @@ import { watchSize, watchTheme, watchVisibility } from "../base/page.js";
 import { Playback } from "./playback.js";
 import { watchPreference } from "../base/preference.js";
 import { CHANGE_HIGHLIGHT_SECONDS, LOSS_FADE_SECONDS, NOTE_SECONDS, scene } from "../data/scene.js";
+import { RequestCard } from "./requests.js";
 import { Timeline } from "./timeline.js";
 import { VIEWS } from "./views.js";
 import { formatPhrase } from "../base/words.js";
@@ -102,6 +103,9 @@ export class Player extends Playback {
     this.timeline = new Timeline(trace, (time) => this.seek(time));
     /** @type {Controls} */
     this.controls = new Controls(this);
+    /** @type {RequestCard} */
+    this.requestCard = this.session?.player?.requestCard ?? new RequestCard();
+    this.requestCard.attach(this);
     this.legend = new Legend(trace);
     this.pictureLegend = new PictureLegend(trace);
     this.liveRegion = html("div", { class: "lk-aloud", "aria-live": "polite" });
@@ -236,6 +240,7 @@ export class Player extends Playback {
     this.disposed = true;
     this.playing = false;
     cancelAnimationFrame(this._frameRequest);
+    this.requestCard.detach();
     this.frame.dispose();
     for (const cleanup of this._cleanups) cleanup();
     this.root.replaceChildren();
@@ -302,7 +307,7 @@ export class Player extends Playback {
 
   /**
    * Inject a fault into the live cluster. In the past, a fork with the fault replaces the run.
-   * @param {Action} action
+   * @param {Action | "request"} action A request from the card "you" takes the same path.
    * @param {Value[]} args
    * @param {Values} [options]
    */
@@ -318,7 +323,7 @@ export class Player extends Playback {
       this.stopChoosingPartition();
       this.session.fork({ time: this.time, count: this.count, action, args, options });
     } else {
-      this.pendingFaults.add(action, args);
+      if (action !== "request") this.pendingFaults.add(action, args);
       this.port.fault(action, args, options);
       this.stopChoosingPartition();
     }
@@ -327,12 +332,12 @@ export class Player extends Playback {
   /**
    * Return whether the cluster has moved on too far for a fault: the cursor is in the past, or the
    * fault's message is still shown in flight but has arrived in the cluster.
-   * @param {Action} action
+   * @param {Action | "request"} action
    * @param {Value[]} args
    */
   _needsFork(action, args) {
     if (this.inPast()) return true;
-    if (!MESSAGE_ACTIONS.has(action)) return false;
+    if (action === "request" || !MESSAGE_ACTIONS.has(action)) return false;
     const send = this.trace.sendOf.get(args[0]);
     return send !== undefined && this.trace.match[send] >= this.count;
   }
@@ -526,6 +531,7 @@ export class Player extends Playback {
       drawAll: drawAll || hasMovedOn,
       stamp: timestamp,
     });
+    this.requestCard.draw();
     if (!drewAll) return;
 
     this.inspector.draw(this.scene, this.selected, this.isInspecting);
@@ -567,6 +573,7 @@ export class Player extends Playback {
       selected: this.selected,
       pending: this.pendingFaults.nodeTexts(),
       partitionSide: this.partitionSide,
+      askedNode: this.requestCard.askedNode,
       reducedMotion: this.reducedMotion,
       playing: this.playing,
       isAtStep: this.isAtStep,

@@ -1,0 +1,146 @@
+"""What the card "you" lists, and captions that address the reader who has sent the requests."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from typing import Any
+
+from labkit.engine.data.values import plain
+from labkit.view.director.caption import Caption, NarratedStep, RunState
+from labkit.view.director.drawing_rows import ElementData, Row, differences
+from labkit.view.director.templates import Phrase, say, short, write_operator
+from labkit.view.layout.you import POOL_CLIENT, YOU
+
+MAX_LISTED_REQUESTS = 6  # no card has room for more
+MAX_ERROR_LENGTH = 60  # about two lines of the card
+
+# A client that is a key, as in sessions[you-2], keeps its id.
+_MENTION = re.compile(rf"(?<![\w\[]){POOL_CLIENT.pattern}('s)?")
+_SUBJECT_AND_VERB = re.compile(rf"^{POOL_CLIENT.pattern} (\w+)")
+_IRREGULAR_VERBS = {"is": "are", "was": "were", "has": "have"}
+
+
+class YourRequests:
+    """Follows the requests of the reader's pool of clients.
+
+    The card's list is an element of records, whose items have the fields of `ListedRequest` in
+    frontend/types.d.ts.
+    """
+
+    def __init__(self, run: RunState):
+        self._run = run
+        self._items: list[dict[str, str]] = []
+        self._latest_indexes: dict[str, int] = {}  # of the items, by client
+        self._elements: list[ElementData] = []
+
+    def read(self, step: NarratedStep) -> Row | None:
+        """Return the row that updates the card after a step of a client, if it changes the list."""
+        if step.kind == "invoke":
+            to, request = step.data
+            self._latest_indexes[step.node] = len(self._items)
+            self._items.append(_item(to, request_text(plain(request)), "waiting", "waiting"))
+        elif step.kind == "ok" and step.node in self._latest_indexes:
+            index = self._latest_indexes[step.node]
+            item = self._items[index]
+            reply = reply_text(plain(step.data), self._run.nodes)
+            self._items[index] = _item(item["to"], item["request"], reply, "answered")
+        else:
+            return None
+        previous = self._elements
+        items = self._items[-MAX_LISTED_REQUESTS:]
+        self._elements = [{"kind": "records", "items": items, "count": len(self._items)}]
+        return [step.seq, YOU, differences(previous, self._elements)]
+
+    def caption(self, step: NarratedStep) -> Caption:
+        """Caption the request or the reply that was read last. Neither counts as a repetition."""
+        item = self._items[self._latest_indexes[step.node]]
+        to = item["to"]
+        caption = Caption(("You send {} to {}.", item["request"], to), nodes=[YOU, to])
+        caption.key = f"{YOU} {step.seq}"
+        if step.kind == "invoke":
+            caption.chapter = ("Request: {}", item["request"])
+            caption.labels = {flight.id: item["request"] for flight in step.sent}
+            return caption
+        caption.words = ("{} answers your {} with “{}”.", to, item["request"], item["reply"])
+        if step.flight:
+            caption.since = step.flight.time
+            caption.labels = {step.flight.id: item["reply"]}
+        return caption
+
+
+def _item(to: str, request: str, reply: str, state: str) -> dict[str, str]:
+    text = f"{request} to {to}: {reply}"
+    return {"text": text, "to": to, "request": request, "reply": reply, "state": state}
+
+
+def request_text(request: Mapping[str, Any]) -> str:
+    """Describe a request in a few words.
+
+    Example:
+        >>> request_text({"$": "Put", "key": "x", "value": 7, "serial": None})
+        'Put x=7'
+    """
+    if "key" in request and "value" in request:
+        write = f"{short(request['key'])}{write_operator(request)}{short(request['value'])}"
+        return f"{request['$']} {write}".strip()
+    return " ".join(short(value) for value in request.values() if value is not None)
+
+
+def reply_text(reply: Mapping[str, Any], nodes: Collection[str]) -> str:
+    """Describe a reply in a few words. A value that would be unclear alone has its field's name.
+
+    Example:
+        >>> reply_text({"$": "Value", "value": 7}, ["n1"])
+        'Value 7'
+        >>> reply_text({"$": "Refused", "leader": "n1"}, ["n1"])
+        'Refused, leader n1'
+    """
+    name: str = reply["$"]
+    if name == "Error" and reply.get("text"):
+        return f"Error: {short(reply['text'], MAX_ERROR_LENGTH)}"
+    fields = {field: value for field, value in reply.items() if field != "$"}
+    if fields in ({"result": True}, {"ok": True}) and name in ("Done", "Ok"):
+        return name
+    if len(fields) == 1:
+        [(field, value)] = fields.items()
+        is_unclear = value is None or isinstance(value, bool) or value in list(nodes)
+        if field == "value" or not is_unclear:
+            return f"{name} {short(value) or '“”'}"
+    return ", ".join([name, *(f"{field} {short(value)}" for field, value in fields.items())])
+
+
+def addressed(caption: Caption) -> Caption:
+    """Return a caption that says "you" wherever the given one names a client of the pool."""
+    words = _addressed_phrase(caption.words)
+    return replace(
+        caption,
+        words=words,
+        why=_addressed_phrase(caption.why),
+        chapter=_addressed_phrase(caption.chapter),
+        title=_addressed_phrase(caption.title),
+        nodes=[POOL_CLIENT.sub(YOU, node) for node in caption.nodes],
+        key=caption.key or caption.words[0],
+        many=caption.many if words is caption.words else "",
+    )
+
+
+def _addressed_phrase(phrase: Phrase) -> Phrase:
+    sentence = say(phrase)
+    if not _MENTION.search(sentence):
+        return phrase
+    begins_with_you = _MENTION.match(sentence)
+    sentence = _SUBJECT_AND_VERB.sub(lambda match: f"you {_second_person(match[1])}", sentence)
+    sentence = _MENTION.sub(lambda match: "your" if match[1] else "you", sentence)
+    return "{}", (sentence[0].upper() + sentence[1:] if begins_with_you else sentence)
+
+
+def _second_person(verb: str) -> str:
+    if verb in _IRREGULAR_VERBS:
+        return _IRREGULAR_VERBS[verb]
+    if verb.endswith("ies"):
+        return verb.removesuffix("ies") + "y"
+    if verb.endswith(("sses", "shes", "ches", "xes", "oes")):
+        return verb.removesuffix("es")
+    return verb.removesuffix("s")

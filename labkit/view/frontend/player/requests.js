@@ -1,0 +1,218 @@
+/*
+ * The contents of the card "you": the nodes to ask, a button for each request, and the latest
+ * requests with their replies. They lie over the card, or below the picture if it has no room.
+ * A live view keeps them when a fork replaces its player.
+ */
+import { button, focusedElement, html, setAttribute, setChildren, setText } from "../base/dom.js";
+import { itemsOf } from "../data/drawings.js";
+import { REQUESTS_SLOT, YOU } from "../data/you.js";
+
+/** @import { Player } from "./player.js" */
+/** @import { Berth, ListedRequest, RequestOffer } from "../types.d.ts" */
+
+/** Among more nodes, one is chosen from a menu. layout/request_card.py has the same number. */
+const MAX_NODE_BUTTONS = 12;
+
+export class RequestCard {
+  /** @type {string | undefined} The node to which the next request goes. */
+  askedNode;
+  /** @type {Player} */
+  _player;
+  /** @type {(ListedRequest & {number: number})[]} The clicks that the picture has yet to show. */
+  _clicks = [];
+  /** Whether playback is to start as soon as the kernel has sent the first of them. */
+  _wantsToPlay = false;
+  /** @type {HTMLElement | null} The control that had the focus when the player was replaced. */
+  _focused = null;
+  _nodesKey = "";
+  _listKey = "";
+
+  _nodes = html("div", { class: "lk-asked", role: "group", "aria-label": "The node to ask" });
+  _buttons = html("div", { class: "lk-request-buttons" });
+  _list = html("ol", { class: "lk-replies", "aria-label": "Your requests, the latest first" });
+  element = html(
+    "fieldset",
+    { class: "lk-requests", "aria-label": "Your requests" },
+    [this._nodes, this._buttons, this._list],
+  );
+
+  /** @param {Player} player */
+  attach(player) {
+    this._player = player;
+    // A run that is no fork has not had the clicks that are under way.
+    if (!player.isCopy) this._clicks = [];
+    this.element.disabled = !player.port;
+  }
+
+  /** Call this before the player's page is removed. */
+  detach() {
+    const focused = focusedElement(this.element);
+    if (this.element.contains(focused)) this._focused = focused;
+  }
+
+  draw() {
+    const { film, frame } = this._player;
+    if (!film.plan?.has_requests) return;
+    const berth = frame.berth(YOU, REQUESTS_SLOT);
+    if (berth === undefined) return;
+
+    this._followClicks();
+    this._drawNodes(film.offer?.nodes ?? []);
+    this._drawButtons(film.offer?.buttons ?? []);
+    this._drawList();
+    this._place(berth);
+  }
+
+  /**
+   * Return the list of requests after some events.
+   * @param {number} count
+   */
+  _listAfter(count) {
+    const element = this._player.film.drawings.at(YOU, count).current?.elements[0];
+    return { total: element?.count ?? 0, items: /** @type {ListedRequest[]} */ (itemsOf(element)) };
+  }
+
+  /** @param {number} index That of the button. */
+  _send(index) {
+    const player = this._player;
+    const to = this.askedNode;
+    const { total } = this._listAfter(player.inPast() ? player.count : Infinity);
+    // Until the kernel has answered the previous click, the button's values are out of date.
+    const previousNumber = this._clicks.at(-1)?.number ?? total;
+    const { text } = player.film.offer.buttons[index];
+    const request = previousNumber > total ? `${text.split(" ")[0]} …` : text;
+    const number = previousNumber + 1;
+    this._clicks.push({ number, to, request, reply: "sending", state: "waiting" });
+    this._wantsToPlay = true;
+
+    player.showAlert(null);
+    if (!player.isInspecting) player.select(null);
+    player.fault("request", [to, index]);
+    this._drawList();
+  }
+
+  /** Play when a click has been carried out, and forget it once it is shown or has failed. */
+  _followClicks() {
+    const player = this._player;
+    if (!player.alert.hidden) this._clicks = [];
+    if (!this._clicks.length || player.session.isForking) return;
+
+    const sentCount = this._listAfter(player.trace.length).total;
+    if (this._wantsToPlay && sentCount >= this._clicks.at(-1).number) {
+      this._wantsToPlay = false;
+      if (!player.drivesCluster) player.pause();
+      player.play();
+    }
+    const shownCount = player.inPast() ? sentCount : this._listAfter(player.count).total;
+    this._clicks = this._clicks.filter(({ number }) => number > shownCount);
+  }
+
+  /** @param {string} id */
+  _choose(id) {
+    this.askedNode = id;
+    this._player.draw(true);
+  }
+
+  /** @param {string[]} ids */
+  _drawNodes(ids) {
+    if (!ids.includes(this.askedNode)) {
+      [this.askedNode] = ids;
+      if (ids.length) this._player.refresh(); // The picture has yet to draw the link.
+    }
+    if (String(ids) !== this._nodesKey) {
+      this._nodesKey = String(ids);
+      const controls = ids.length > MAX_NODE_BUTTONS
+        ? this._nodeMenu(ids)
+        : ids.map((id) => quickButton(id, () => this._choose(id)));
+      setChildren(this._nodes, controls);
+    }
+    for (const [index, element] of this._nodes.querySelectorAll("button").entries()) {
+      setAttribute(element, "aria-label", `Ask ${ids[index]}`);
+      setAttribute(element, "aria-pressed", ids[index] === this.askedNode);
+    }
+  }
+
+  /** @param {string[]} ids */
+  _nodeMenu(ids) {
+    const options = ids.map((id) => html("option", { selected: id === this.askedNode }, id));
+    const menu = html("select", { class: "lk-button", "aria-label": "The node to ask" }, options);
+    menu.addEventListener("change", () => this._choose(menu.value));
+    return menu;
+  }
+
+  /** @param {RequestOffer["buttons"]} buttons */
+  _drawButtons(buttons) {
+    if (buttons.length !== this._buttons.childElementCount) {
+      const elements = buttons.map(({ text }, index) => quickButton(text, () => this._send(index)));
+      setChildren(this._buttons, elements);
+    }
+    for (const [index, { text, title, nodes }] of buttons.entries()) {
+      const element = this._buttons.children[index];
+      setText(element.firstChild, text);
+      setAttribute(element, "title", `Send ${title} to ${this.askedNode}`);
+      // It can still be pressed, and the kernel then says which nodes to choose.
+      setAttribute(element, "aria-disabled", !nodes.includes(this.askedNode));
+    }
+  }
+
+  _drawList() {
+    const { count, port } = this._player;
+    const requests = [...this._listAfter(count).items, ...this._clicks].reverse();
+    const key = JSON.stringify(requests);
+    if (key === this._listKey) return;
+    this._listKey = key;
+    const hint = port
+      ? "Choose a node, and click a request to send it there."
+      : "This is a recording. Run the cell to send requests.";
+    const emptyRow = html("li", { class: "lk-no-requests" }, hint);
+    setChildren(this._list, requests.length ? requests.map(requestRow) : emptyRow);
+  }
+
+  /** @param {Berth | null} berth */
+  _place(berth) {
+    const { element } = this;
+    const { stage } = this._player.frame;
+    if (berth && element.parentElement !== stage) stage.prepend(element);
+    if (!berth && element.previousElementSibling !== stage) stage.after(element);
+    setAttribute(element, "style", berth ? berthStyle(berth) : "");
+    this._focused?.focus({ preventScroll: true });
+    this._focused = null;
+  }
+}
+
+/** @param {Berth} berth */
+function berthStyle({ room: { box: [, , width, height], columns, node_columns }, corner, scale }) {
+  return `left: ${corner.x}px; top: ${corner.y}px; width: ${width}px; height: ${height}px; ` +
+    `scale: ${scale}; --lk-columns: ${columns}; --lk-node-columns: ${node_columns}`;
+}
+
+/** @param {ListedRequest} request */
+function requestRow({ to, request, reply, state, text }) {
+  return html(
+    "li",
+    { title: text },
+    html("span", { class: "lk-request" }, html("span", {}, to), " ", html("b", {}, request)),
+    " ",
+    html("span", { class: "lk-reply", "data-state": state }, reply),
+  );
+}
+
+/**
+ * Create a button that acts when the mouse goes down. Before it comes up again, a fork or a new
+ * layout may have moved the button, and the browser would then report no click.
+ * @param {string} text
+ * @param {() => void} act
+ */
+function quickButton(text, act) {
+  const element = button({ text, onclick: null });
+  let isMouse = false;
+  element.addEventListener("pointerdown", (event) => {
+    isMouse = event.pointerType === "mouse";
+    if (isMouse && event.button === 0 && element.matches(":enabled")) act();
+  });
+  element.addEventListener("click", (event) => {
+    const isFromKeyboard = event.detail === 0;
+    if (isFromKeyboard || !isMouse) act();
+  });
+  return element;
+}
