@@ -30,3 +30,15 @@ def inner_message(message: Any, part: str | None) -> Any:
     if isinstance(data, dict) and "$" in data:
         return data | {"$": inner(data["$"], part)}
     return data
+
+
+def with_inner_collections(state: Mapping[str, Any]) -> dict[str, Any]:
+    """Add the collections inside dataclasses, under names such as "store.data"."""
+    values = {}
+    for name, value in state.items():
+        values[name] = value
+        if isinstance(value, dict) and "$" in value:
+            for field, item in value.items():
+                if isinstance(item, list | dict):
+                    values[f"{name}.{field}"] = item
+    return values

@@ -9,13 +9,20 @@ from __future__ import annotations
 
 import functools
 import math
-from collections.abc import Callable, Collection, Container, Mapping
+from collections.abc import Callable, Collection, Container, Iterator, Mapping
 from contextlib import suppress
 from types import MemberDescriptorType
 from typing import Any, Literal
 
 from labkit.engine.data.opaque import Opaque
-from labkit.engine.data.snapshots import Snapshot, deep_snapshot, flat_snapshot, is_same
+from labkit.engine.data.snapshots import (
+    Snapshot,
+    attributes_of,
+    deep_snapshot,
+    flat_snapshot,
+    is_same,
+    layout_of,
+)
 from labkit.engine.data.values import ObjectState, is_shown, object_state, plain
 from labkit.errors import Unreadable
 from labkit.message import MAX_INT, MIN_INT
@@ -26,6 +33,7 @@ Form = Literal["own", "plain"]
 
 _ABSENT: Any = object()
 _ALWAYS_EXACT_TYPES = frozenset({str, bool, type(None)})
+_LIST_TYPES = {list: "list", set: "set", frozenset: "set", tuple: "tuple"}
 
 
 class Abbreviated(dict[str, Any]):
@@ -61,6 +69,22 @@ def read(data: dict[str, Any], form: Form) -> dict[Any, Any]:
     if form == "plain" or type(data) is not Abbreviated:
         return data
     return data.exact
+
+
+def list_types_in(data: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield the name and the type of each list, set and tuple in an event, or in its objects."""
+    if type(data) is not Abbreviated:
+        return
+    for name, value in data.exact.items():
+        kind: type = type(value)
+        if kind in _LIST_TYPES:
+            yield str(name), _LIST_TYPES[kind]
+        elif isinstance(value, tuple):
+            yield str(name), "tuple"
+        elif kind is not dict and (layout := layout_of(kind)):
+            for field, item in attributes_of(value, layout).items():
+                if type(item) in _LIST_TYPES:
+                    yield f"{name}.{field}", _LIST_TYPES[type(item)]
 
 
 def apply(attributes: dict[str, Any], data: dict[str, Any], form: Form) -> dict[str, Any]:

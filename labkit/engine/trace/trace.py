@@ -25,7 +25,7 @@ from typing import IO, Any, cast, overload
 import msgspec
 
 from labkit.display import Displayable, renderer
-from labkit.engine.data.changes import Form, is_lossy, read
+from labkit.engine.data.changes import Form, is_lossy, list_types_in, read
 from labkit.engine.data.kinds import KINDS_WITH_MESSAGE, SENDING_KINDS, EventKind
 from labkit.engine.data.values import plain
 from labkit.engine.trace.causes import Causes
@@ -137,6 +137,8 @@ class Trace(Displayable):
         self.edges = edges
         self.joined: tuple[str, ...] = ()
         self.drawn: dict[str, dict[str, Any]] = {}
+        self._list_types: dict[str, str] = {}
+        self._typed_event_count = 0  # how many events `list_types` has read
         self.programs: tuple[type, ...] = ()
         self.form: Form = "own"
         self.workload: dict[str, float] = {}
@@ -227,6 +229,19 @@ class Trace(Displayable):
             for data in compress(values[_DATA_OFFSET::WIDTH], is_state):
                 names.update(read(data, self.form))
         return names
+
+    def list_types(self) -> dict[str, str]:
+        """Return "set" or "tuple" for attributes and disk keys that are lists only in JSON."""
+        for first_seq, values in self.raw(self._typed_event_count):
+            unread = values[max(0, self._typed_event_count - first_seq) * WIDTH :]
+            # An attribute outweighs its copy on the disk, which may have another type.
+            for kind in ("state", "disk"):
+                is_of_kind = map(kind.__eq__, unread[_KIND_OFFSET::WIDTH])
+                for data in compress(unread[_DATA_OFFSET::WIDTH], is_of_kind):
+                    for name, list_type in list_types_in(data):
+                        self._list_types.setdefault(name, list_type)
+        self._typed_event_count = len(self)
+        return {name: kind for name, kind in self._list_types.items() if kind != "list"}
 
     def message(self, event: Event) -> Any:
         """Return the message that an event is about.
@@ -406,7 +421,10 @@ class Trace(Displayable):
 
     def document(self) -> dict[str, Any]:
         """Return the whole trace as JSON data: the `header`, with the `columns` under "events"."""
-        return self.header() | {"events": self.columns()}
+        document = self.header() | {"events": self.columns()}
+        if list_types := self.list_types():
+            document["list_types"] = list_types
+        return document
 
     @classmethod
     def from_document(cls, document: dict[str, Any]) -> Trace:
@@ -422,6 +440,8 @@ class Trace(Displayable):
         for values in zip(*columns, strict=True):
             trace.record(values)
         trace.causes.read_column(document["events"])
+        trace._list_types = dict(document.get("list_types", {}))
+        trace._typed_event_count = len(trace)
         compact(trace)
         return trace
 

@@ -7,7 +7,6 @@ from typing import Any
 
 from labkit.view.director import (
     Caption,
-    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -25,6 +24,7 @@ class RegisterNarrator(Narrator):
     needs = ("value", "tag")
     minor = ("pending", "operation")
     tells_clients = True
+    holds = "value"
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -33,9 +33,6 @@ class RegisterNarrator(Narrator):
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "tag" in message or message["$"].lower() in ("query", "read", "write")
-
-    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "value", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "invoke":

@@ -8,7 +8,6 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
-    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -90,9 +89,7 @@ class ChainServerNarrator(Narrator):
     needs = ("role", "predecessor", "successor", "number")
     types = {"role": str}
     minor = ("predecessor", "successor", "sent")
-
-    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "store", state)
+    holds = "store"
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"].lower() in ("update", "ack", "copy")

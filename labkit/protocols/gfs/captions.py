@@ -109,9 +109,7 @@ class MasterNarrator(Narrator):
     needs = ("files", "replicas")
     types = {"files": dict[str, list], "replicas": dict[str, list[str]]}
     minor = ("versions", "replicas")
-
-    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "files", state)
+    holds = "files"
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "start":

@@ -8,7 +8,6 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
-    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -113,6 +112,7 @@ class FencingNarrator(Narrator):
         "accepted": ("accepted", "highest", "fence", "last_token"),
         "value": ("lines", "value", "data"),
     }
+    holds = "value"
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -122,9 +122,6 @@ class FencingNarrator(Narrator):
         if "lines" in attributes:
             return True
         return all(self.name(node, item, attributes) for item in self.names)
-
-    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "value", state)
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "token" in message and message["$"].lower() in ("fetch", "store", "write")

@@ -51,6 +51,7 @@ class LoadBalancingNarrator(Narrator):
     }
     types = {"queue": list | dict | int | None}
     minor = ("asked", "served", "refused", "failed", "done", "policy", "servers", "sent", "gave_up")
+    holds = "open"
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -79,7 +80,7 @@ class LoadBalancingNarrator(Narrator):
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         if self.name(node, "queue", state) is None:
-            return self.cells(node, "open", state)
+            return list(super().draw(node, state))
         queue = self.get(node, "queue", state)
         length = len(queue) if isinstance(queue, list | dict) else queue
         if not isinstance(length, int) or length > _MAX_DRAWN_QUEUE_LENGTH:

@@ -10,6 +10,7 @@ from labkit.view.director import (
     HEADLINE,
     Caption,
     Element,
+    Log,
     NarratedStep,
     Narrator,
     Phrase,
@@ -40,10 +41,22 @@ class MultiPaxosNarrator(Narrator):
         "n",
         "leader",
     )
+    holds = "log"
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         entries = self.get(node, "log", state)
         return [log_records(entries)] if isinstance(entries, list) else []
+
+    def log(self, node: str, state: Mapping[str, Any]) -> Log | None:
+        """Return the chosen entries, followed by those that the node has only accepted."""
+        chosen = self.get(node, "log", state) or []
+        accepted = state.get("accepted")
+        entries = dict(enumerate(chosen, 1))
+        for proposal in accepted.values() if isinstance(accepted, dict) else ():
+            match proposal:
+                case {"index": int(index), "entry": entry}:
+                    entries.setdefault(index, entry)
+        return Log(self.name(node, "log", state) or "log", entries, committed=len(chosen))
 
     def name_of(self, message: Mapping[str, Any]) -> str | None:
         return {"Heartbeat": "heartbeats", "Accepted": ""}.get(message["$"])

@@ -44,6 +44,7 @@ class PaxosNarrator(Narrator):
     }
     needs = ("accepted", "value")  # an acceptor's attributes; `knows` also admits proposers
     minor = ("tried", "phase", "wish", "promises", "acceptors")
+    holds = "value"
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -77,7 +78,7 @@ class PaxosNarrator(Narrator):
         return "" if message["$"].lower() in ("promise", "accepted") else None
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        elements = self.cells(node, "value", state)
+        elements = list(super().draw(node, state))
         if node in self._polls and self.members:
             title, _, voters = self._polls[node]
             elements.append(Tally(voters, self.majority, len(self.members), title))

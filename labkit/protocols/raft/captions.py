@@ -11,6 +11,7 @@ from labkit.view.director import (
     HEADLINE,
     Caption,
     Element,
+    Log,
     NarratedStep,
     Narrator,
     Phrase,
@@ -20,6 +21,7 @@ from labkit.view.director import (
     labels_only,
     log_records,
     short,
+    term_of,
     write_operator,
 )
 
@@ -92,7 +94,8 @@ class ElectionNarrator(Narrator):
             return []
         if node in self._voters:
             return [Tally(self._voters[node], quorum, voter_count)]
-        if self._winning_votes.get(node) and self.get(node, "role") == "leader":
+        has_won = self._winning_votes.get(node) and self.get(node, "role") == "leader"
+        if has_won and self.run.is_composed:
             return [Tally(self._winning_votes[node], quorum, voter_count)]
         return [Tally([], quorum, voter_count, title="")]  # room for a later candidacy
 
@@ -313,6 +316,7 @@ class LogNarrator(Narrator):
         "log": ("log", "entries", "journal"),
         "commit": ("commit_index", "commitIndex", "commit", "committed"),
         "role": ("role", "state", "status"),
+        "applied": ("last_applied", "lastApplied", "applied"),
         "discarded": ("discarded",),  # how many entries came before those in the log
         "members": ("members",),  # the voting servers, in programs with membership changes
     }
@@ -332,11 +336,14 @@ class LogNarrator(Narrator):
         "copies",
     )
     tells_clients = True
+    holds = "log"
 
     def __init__(self, run: RunState):
         super().__init__(run)
         # For each node, the entries that it knew to be committed when it was last running.
         self._committed_entries: dict[str, list[Any]] = {}
+        self._last_running_logs: dict[str, Log] = {}
+        self._first_index = 1
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return (
@@ -366,6 +373,46 @@ class LogNarrator(Narrator):
             committed = max(0, committed - discarded)
         self._committed_entries[node] = log[:committed]
         return [log_records(log, committed)]
+
+    def log(self, node: str, state: Mapping[str, Any]) -> Log | None:
+        name = self.name(node, "log", state)
+        if name is None or not isinstance(state[name], list):
+            return None
+        entries = state[name]
+        discarded = self.get(node, "discarded", state)
+        if node not in self.run.state:
+            return self._stored_log(node, name, entries, discarded)
+
+        committed = self._commit_index(node, state) or 0
+        # Some programs count from 0, and some put a placeholder before the entry with index 1.
+        has_placeholder = entries and (entries[0] is None or term_of(entries[0]) == 0)
+        is_first_boot = node not in self._last_running_logs
+        if committed < 0 or (has_placeholder and is_first_boot):
+            self._first_index = 0
+        applied = self.get(node, "applied", state)
+        discarded = discarded or 0
+        self._last_running_logs[node] = Log(
+            name,
+            dict(enumerate(entries, self._first_index + discarded)),
+            committed=committed,
+            applied=applied if type(applied) is int else None,
+            discarded=discarded,
+        )
+        return self._last_running_logs[node]
+
+    def _stored_log(self, node: str, name: str, stored: list[Any], discarded: Any) -> Log:
+        """Read a log from the disk. What the node knew to be committed stays committed."""
+        known = self._last_running_logs.get(node, Log(name, {}, committed=0))
+        if _is_compacted_on_disk(stored):
+            discarded, *_, stored = stored
+        elif not isinstance(discarded, int):
+            discarded = known.discarded
+        entries = dict(enumerate(stored, self._first_index + discarded))
+        stale_indices = [
+            index for index, entry in entries.items() if known.entries.get(index, entry) != entry
+        ]
+        committed = min([known.committed + 1, *stale_indices]) - 1
+        return Log(name, entries, committed=committed, discarded=discarded)
 
     def _discarded_count(self, node: str) -> int:
         return self.get(node, "discarded") or 0

@@ -60,6 +60,13 @@ class TwoPhaseCommitNarrator(Narrator):
     needs = ("log", "decision")
     minor = ("last", "unacknowledged", "writes")
     tells_clients = True
+    holds = "decision"
+    looks = (
+        Item("yes", colour="amber", tentative=True),
+        Item("commit", colour="green"),
+        Item("abort"),
+        Item("end"),
+    )
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -80,7 +87,7 @@ class TwoPhaseCommitNarrator(Narrator):
         return names.get(message["$"].lower())
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return [*self.cells(node, "decision", state), *_tallies(self._latest_polls.get(node))]
+        return [*super().draw(node, state), *_tallies(self._latest_polls.get(node))]
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "crash":

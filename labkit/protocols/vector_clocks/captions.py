@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from labkit.view.director import Caption, Element, NarratedStep, Narrator, Phrase, short
+from labkit.view.director import Caption, NarratedStep, Narrator, Phrase, short
 
 
 def _format_clock(clock: Any) -> str:
@@ -21,6 +21,7 @@ class VectorClockNarrator(Narrator):
     names = {"clock": ("vt", "vector", "vector_clock", "clock")}
     needs = ("clock",)
     types = {"clock": dict[str, int]}
+    holds = "clock"
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         clock = self.get(node, "clock", attributes)
@@ -28,9 +29,6 @@ class VectorClockNarrator(Narrator):
         # In causal broadcast, the deliveries matter more than the clocks.
         is_causal_broadcast = "delivered" in attributes or "shown" in attributes
         return is_vector and not is_causal_broadcast
-
-    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "clock", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         change = self.change(step, "clock")

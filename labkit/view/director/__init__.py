@@ -26,6 +26,7 @@ from labkit.view.director.elements import (
     Element,
     Gauge,
     Item,
+    Log,
     Queue,
     Records,
     Series,
@@ -36,7 +37,7 @@ from labkit.view.director.focus import Focus, Label
 from labkit.view.director.narrator_set import narrators
 from labkit.view.director.stories import Director, story, transcript
 from labkit.view.director.templates import Phrase, duration, say, short, write_operator
-from labkit.view.director.value_items import cell_records, log_records
+from labkit.view.director.value_items import cell_records, log_records, term_of
 
 __all__ = [
     "DETAIL",
@@ -53,6 +54,7 @@ __all__ = [
     "Gauge",
     "Item",
     "Label",
+    "Log",
     "NarratedStep",
     "Narrator",
     "Phrase",
@@ -73,6 +75,7 @@ __all__ = [
     "say",
     "short",
     "story",
+    "term_of",
     "transcript",
     "write_operator",
 ]

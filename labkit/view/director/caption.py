@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.data.values import plain
-from labkit.view.director.elements import Element
+from labkit.view.director.elements import Element, Item, Log
 from labkit.view.director.templates import Phrase
 from labkit.view.director.value_items import cell_records
 from labkit.view.layout.seating import family
@@ -158,6 +158,7 @@ class RunState:
     Attributes:
         nodes: The ids of the cluster's nodes.
         drawn: For each node, the `drawn` attribute of its class.
+        is_composed: Whether an author has composed the picture of this run.
         time: The virtual time of the latest step.
         started: The nodes that have started at least once.
         state: The public attributes of each running node.
@@ -168,6 +169,7 @@ class RunState:
     def __init__(self, nodes: Iterable[str], drawn: Mapping[str, Mapping[str, Any]]):
         self.nodes = tuple(nodes)
         self.drawn = drawn
+        self.is_composed = False
         self.time = 0.0
         self.started: set[str] = set()
         self.state: dict[str, dict[str, Any]] = {}
@@ -191,7 +193,10 @@ class Narrator:
             items has a value of another type.
         fields: The fields of messages, by class name. The narrator is not used for a run in which
             a message of that name lacks one of them.
-        minor: The attributes whose changes get no default caption.
+        minor: The attributes whose changes get no default caption, and which a card does not
+            show by default.
+        holds: The item that is the protocol's data, which a card shows by default.
+        looks: The values that have a meaning, such as "commit", as a table is to draw them.
         one_way: The class names of clients' requests that need no reply. Their timeouts get no
             caption.
         tells_clients: Whether `tell` also gets the steps "invoke" and "ok" of the clients of its
@@ -206,6 +211,8 @@ class Narrator:
     types: ClassVar[dict[str, Any]] = {}
     fields: ClassVar[dict[str, tuple[str, ...]]] = {}
     minor: ClassVar[tuple[str, ...]] = ()
+    holds: ClassVar[str | None] = None
+    looks: ClassVar[tuple[Item, ...]] = ()
     one_way: ClassVar[tuple[str, ...]] = ()
     tells_clients: ClassVar[bool] = False
 
@@ -309,21 +316,24 @@ class Narrator:
         """
         return False
 
-    def draw(self, node: str, state: Mapping[str, Any]) -> Sequence[Element] | None:
-        """Return the elements to draw at a node, such as its log. This follows each `tell`.
+    def draw(self, node: str, state: Mapping[str, Any]) -> Sequence[Element]:
+        """Return the elements to draw at a node, such as its votes. This follows each `tell`.
+
+        By default these are records such as "x = 3" for the item `holds`. Unless an author has
+        composed the picture, a table replaces the records of a narrator that has such an item.
 
         Args:
             node: The id of the node that took the step.
             state: Its public attributes, or, while it is down, the contents of its disk.
         """
-        return None
-
-    def cells(self, node: str, item: str, state: Mapping[str, Any]) -> list[Element]:
-        """Build a result for `draw` that shows an item as records such as "x = 3"."""
-        name = self.name(node, item, state)
+        name = self.name(node, self.holds, state) if self.holds else None
         if name is None:
             return []
         return [cell_records({} if state[name] is None else {name: state[name]})]
+
+    def log(self, node: str, state: Mapping[str, Any]) -> Log | None:
+        """Return a node's replicated log, if it has one. The arguments are those of `draw`."""
+        return None
 
     def carried(self, node: str) -> dict[str, Any] | None:
         """Say which attribute the circle of a node shows.

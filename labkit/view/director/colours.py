@@ -93,6 +93,22 @@ class AttributeRanking:
             "values": list(self._first_values[main_attribute]),
         }
 
+    def scalar(self, node: str, left_out: set[str]) -> dict[str, Any] | None:
+        """Describe the attribute that stands beside a node's tables, unless its role does.
+
+        It does not colour the card, because there a tint means that the replicas disagree.
+        """
+        state = self._run.state.get(node, {})
+        names = [
+            name
+            for name, value in state.items()
+            if name not in left_out and not isinstance(value, list | dict)
+        ]
+        if not names or self._run.drawn.get(node, {}).get("role", "role") in state:
+            return None
+        name = max(names, key=lambda name: self._rank(node, name))
+        return {"kind": "text", "of": name}
+
     def _rank(self, node: str, name: str) -> tuple[bool, ...]:
         drawn = self._run.drawn.get(node, {})
         values = self._first_values[name]

@@ -7,6 +7,7 @@ elements, each as its difference from the element at the same position in the no
 - `UNCHANGED` stands for that element.
 - "items" is `[dropped, kept, *added]`: of that element's items, the first `dropped` are gone, the
   next `kept` remain, and `added` follow them.
+- In "cells" (see `tables`), a number stands for that element's cell at this position.
 
 So a queue or a log costs a constant amount for each step, however long it is.
 """
@@ -229,6 +230,12 @@ def differences(old: Sequence[ElementData], new: Sequence[ElementData]) -> list[
         previous = old[position] if position < len(old) else {}
         if element == previous:
             content.append(UNCHANGED)
+        elif "cells" in element:
+            old_cells = previous.get("cells", [])
+            cells = [
+                old_cells.index(cell) if cell in old_cells else cell for cell in element["cells"]
+            ]
+            content.append(element | {"cells": cells})
         elif "items" in element:
             content.append(
                 element | {"items": _splice(previous.get("items", []), element["items"])}
@@ -272,6 +279,12 @@ def _apply_differences(old: list[ElementData], content: list[Any]) -> list[Eleme
         previous = old[position] if position < len(old) else {}
         if difference == UNCHANGED:
             new.append(previous)
+        elif "cells" in difference:
+            cells = [
+                previous["cells"][cell] if isinstance(cell, int) else cell
+                for cell in difference["cells"]
+            ]
+            new.append(difference | {"cells": cells})
         elif "items" in difference:
             dropped, kept, *added = difference["items"]
             kept_items = previous.get("items", [])[dropped : dropped + kept]
@@ -305,10 +318,9 @@ def _describe(element: ElementData, time: float) -> str:
     """Put an element into words. The result is "" if it has nothing to say."""
     match element["kind"]:
         case "records":
-            texts = [_describe_record(item) for item in element["items"]]
-            if element["count"] > len(texts):
-                texts.insert(0, f"{element['count'] - len(texts)} earlier")
-            text = ", ".join(texts)
+            text = _describe_records(element)
+        case "cells":
+            text = _describe_cells(element)
         case "queue":
             text = f"{element['count']} waiting"
         case "tally" if element["voters"] or "title" in element:
@@ -326,6 +338,30 @@ def _describe(element: ElementData, time: float) -> str:
     if "title" in element:
         return f"{element['title']}: {text or 'none'}"
     return text
+
+
+def _describe_cells(row: ElementData) -> str:
+    texts = [_describe_cell(cell) for cell in row["cells"] if "text" in cell]
+    if row["count"] > len(texts):
+        texts.append(f"{row['count'] - len(texts)} more")
+    return ", ".join(texts)
+
+
+def _describe_cell(cell: dict[str, Any]) -> str:
+    remarks = []
+    if "term" in cell:
+        remarks.append(f"term {cell['term']}")
+    if "tentative" in cell:
+        remarks.append("not committed")
+    text = f"{cell['head']}: {cell['text']}"
+    return f"{text} ({', '.join(remarks)})" if remarks else text
+
+
+def _describe_records(records: ElementData) -> str:
+    texts = [_describe_record(item) for item in records["items"]]
+    if records["count"] > len(texts):
+        texts.insert(0, f"{records['count'] - len(texts)} earlier")
+    return ", ".join(texts)
 
 
 def _describe_record(item: dict[str, Any]) -> str:

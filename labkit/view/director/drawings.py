@@ -14,8 +14,14 @@ from labkit.view.director.drawing_rows import (
     tag_data,
 )
 from labkit.view.director.focus import Focus
+from labkit.view.director.holdings import Holdings
 from labkit.view.director.narrator_set import NarratorSet
 from labkit.view.layout.cast import MAX_NAMED_NODES, Cast
+
+# The cards of a larger cluster have no room for tables. Their colours say more.
+MAX_NODES_WITH_TABLES = 12
+# These steps can change what a node holds without assigning an attribute.
+_UNSETTLING_KINDS = ("start", "crash", "damage", "remove")
 
 
 class Drawings:
@@ -31,6 +37,8 @@ class Drawings:
 
     Attributes:
         rows: The changes so far, in the format of `drawing_rows`.
+        has_tables: Whether the cards show what their nodes hold, where nothing else is drawn.
+        holdings: Those tables.
     """
 
     def __init__(
@@ -47,6 +55,12 @@ class Drawings:
         self._focus = focus
         self._narrators = narrators
         self._call_focus = call_focus
+        if focus.show is None:
+            self.has_tables = not focus.is_composed and len(run.nodes) <= MAX_NODES_WITH_TABLES
+        else:
+            self.has_tables = len(run.nodes) <= MAX_NAMED_NODES
+        self.holdings = Holdings(run, focus, narrators)
+        self._narrated: dict[str, list[ElementData]] = {}
         self._nodes_with_state: set[str] = set()
         self._current: dict[str, list[ElementData]] = {}
         # For each node that the focus draws: its elements, and those that outlast a crash.
@@ -58,7 +72,7 @@ class Drawings:
         return node in self._durable or node in self._nodes_with_state
 
     def read(self, step: NarratedStep, state: Mapping[str, Any] | None) -> None:
-        """Draw the node of a step again.
+        """Draw the node of a step again, and the replicas whose gaps and tints depend on it.
 
         Args:
             step: The step, which the narrators have seen.
@@ -73,11 +87,34 @@ class Drawings:
         if step.kind == "crash" and node in self._chosen:
             self._chosen[node] = self._durable[node]
 
-        elements = self._chosen[node] if node in self._chosen else self._ask_narrators(node)
+        if node not in self._chosen:
+            self._narrated[node] = self._ask_narrators(node)
+        self.holdings.machines.update((node, step.sender or node))
+        if step.kind == "remove":
+            self._cast.unshare_heads(node)
+        if step.changed or step.kind in _UNSETTLING_KINDS:
+            self.read_write(node, step.seq)
+        self._draw(node, step.seq)
+
+    def read_write(self, node: str, seq: int) -> None:
+        """Update the tables after a node's attributes or its disk changed with the event `seq`."""
+        if not self.has_tables or node not in self._run.started or node in self._chosen:
+            return
+        has_records = any("items" in element for element in self._narrated.get(node, []))
+        is_narrated = self._focus.show is None and (has_records or node in self._nodes_with_state)
+        if is_narrated and not self.holdings.names(node):
+            return
+        for replica in sorted(self.holdings.read(node)):
+            self._draw(replica, seq)
+
+    def _draw(self, node: str, seq: int) -> None:
+        elements = self._chosen.get(node)
+        if elements is None:
+            elements = self.holdings.rows(node) + self._narrated.get(node, [])
         previous = self._current.get(node, [])
         if elements == previous:
             return
-        self.rows.append([step.seq, node, differences(previous, elements)])
+        self.rows.append([seq, node, differences(previous, elements)])
         self._current[node] = elements
         self._cast.reserve_elements(node, elements)
         if any("items" in element for element in elements):
@@ -116,6 +153,10 @@ class Drawings:
         elements: list[ElementData] = []
         for narrator in self._narrators.matching(node):
             taken_kinds = {element["kind"] for element in elements}
+            if self._focus.show is not None:
+                taken_kinds |= {"records", "queue"}
+            elif self.has_tables and narrator.holds:
+                taken_kinds.add("records")
             offered = self._narrators.call(narrator, _narrator_elements, narrator, node, state)
             elements += [element for element in offered or () if element["kind"] not in taken_kinds]
         # Votes come and go. If they are last, the other elements stay where they are.

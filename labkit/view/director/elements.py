@@ -9,8 +9,9 @@ room, so that the nodes of a live run need not move when content arrives.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
+from typing import Any
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,6 +230,30 @@ class Tag:
     colour: str | None = None
     retry: bool = False
     pictogram: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Log:
+    """A node's copy of a replicated log, which `Narrator.log` returns.
+
+    Attributes:
+        name: The attribute that holds it.
+        entries: Its entries as JSON data, by index.
+        committed: The last index that the node knows to be committed.
+        applied: The last index that it has applied, if the program keeps track of that.
+        discarded: The last index that a snapshot has replaced.
+
+    Example:
+        >>> Log("log", {1: {"term": 1, "command": "a"}}, committed=0).discarded
+        0
+    """
+
+    name: str
+    entries: Mapping[int, Any]
+    _: KW_ONLY
+    committed: int
+    applied: int | None = None
+    discarded: int = 0
 
 
 Element = Records | Queue | Tally | Gauge | Chart | Countdown

@@ -13,7 +13,7 @@ from labkit.errors import LabkitError
 from labkit.view.director.caption import NarratedStep, SendRecord
 from labkit.view.director.elements import Element, Tag
 from labkit.view.layout.pictograms import pictogram_path
-from labkit.view.parts import inner
+from labkit.view.parts import inner, inner_state, with_inner_collections
 
 Label = str | tuple[str, str | None] | None  # a text, or a text and its colour
 Watch = Callable[[str, Mapping[str, Any]], Label]
@@ -21,6 +21,8 @@ Draw = Callable[[str, Mapping[str, Any]], Sequence[Element] | None]
 Outcome = str | tuple[str, str]  # a headline, or a headline and a line of detail
 
 MAX_COLUMNS = 3
+MAX_SHOWN = 4  # a card has no room for more tables side by side
+DISK = "disk"  # in `show`, this stands for all keys of the disk
 
 
 @dataclass(frozen=True)
@@ -37,6 +39,8 @@ class Focus:
             A client's attributes are "requests" and "replies".
         draw: A function of a node's or client's id and its public attributes. It returns the
             elements to draw there, such as `Records` and a `Tally`, or None for the usual ones.
+        show: What the cards show, as in `["log", "store"]`: public attributes, keys of the disk,
+            or "disk" for all of it. The default is a node's first two dicts, lists or sets.
         messages: A function of a message's `SendRecord`. It returns the `Tag` that the message
             shows, or None.
         groups: The nodes that stand together below a title, by that title.
@@ -59,6 +63,7 @@ class Focus:
 
     title: str | None = None
     draw: Draw | None = None
+    show: Sequence[str] | None = None
     messages: Callable[[SendRecord], Tag | None] | None = None
     groups: Mapping[str, Sequence[str]] | None = None
     columns: Sequence[str] = ()
@@ -99,8 +104,8 @@ class Focus:
         """Check that these options fit a trace.
 
         Raises:
-            LabkitError: The period is not within the trace, no node has the watched attribute,
-                or a group names a node that does not exist or is in another group.
+            LabkitError: The period is not within the trace, no node has a watched or shown
+                attribute, or a group names a node that does not exist or is in another group.
         """
         if not 0 <= self.start <= trace.now:
             raise LabkitError(
@@ -115,6 +120,8 @@ class Focus:
                     f"no node has a public attribute {self.watch!r}; they have "
                     f"{', '.join(sorted(names))}"
                 )
+        if self.show is not None:
+            _check_show(self.show, trace)
         _check_groups(self.groups or {}, trace.nodes)
 
     def sentence(self, step: NarratedStep, state: Mapping[str, Any]) -> str | None:
@@ -146,6 +153,32 @@ class Focus:
         outcome = self.outcome(run) if callable(self.outcome) else self.outcome
         lines = (outcome,) if isinstance(outcome, str) else outcome
         return [["{}", line] for line in lines] if lines else None
+
+
+def _check_show(show: Any, trace: Trace) -> None:
+    attributes: set[str] = set()
+    disk_keys: set[str] = set()
+    for event in trace.select("state", "disk"):
+        values = inner_state(event.data, trace.drawn.get(event.node or "", {}).get("part"))
+        if event.kind == "state":
+            attributes.update(with_inner_collections(values))
+        else:
+            disk_keys.update(values)
+    choices = f"the choices are {', '.join(map(repr, [*sorted(attributes), DISK]))}"
+
+    if not isinstance(show, list | tuple) or not all(isinstance(name, str) for name in show):
+        example = show if isinstance(show, str) else min(attributes, default=DISK)
+        raise LabkitError(f"show={show!r}: give a list of names, as in [{example!r}]; {choices}")
+    if len(show) > MAX_SHOWN:
+        raise LabkitError(f"show={show!r}: a card has room for {MAX_SHOWN} names; leave some out")
+    if not len(trace):
+        return
+    for name in show:
+        if name not in {*attributes, *disk_keys, DISK}:
+            raise LabkitError(
+                f"show={show!r}: no node has a public attribute {name!r}; {choices}. To show "
+                "another attribute, assign it in `start`, without a leading underscore"
+            )
 
 
 def _check_groups(groups: Mapping[str, Sequence[str]], nodes: Sequence[str]) -> None:

@@ -113,6 +113,7 @@ class NarratedSteps:
     operation, or involves a message for which `is_wanted` is true. `is_wanted` is called once for
     each class of message, with the class and its first message. `on_send` is called for every
     message, whether its step is relevant or not, with the number of that step's last event.
+    `on_write` is called likewise after every step that changes only the disk, with its node.
     """
 
     def __init__(
@@ -121,6 +122,7 @@ class NarratedSteps:
         run: RunState,
         is_wanted: Callable[[Any, SendRecord], bool],
         on_send: Callable[[SendRecord, int], None] | None = None,
+        on_write: Callable[[str, int], None] | None = None,
     ):
         self.arrivals = Arrivals()
         self.losses = Losses()
@@ -129,6 +131,7 @@ class NarratedSteps:
         self._run = run
         self._is_wanted = is_wanted
         self._on_send = on_send
+        self._on_write = on_write
         self._wanted_by_type: dict[Any, bool] = {}
         self._parts = {node: drawn["part"] for node, drawn in run.drawn.items() if "part" in drawn}
 
@@ -146,6 +149,9 @@ class NarratedSteps:
             if step is not None:
                 yield step._replace(seq=last_seq)
             for part in (first, *responses):
+                is_write_only = isinstance(part, Step) and part.written and not part.changed
+                if is_write_only and part.node and self._on_write:
+                    self._on_write(part.node, last_seq)
                 if isinstance(part, Step) and part.error is not None:
                     yield _bare_step(part.time, "error", part.node, part.error)._replace(
                         seq=last_seq

@@ -94,6 +94,20 @@ class NarratorSet:
             self._attribute_counts[node] = len(state)
         return self._matches.get(node, [])
 
+    def held_names(self, node: str) -> list[str]:
+        """Return the attributes of a running node that its narrators regard as its data."""
+        state = self._run.state.get(node, {})
+        names = [
+            self.call(narrator, narrator.name, node, narrator.holds, state)
+            for narrator in self.matching(node)
+            if narrator.holds
+        ]
+        return [name for name in dict.fromkeys(names) if name]
+
+    def minor_names(self, node: str) -> set[str]:
+        """Return the attributes of a node that its narrators regard as bookkeeping."""
+        return {name for narrator in self.matching(node) for name in narrator.minor}
+
     def _prune_matches(self) -> None:
         """Update the matches after a narrator was dropped, or has begun to ignore a node."""
         for node, matches in self._matches.items():

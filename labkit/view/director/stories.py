@@ -68,6 +68,7 @@ class Director:
         self._is_as_recorded = is_as_recorded
         self._focus = focus or Focus()
         self._run = RunState(trace.members(ClusterState()), trace.drawn)
+        self._run.is_composed = self._focus.is_composed
         self._narrators = NarratorSet(self._run)
         self._default_narrator = DefaultNarrator(self._run, self._narrators.active)
 
@@ -87,7 +88,9 @@ class Director:
         self._marks_read = 0
         self._message_names: dict[Any, str] = {}  # by class, for summaries
         on_send = self._drawings.read_send if self._focus.messages else None
-        self._reader = NarratedSteps(trace, self._run, self._register_message_type, on_send)
+        self._reader = NarratedSteps(
+            trace, self._run, self._register_message_type, on_send, self._drawings.read_write
+        )
         self._pacing = Pacing(self._reader.arrivals, self._message_names, self._focus.start)
 
     def since(self, have: int = 0, read: int = 0) -> dict[str, Any]:
@@ -108,6 +111,8 @@ class Director:
             - "plan" is the layout of the picture (see `layout.Plan`), unless the player has it.
             - "problems" lists the errors in narrators and in the focus so far.
         """
+        if self._drawings.has_tables:
+            self._drawings.holdings.list_types = self._trace.list_types()
         for step in self._reader.steps():
             for loss in self._reader.losses.until(step.time):
                 self._read_step(loss)
@@ -273,10 +278,13 @@ class Director:
         narrators = self._narrators.matching(node)
         if self._focus.watch in self._run.state.get(node, {}):
             return self._ranking.carried(node)
+        tables = self._drawings.holdings.names(node)
         for narrator in narrators:
             carry = self._narrators.call(narrator, narrator.carried, node)
-            if carry:
+            if carry and carry["of"] not in tables:
                 return carry
+        if tables:
+            return self._ranking.scalar(node, {*tables, *self._narrators.minor_names(node)})
         if self._drawings.shows_state_of(node):
             return None
         if self._follows_protocol(node):

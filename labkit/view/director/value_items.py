@@ -1,10 +1,11 @@
-"""Turns the values of attributes into items of `Records`, for narrators."""
+"""Turns the values of attributes into items of `Records`, and into the texts of cells."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from labkit.engine.data.shortening import shorten
 from labkit.view.director.elements import Item, Records
 from labkit.view.director.templates import short, write_operator
 
@@ -14,7 +15,11 @@ MAX_ENTRY_LENGTH = 12
 MAX_VALUE_LENGTH = 12
 # A node's store may be large. Only its last keys are formatted.
 MAX_CELLS = 12
+# A table clips a cell to its width, but a tooltip and a description have this much of its text.
+MAX_CELL_LENGTH = 32
 
+# The first of these fields stands for its whole record.
+_MAIN_FIELDS = ("value", "val", "text", "body", "payload")
 # These fields identify an entry or a request, but do not say what it asks for.
 _BOOKKEEPING_FIELDS = frozenset({"term", "index", "serial", "id", "client", "request", "seq"})
 
@@ -86,3 +91,50 @@ def _command_text(entry: Any) -> str:
     return " ".join(
         short(value) for name, value in entry.items() if name not in _BOOKKEEPING_FIELDS
     )
+
+
+def term_of(entry: Any) -> int | None:
+    """Return the term of a log entry that is a record or a tuple such as (term, command)."""
+    term = None
+    if isinstance(entry, dict):
+        term = entry.get("term")
+    elif isinstance(entry, list) and len(entry) > 1:
+        term = entry[0]
+    return term if type(term) is int else None
+
+
+def entry_text(entry: Any) -> str:
+    """Format a log entry for its cell. One without a command is a dash."""
+    if isinstance(entry, dict) and entry.get("members"):
+        return "config"
+    return shorten(_command_text(entry).strip(), MAX_CELL_LENGTH) or "–"
+
+
+def cell_text(value: Any) -> str:
+    """Format any value for a cell of a table. Of a record, this shows only the main field.
+
+    Example:
+        >>> cell_text({"version": 3, "value": "a"}), cell_text([[3, "n1"], "a"]), cell_text([1, 2])
+        ('a', 'a', '1, 2')
+    """
+    if isinstance(value, dict):
+        if "command" in value or {"key", "value"} <= value.keys():
+            return entry_text(value)
+        if main_field := next((name for name in _MAIN_FIELDS if name in value), None):
+            return cell_text(value[main_field])
+        fields = [item for name, item in value.items() if name != "$"]
+        return _joined(fields) or str(value.get("$", "{}"))
+    if isinstance(value, list):
+        # In a pair such as ((3, "n1"), "a"), the inner tuple is a version of the other half.
+        scalars = [item for item in value if not isinstance(item, list | dict)]
+        is_versioned = len(value) == 2 and len(scalars) == 1 and _has_version(value)
+        return _joined(scalars if is_versioned else value) or "[]"
+    return short(value, MAX_CELL_LENGTH) or "''"
+
+
+def _has_version(pair: list[Any]) -> bool:
+    return any(isinstance(half, list) and term_of(half) is not None for half in pair)
+
+
+def _joined(values: list[Any]) -> str:
+    return shorten(", ".join(map(cell_text, values[:MAX_CELL_LENGTH])), MAX_CELL_LENGTH)

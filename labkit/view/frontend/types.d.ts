@@ -251,6 +251,18 @@ export interface DrawnItem extends Tag {
   since?: number;
 }
 
+/** What one node holds in one column of a table. */
+export interface DrawnCell {
+  head: string | number;
+  text?: string;
+  colour?: string;
+  term?: number;
+  gap?: boolean;
+  tentative?: boolean;
+  applied?: boolean;
+  discarded?: boolean;
+}
+
 /** An item, and the way to those before it. */
 export interface ItemLink {
   item: DrawnItem;
@@ -259,7 +271,7 @@ export interface ItemLink {
 
 /** An element at one moment. Fields without a comment are those of its class in Python. */
 export interface DrawnElement {
-  kind: "records" | "queue" | "tally" | "gauge" | "chart" | "countdown";
+  kind: "cells" | "records" | "queue" | "tally" | "gauge" | "chart" | "countdown";
   /** Its kind and its number among the node's elements of that kind. */
   slot: string;
   title?: string;
@@ -269,6 +281,11 @@ export interface DrawnElement {
   length?: number;
   /** The true number of items, which may be larger. */
   count?: number;
+  /** With the next three, a row of a table: see labkit/view/director/tables.py. */
+  cells?: DrawnCell[];
+  order?: number[];
+  first?: number;
+  commit?: number;
   stacked?: boolean;
   patience?: number;
   /** A chart's quantities. `text` is the entry in its key. */
@@ -314,6 +331,7 @@ export interface PlannedCard extends Point {
   facing: number;
   shape: number;
   heading: string;
+  has_heads: boolean;
 }
 
 export interface Shape {

@@ -9,7 +9,15 @@ from functools import lru_cache
 from typing import Literal, NamedTuple
 
 from labkit.view.layout.cast import Demand
-from labkit.view.layout.plan import CELL_GAP, CELL_HEIGHT, KEY_HEIGHT, QUORUM_GAP, Room, Shape
+from labkit.view.layout.plan import (
+    CELL_GAP,
+    CELL_HEIGHT,
+    HEADS_HEIGHT,
+    KEY_HEIGHT,
+    QUORUM_GAP,
+    Room,
+    Shape,
+)
 from labkit.view.layout.request_card import request_room
 from labkit.view.layout.you import REQUESTS_SLOT
 
@@ -42,6 +50,14 @@ MIN_ROWS_FOR_KEY = 3
 REPLY_ROWS = (2, 6)  # on the card "you", the least and the most
 REQUESTS_MARGIN = 10  # above and below that card's contents
 TIMER_CLEARANCE = 10  # the part of `EMBLEM_CLEARANCE` that it may use, since it has no timer
+
+TABLE_CELL_HEIGHT = 28
+TABLE_CELL_PADDING = 8
+TABLE_CELL_WIDTHS = (40, 104)
+ROOMY_TABLE_HEIGHT = 44  # of the interior, if the form has margins to spare
+# A name between the heads and the cells is as bad as leaving out this share of a table.
+DETACHED_HEADS_LOSS = 0.3
+PIP_SIZE = 9  # of a vote beside a name
 
 
 class Form(NamedTuple):
@@ -143,25 +159,36 @@ def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
     if REQUESTS_SLOT in demands:
         return _arrange_requests(demands[REQUESTS_SLOT], name_width, form)
     is_below = form.elements == "below" and bool(demands)
+    omitted_count = len(contents.demands) - len(demands)
+    has_tables = any(map(is_table, demands))
+    # Votes are rare, so they take no room from a table. They are pips on the line of the name.
+    votes = demands.pop("tally 1", None) if has_tables else None
+    votes_width = votes.count * (PIP_SIZE + CELL_GAP) - CELL_GAP + QUORUM_GAP if votes else 0
 
     is_one_line = form.is_slim or (is_below and line_width <= max_width)
     header_width = line_width if is_one_line else max(name_width, status_width)
     header_height = LINE_HEIGHT if is_one_line else 2 * LINE_HEIGHT
+    votes_left = (line_width if is_one_line else name_width) + TEXT_GAP
+    if form.is_slim or votes_left + votes_width > max_width:
+        votes = None
+    if votes:
+        header_width = max(header_width, votes_left + votes_width)
     if is_below:
         left = 0
         top = header_height + ELEMENT_GAP
-        stack = stack_elements(demands, max_width, form.max_rows, has_headings=True)
+        stack = _elements(demands, form, max_width, overhang=0)
         width = max(header_width, stack.width)
         height = top + stack.height
         header_top = 0
     else:
         left = header_width + 2 * TEXT_GAP if demands else header_width
-        if form.elements == "in line":
-            stack = _line_of_elements(demands, max_width - left)
-        else:
-            stack = stack_elements(demands, max_width - left, form.max_rows, has_headings=False)
+        if has_tables:
+            left = header_width
+        stack = _elements(demands, form, max_width - left, overhang=left)
         width = left + stack.width
         height = max(header_height, stack.height)
+        if has_tables and form.margin > MIN_MARGIN:
+            height = max(height, ROOMY_TABLE_HEIGHT)
         top = (height - stack.height) // 2
         header_top = (height - header_height) // 2
 
@@ -169,13 +196,18 @@ def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
     status = [0, name_y + LINE_HEIGHT, header_width]
     if is_one_line:
         status = [name_width + TEXT_GAP, name_y, status_width]
+    rooms = [_moved(room, left, top) for room in stack.rooms]
+    if votes:
+        pips = Body(votes_width, PIP_SIZE, votes.count)
+        corner = (votes_left, name_y - PIP_SIZE // 2)
+        rooms.append(_room("tally 1", pips, corner, title=[], note=[]))
     return Interior(
         width=width,
         height=height,
         name=[0, name_y, name_width],
         status=status,
-        rooms=[_moved(room, left, top) for room in stack.rooms],
-        loss=stack.loss + len(contents.demands) - len(demands),
+        rooms=rooms,
+        loss=stack.loss + omitted_count,
     )
 
 
@@ -207,12 +239,16 @@ def shape_of(interior: Interior, form: Form, width: int, facing: int) -> Shape:
     inner_width = width - PADDING - form.radius - EMBLEM_CLEARANCE
     if form.elements == "below" or not interior.rooms:
         status_width = inner_width - status_x
+    rooms = [_moved(room, left, top) for room in interior.rooms]
+    for room in rooms:
+        if is_table(room["slot"]):
+            room["title"][1] = -(height + HEADS_HEIGHT) // 2
     return Shape(
         radius=form.radius,
         box=[box_left, -height // 2, width, height],
         name=[left + name_x, top + name_y, name_width],
         status=[left + status_x, top + status_y, status_width],
-        rooms=[_moved(room, left, top) for room in interior.rooms],
+        rooms=rooms,
     )
 
 
@@ -224,6 +260,81 @@ class Stack:
     width: int = 0
     height: int = 0
     loss: float = 0.0
+
+    def add(self, part: Stack, left: int, top: int) -> None:
+        """Include further rooms, with their origin at a place."""
+        self.rooms += [_moved(room, left, top) for room in part.rooms]
+        self.width = max(self.width, left + part.width)
+        self.height = max(self.height, top + part.height)
+        self.loss += part.loss
+
+
+def is_table(slot: str) -> bool:
+    """Return whether a slot holds a row of a table."""
+    return slot.startswith("cells")
+
+
+def _elements(demands: Mapping[str, Demand], form: Form, max_width: int, *, overhang: int) -> Stack:
+    """Arrange a card's tables on one line, and its other elements as the form says."""
+    tables = {slot: demand for slot, demand in demands.items() if is_table(slot)}
+    others = {slot: demand for slot, demand in demands.items() if slot not in tables}
+    is_below = form.elements == "below"
+    is_in_line = form.elements == "in line"
+    indent = 2 * TEXT_GAP if tables and others and not is_below else 0
+    if is_in_line:
+        rest = _line_of_elements(others, 0 if tables else max_width)
+        max_width -= indent + rest.width
+    else:
+        rest = stack_elements(others, max_width - indent, form.max_rows, has_headings=is_below)
+    if not tables:
+        return rest
+
+    height = CELL_HEIGHT if form.is_slim else TABLE_CELL_HEIGHT
+    stack = line_of_tables(tables, max_width, height, overhang=overhang)
+    if is_below:
+        stack.loss += DETACHED_HEADS_LOSS * len(tables)
+    if others and is_in_line:
+        stack.add(rest, stack.width + indent, max(0, height - rest.height) // 2)
+    elif others:
+        stack.add(rest, indent, height + ELEMENT_GAP)
+    return stack
+
+
+def line_of_tables(
+    demands: Mapping[str, Demand], max_width: int, height: int, *, overhang: int = 0
+) -> Stack:
+    """Put rows of tables side by side, each with about the same share of its columns.
+
+    Args:
+        demands: Those of the tables, by slot.
+        max_width: It is exceeded only if each table is down to one column.
+        height: That of a cell.
+        overhang: How far the first title may reach to the left, above the card's name.
+    """
+    columns = {slot: demand.count for slot, demand in demands.items()}
+    while True:
+        line = Stack([])
+        for slot, demand in demands.items():
+            left = line.width + TEXT_GAP if line.rooms else 0
+            title_width = demand.title_width - (0 if line.rooms else overhang)
+            line.add(_table_row(slot, demand, columns[slot], height, title_width), left, 0)
+        reducible = [slot for slot in reversed(columns) if columns[slot] > 1]
+        if line.width <= max_width or not reducible:
+            return line
+        columns[max(reducible, key=lambda slot: columns[slot] / demands[slot].count)] -= 1
+
+
+def _table_row(slot: str, demand: Demand, columns: int, height: int, title_width: int) -> Stack:
+    """Make room for cells. Before them stands the count of omitted items, below the title."""
+    hidden_share = 1 - columns / demand.count
+    note_width = demand.note_width if hidden_share or demand.may_overflow else 0
+    text_end = max(title_width, note_width)
+    left = text_end + ELEMENT_GAP
+    pitch = _within(demand.item_width + TABLE_CELL_PADDING, TABLE_CELL_WIDTHS) + CELL_GAP
+    body = Body(columns * pitch - CELL_GAP, height, columns)
+    title = [text_end, -HEADS_HEIGHT // 2]
+    room = _room(slot, body, (left, 0), title=title, note=[text_end, height // 2])
+    return Stack([room], left + body.width, height, hidden_share)
 
 
 def stack_elements(
@@ -246,10 +357,7 @@ def stack_elements(
         else:
             part = _element_beside_title(slot, demand, max_width, max_rows, title_width)
         top = stack.height + gap if stack.rooms else 0
-        stack.rooms += [_moved(room, 0, top) for room in part.rooms]
-        stack.width = max(stack.width, part.width)
-        stack.height = top + part.height
-        stack.loss += part.loss
+        stack.add(part, 0, top)
     return stack
 
 
@@ -265,10 +373,7 @@ def _line_of_elements(demands: Mapping[str, Demand], max_width: int) -> Stack:
         left = line.width + gap if line.rooms else 0
         width = max_width - left - sum(min_widths[index + 1 :])
         part = _element_beside_title(slot, demand, width, 1, demand.title_width)
-        line.rooms += [_moved(room, left, 0) for room in part.rooms]
-        line.width = left + part.width
-        line.height = max(line.height, part.height)
-        line.loss += part.loss
+        line.add(part, left, 0)
     return line
 
 
@@ -335,7 +440,7 @@ def _room(
 
 def _moved(room: Room, right: int, down: int) -> Room:
     def moved(values: list[int]) -> list[int]:
-        return [values[0] + right, values[1] + down, *values[2:]]
+        return [values[0] + right, values[1] + down, *values[2:]] if values else []
 
     moved_room = room.copy()
     moved_room["box"] = moved(room["box"])

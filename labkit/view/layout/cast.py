@@ -5,12 +5,18 @@ from __future__ import annotations
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.trace.trace import Trace
-from labkit.view.layout.plan import MAX_TITLE_WIDTH, SMALL_SIZE, STATUS_SIZE
+from labkit.view.layout.plan import (
+    MAX_TABLE_COLUMNS,
+    MAX_TABLE_TITLE_WIDTH,
+    MAX_TITLE_WIDTH,
+    SMALL_SIZE,
+    STATUS_SIZE,
+)
 from labkit.view.layout.text import text_width
 from labkit.view.layout.you import REQUESTS_SLOT, YOU, is_yours
 
@@ -22,6 +28,7 @@ MAX_NAMED_NODES = 40
 # and then for twice as many each time, so that the cards rarely have to move.
 MIN_LIVE_COUNTS = {"records": 4, "queue": 8}
 MIN_LIVE_TEXT = "x=00"
+LIVE_TABLE_COLUMNS = (4, 7, MAX_TABLE_COLUMNS)  # the steps in which a live table's room grows
 
 
 @dataclass(frozen=True)
@@ -48,8 +55,7 @@ class Demand:
     has_key: bool = False
 
     def __or__(self, other: Demand) -> Demand:
-        names = [field.name for field in fields(self)]
-        return Demand(**{name: max(getattr(self, name), getattr(other, name)) for name in names})
+        return Demand(*map(max, vars(self).values(), vars(other).values()))
 
 
 class Buttons(TypedDict):
@@ -71,7 +77,8 @@ class Cast:
         cut_links: Likewise, the single links that have been cut.
         programs: The names of each node's first attributes, which tell its kind.
         demands: For each node or client, by slot.
-        buttons: Likewise, in a challenge.
+        tables: For each node, the slot and the id of each table that it has shown.
+        buttons: For each node or client, by slot, in a challenge.
         pictograms: The names of those that the messages show.
     """
 
@@ -86,6 +93,8 @@ class Cast:
         self.programs: dict[str, tuple[str, ...]] = {}
         self.status_widths: dict[str, int] = defaultdict(int)
         self.demands: dict[str, dict[str, Demand]] = defaultdict(dict)
+        self.tables: dict[str, set[tuple[str, str]]] = defaultdict(set)
+        self._removed_nodes: set[str] = set()
         self.buttons: dict[str, dict[str, Buttons]] = {}
         self.pictograms: set[str] = set()
 
@@ -155,10 +164,25 @@ class Cast:
         for slot, element in by_slot(elements):
             if is_blank(element) and not self.is_live:
                 continue
-            demand = demand_of(element, is_live=self.is_live) | demands.get(slot, Demand())
+            if "table" in element and (slot, element["table"]) not in self.tables[id]:
+                self.tables[id].add((slot, element["table"]))
+                self.version += 1
+            demand = demand_of(element, is_live=self.is_live)
+            if demand == demands.get(slot):
+                continue
+            demand |= demands.get(slot, Demand())
             if demand != demands.get(slot):
                 demands[slot] = demand
                 self.version += 1
+
+    def unshare_heads(self, node: str) -> None:
+        """Note that a node leaves the picture, so that the cards below it need their own heads."""
+        self._removed_nodes.add(node)
+        self.version += 1
+
+    def shares_heads(self, upper: str, lower: str) -> bool:
+        """Return whether the column heads of one card are also those of the card below it."""
+        return upper not in self._removed_nodes and self.tables[upper] == self.tables[lower]
 
     def reserve_buttons(self, id: str, slot: str, texts: Sequence[str], title: str = "") -> None:
         """Make room for the buttons of a challenge, in a slot such as "moves 1"."""
@@ -208,6 +232,8 @@ def is_blank(element: Element) -> bool:
 def demand_of(element: Element, *, is_live: bool = False) -> Demand:
     """Return the room that an element needs."""
     kind = element["kind"]
+    if kind == "cells":
+        return _demand_of_cells(element, is_live=is_live)
     items = element.get("items", [])
     count = int(max(element.get("slots", 0), len(items)))
     texts = element.get("voters", [])
@@ -230,6 +256,25 @@ def demand_of(element: Element, *, is_live: bool = False) -> Demand:
         is_stacked="stacked" in element,
         may_overflow=element.get("count", 0) > len(items),
         has_key="patience" in element or any("retry" in item for item in items[-1:]),
+    )
+
+
+def _demand_of_cells(row: Element, *, is_live: bool) -> Demand:
+    cells = row["cells"]
+    count = max(1, len(cells))
+    texts = [str(cell["head"]) for cell in cells] + [cell.get("text", "") for cell in cells]
+    may_grow = is_live and "slots" not in row
+    if may_grow:
+        # A log is certain to grow.
+        steps = LIVE_TABLE_COLUMNS[1:] if "commit" in row else LIVE_TABLE_COLUMNS
+        count = next(step for step in steps if step >= count)
+        texts.append(MIN_LIVE_TEXT)
+    return Demand(
+        count=count,
+        title_width=min(MAX_TABLE_TITLE_WIDTH, text_width(row.get("title", ""), SMALL_SIZE)),
+        item_width=max((text_width(text, SMALL_SIZE, bold=True) for text in texts), default=0),
+        note_width=text_width(f"+{max(row['count'], MAX_TABLE_COLUMNS)}", SMALL_SIZE),
+        may_overflow=len(cells) == MAX_TABLE_COLUMNS,
     )
 
 

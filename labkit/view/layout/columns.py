@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from labkit.view.layout import cards
 from labkit.view.layout.cast import Cast
 from labkit.view.layout.fitting import (
-    HEADING_HEIGHT,
     Column,
     fit_columns,
 )
@@ -51,7 +50,7 @@ def in_columns(cast: Cast, parties: list[Party], groups: Groups, space: Space) -
             shape = cards.shape_of(column.interiors[id], column.form, column.width, facing)
             card = make_card(floor, shape, (x, y), drift)
             card |= {"column": index, "facing": facing, "heading": column.headings.get(id, "")}
-            floor["cards"][id] = card
+            floor["cards"][id] = card | {"has_heads": id in column.headed}
         if index == 1:
             floor["lane"] = _lane(column, centres, gap)
         left += column.width + corridor
@@ -73,5 +72,5 @@ def _lane(column: Column, centres: Mapping[str, int], gap: int) -> int:
     """Return a y at which links can pass a column: in the gap above its middle card."""
     id = list(centres)[len(centres) // 2]
     top = centres[id] - cards.card_height(column.interiors[id], column.form) // 2
-    top -= HEADING_HEIGHT if id in column.headings else 0
+    top -= column.headroom(id)
     return top - gap // 2 if len(centres) > 1 else max(MARGIN // 2, top - MAX_CARD_GAP)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 from dataclasses import dataclass, field
+from itertools import pairwise
 
 from labkit.view.layout import cards, seating
 from labkit.view.layout.cards import FORMS, Contents, Form, Interior
 from labkit.view.layout.cast import Cast, Demand
-from labkit.view.layout.plan import NAME_SIZE, SMALL_SIZE
+from labkit.view.layout.plan import HEADS_HEIGHT, NAME_SIZE, SMALL_SIZE
 from labkit.view.layout.seating import Groups, Party
 from labkit.view.layout.text import text_width
 
@@ -25,11 +26,17 @@ COMMON_STATUS_WIDTH = 74
 
 @dataclass
 class Column:
-    """Cards of one form and one width, each in the middle of its row. The headings are by id."""
+    """Cards of one form and one width, each in the middle of its row.
+
+    Attributes:
+        headings: The titles of groups, by the id of the card below.
+        headed: The cards that have the heads of their tables above them.
+    """
 
     form: Form
     interiors: dict[str, Interior]
     headings: dict[str, str]
+    headed: set[str] = field(default_factory=set)
     row_heights: list[int] = field(init=False)
 
     def __post_init__(self) -> None:
@@ -47,7 +54,12 @@ class Column:
 
     def height(self, gap: int = MIN_CARD_GAP) -> int:
         gaps = gap * (len(self.row_heights) - 1)
-        return sum(self.row_heights) + gaps + HEADING_HEIGHT * len(self.headings)
+        return sum(self.row_heights) + gaps + sum(map(self.headroom, self.interiors))
+
+    def headroom(self, id: str) -> int:
+        """Return the height of the texts above a card."""
+        heading_height = HEADING_HEIGHT if id in self.headings else 0
+        return heading_height + (HEADS_HEIGHT if id in self.headed else 0)
 
     def gap(self, height: int, max_gap: int) -> int:
         """Return the gap at which the cards fill a height, as far as `max_gap` allows."""
@@ -59,7 +71,7 @@ class Column:
         centres = {}
         top = (floor_height - self.height(gap)) / 2
         for id, height in zip(self.interiors, self.row_heights, strict=True):
-            top += HEADING_HEIGHT if id in self.headings else 0
+            top += self.headroom(id)
             centres[id] = math.ceil(top + height / 2)
             top += height + gap
         return centres
@@ -77,6 +89,7 @@ def _contents(cast: Cast, id: str, column: Party) -> Contents:
     own_slots = cast.demands[id].keys()
     kin = [other for other in cast.nodes if _kind(cast, other) == _kind(cast, id)]
     neighbours = [other for other in column if cast.demands[other].keys() == own_slots]
+    neighbours += [other for other in column if cast.tables[other] & cast.tables[id]]
     may_hold_something = cast.is_live or any(cast.demands[other] for other in column)
     holders = [*kin, *neighbours] if may_hold_something else []
     demands: dict[str, Demand] = {}
@@ -95,7 +108,7 @@ def _contents(cast: Cast, id: str, column: Party) -> Contents:
 def _rank_in_card(slot_and_demand: tuple[str, Demand]) -> int:
     """Votes come and go, so they follow the other elements. The learner's moves are last."""
     kind, _ = slot_and_demand[0].split()
-    return {"tally": 1, "moves": 2}.get(kind, 0)
+    return {"cells": -1, "tally": 1, "moves": 2}.get(kind, 0)
 
 
 def _candidates(
@@ -113,7 +126,23 @@ def _candidates(
         Column(form, {id: cards.arrange(contents[id], form, max_width) for id in ids}, headings)
         for form in FORMS
     ]
+    for column in columns:
+        column.headed = cards_with_heads(cast, column)
     return [column for column in columns if column.height() <= max_height]
+
+
+def cards_with_heads(cast: Cast, column: Column) -> set[str]:
+    """Return the first card of each run of cards whose tables line up."""
+    rooms = {
+        id: [room for room in interior.rooms if cards.is_table(room["slot"])]
+        for id, interior in column.interiors.items()
+    }
+    followers = {
+        lower
+        for upper, lower in pairwise(rooms)
+        if rooms[upper] == rooms[lower] and cast.shares_heads(upper, lower)
+    }
+    return {id for id in rooms if rooms[id] and cast.tables[id]} - followers
 
 
 def fit_column(

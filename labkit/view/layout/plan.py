@@ -21,6 +21,9 @@ CELL_HEIGHT = 22
 CELL_GAP = 4
 QUORUM_GAP = 8  # in a tally, at the quorum
 KEY_HEIGHT = 20  # of the line below a chart or a queue that explains its marks
+HEADS_HEIGHT = 20  # of the line above a card with the titles and the column heads of its tables
+MAX_TABLE_COLUMNS = 10
+MAX_TABLE_TITLE_WIDTH = 96
 
 
 class Room(TypedDict):
@@ -31,7 +34,8 @@ class Room(TypedDict):
         box: The left, top, width and height of its cells, its marks, its bar or its plot.
         columns: How many cells or marks stand side by side.
         rows: How many stand below each other.
-        title: Where its title begins.
+        title: Where its title begins. That of a table ends there, on the line of the heads. Votes
+            beside a name have no title and no note.
         note: Where its amount ends, such as "3 waiting" or "+12".
         has_key: Whether there is a line for a key below the box.
         node_columns: On the card "you", how many names of nodes stand side by side.
@@ -75,6 +79,7 @@ class Card(TypedDict):
         facing: 1 if its links leave to the right, and -1 if they leave to the left.
         shape: An index of the floor's shapes.
         heading: The title of its group, if that stands above it.
+        has_heads: Whether the heads of its tables stand above it. They serve the next cards too.
     """
 
     x: int
@@ -84,6 +89,7 @@ class Card(TypedDict):
     facing: int
     shape: int
     heading: str
+    has_heads: bool
 
 
 class Floor(TypedDict):

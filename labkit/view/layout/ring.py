@@ -58,9 +58,12 @@ def on_a_ring(cast: Cast, ids: Party, space: Space) -> Floor | None:
         outer_x = MARGIN + column.width if facing > 0 else floor["width"] - MARGIN - column.width
         for id, y in column.centres(floor["height"], gap).items():
             inset = RING_INSET * (2 * y / floor["height"] - 1) ** 2
+            if column.headed:  # The rows of a table must line up.
+                inset = 0
             shape = cards.shape_of(column.interiors[id], column.form, column.width, facing)
             drift = inset if facing > 0 else 1 - inset
             card = make_card(floor, shape, (outer_x + facing * inset * corridor, y), drift)
+            card["has_heads"] = id in column.headed
             floor["cards"][id] = card | {"column": index, "facing": facing}
     return floor
 

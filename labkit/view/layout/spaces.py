@@ -55,4 +55,5 @@ def make_card(floor: Floor, shape: Shape, centre: Place, drift: float) -> Card:
         facing=0,
         shape=floor["shapes"].index(shape),
         heading="",
+        has_heads=False,
     )

@@ -29,6 +29,7 @@ class Seat:
     column: int
     facing: int
     heading: str
+    has_heads: bool
 
     @property
     def bounds(self) -> Box:
@@ -112,6 +113,7 @@ class Floor:
                 column=card["column"],
                 facing=card["facing"],
                 heading=card["heading"],
+                has_heads=card["has_heads"],
             )
             for id, card in floor["cards"].items()
         }

@@ -8,11 +8,20 @@ from itertools import groupby
 from typing import Any
 
 from labkit.view.director.drawing_rows import ElementData
-from labkit.view.layout.cards import BUTTON_HEIGHT, stack_elements
-from labkit.view.layout.cast import Buttons, by_slot, demand_of, is_blank, item_text, note_of
+from labkit.view.layout.cards import BUTTON_HEIGHT, Stack, is_table, line_of_tables, stack_elements
+from labkit.view.layout.cast import (
+    Buttons,
+    Demand,
+    by_slot,
+    demand_of,
+    is_blank,
+    item_text,
+    note_of,
+)
 from labkit.view.layout.plan import (
     CELL_GAP,
     CELL_HEIGHT,
+    HEADS_HEIGHT,
     KEY_HEIGHT,
     MAX_TITLE_WIDTH,
     QUORUM_GAP,
@@ -22,12 +31,12 @@ from labkit.view.layout.plan import (
 from labkit.view.layout.text import clipped, text_width
 from labkit.view.layout.you import REQUESTS_SLOT
 from labkit.view.pictures import svg
+from labkit.view.pictures.cells import CELL_RADIUS, row_shapes
 from labkit.view.pictures.footage import Footage, Track
 from labkit.view.pictures.request_card import request_shapes
 from labkit.view.pictures.shot import Shot, arriving, visible
 from labkit.view.pictures.svg import Box, Drawing
 
-CELL_RADIUS = 6
 BAR_RADIUS = 5
 MIN_WIDTH_FOR_TEXT = 20  # of a cell
 BAR_SHARE = 0.8  # a chart's bar takes this share of its period
@@ -35,6 +44,7 @@ MARK_SHARE = 0.68  # a queue's mark takes this share of the distance to the next
 KEY_GAP = 12
 # The limits of elements that stand by themselves, at the end of a lane.
 SUMMARY_WIDTH = 210
+SUMMARY_TABLE_WIDTH = 260
 SUMMARY_ROWS = 5
 
 Element = Mapping[str, Any]
@@ -47,15 +57,39 @@ def summary(footage: Footage, node: str) -> tuple[Drawing, int]:
         for slot, element in by_slot(footage.elements[node].at(footage.end))
         if not is_blank(element) and element["kind"] != "countdown"  # it says little at rest
     }
-    stack = stack_elements(demands, SUMMARY_WIDTH, SUMMARY_ROWS, has_headings=True)
-    panel = Panel(footage, node, Shot(footage.end, footage.end), stack.rooms)
+    stack = Stack([])
+    for slot in list(filter(is_table, demands)):
+        del demands[slot]
+        if demand := _demand_of_table(footage, node, slot):
+            row = line_of_tables({slot: demand}, SUMMARY_TABLE_WIDTH, CELL_HEIGHT)
+            stack.add(row, 0, stack.height + HEADS_HEIGHT)
+    if demands:
+        others = stack_elements(demands, SUMMARY_WIDTH, SUMMARY_ROWS, has_headings=True)
+        stack.add(others, 0, stack.height + CELL_GAP if stack.rooms else 0)
+    panel = Panel(footage, node, Shot(footage.end, footage.end), stack.rooms, has_heads=True)
     return Drawing(panel.draw(), stack.height), stack.width
+
+
+def _demand_of_table(footage: Footage, node: str, slot: str) -> Demand | None:
+    """Return the room that lines up all last rows of a node's table, or None if it is empty."""
+    own_row = dict(by_slot(footage.elements[node].at(footage.end)))[slot]
+    if not own_row["cells"]:
+        return None
+    demand = Demand()
+    for track in footage.elements.values():
+        for element in track.at(footage.end):
+            if element.get("table") == own_row["table"]:
+                demand |= demand_of(element)
+    return demand
 
 
 class Panel:
     """The elements of one node during a shot."""
 
-    def __init__(self, footage: Footage, node: str, shot: Shot, rooms: list[Room]):
+    def __init__(
+        self, footage: Footage, node: str, shot: Shot, rooms: list[Room], *, has_heads: bool
+    ):
+        self._has_heads = has_heads
         self._footage = footage
         self._node = node
         self._shot = shot
@@ -88,7 +122,11 @@ class Panel:
             return request_shapes(self._footage.story.get("offer"), requests, room)
         shapes = []
         for slot, element in by_slot(elements):
-            if slot in self._rooms and not is_blank(element):
+            if slot not in self._rooms or is_blank(element):
+                continue
+            if is_table(slot):
+                shapes += row_shapes(element, self._rooms[slot], has_heads=self._has_heads)
+            else:
                 shapes += _element_shapes(element, self._rooms[slot])
         return shapes
 
@@ -154,6 +192,8 @@ def _element_shapes(element: Element, room: Room) -> list[str]:
             shapes = _chart_shapes(element, box) + (_key(element, box) if room["has_key"] else [])
         case _:
             shapes = _bar_shapes(element, box)
+    if not room["title"]:
+        return shapes
     title_x, title_y = room["title"]
     note_x, note_y = room["note"]
     title = clipped(element.get("title", ""), MAX_TITLE_WIDTH, SMALL_SIZE)
@@ -181,9 +221,11 @@ def _button_shapes(buttons: Buttons, room: Room) -> str:
     return title + shapes
 
 
-def _cell(item: Element | None, left: float, top: float, width: float) -> str:
+def _cell(
+    item: Element | None, left: float, top: float, width: float, height: float = CELL_HEIGHT
+) -> str:
     """Draw a record or a vote, or else a vacant cell."""
-    box = Box(left, top, left + width, top + CELL_HEIGHT)
+    box = Box(left, top, left + width, top + height)
     radius = min(CELL_RADIUS, round(width / 3))
     if item is None:
         return svg.rectangle(box, rx=radius, fill="none", stroke="edge", stroke_dasharray="3")
@@ -222,7 +264,7 @@ def _tally_shapes(tally: Element, box: Box, columns: int) -> list[str]:
     for index in range(tally["slots"]):
         vote = {"text": voters[index], "colour": colour} if index < len(voters) else None
         left = box.left + index * pitch + (0 if index < needed else QUORUM_GAP)
-        shapes.append(_cell(vote, left, box.top, pitch - CELL_GAP))
+        shapes.append(_cell(vote, left, box.top, pitch - CELL_GAP, box.height))
     return [*shapes, _threshold(box.left + needed * pitch + (QUORUM_GAP - CELL_GAP) / 2, box)]
 
 

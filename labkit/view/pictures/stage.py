@@ -10,7 +10,7 @@ from itertools import groupby
 from string import ascii_uppercase
 
 from labkit.view.layout import Place, Plan, pictograms
-from labkit.view.layout.plan import NAME_SIZE, SMALL_SIZE, STATUS_SIZE, Shape
+from labkit.view.layout.plan import HEADS_HEIGHT, NAME_SIZE, SMALL_SIZE, STATUS_SIZE, Shape
 from labkit.view.layout.text import clipped, text_width
 from labkit.view.pictures import svg
 from labkit.view.pictures.floor import Floor, Route, Seat, Size
@@ -65,7 +65,9 @@ class Stage:
         messages, trails = self._messages()
         shapes += trails
         for id, seat in floor.seats.items():
-            panel = Panel(self._footage, id, self._shot, seat.shape["rooms"])
+            panel = Panel(
+                self._footage, id, self._shot, seat.shape["rooms"], has_heads=seat.has_heads
+            )
             appearances = self._footage.appearances[id]
             card = self._shot.show(appearances, partial(self._card, id))
             card += self._shot.show(
@@ -261,7 +263,8 @@ def _plain_ink(appearance: Appearance) -> str:
 def _heading(seat: Seat) -> str:
     if not (seat.heading and seat.shape["name"] and seat.shape["box"]):
         return ""
-    place = (seat.shape["name"][0], seat.shape["box"][1] - HEADING_HEIGHT / 2)
+    top = seat.shape["box"][1] - (HEADS_HEIGHT if seat.has_heads else 0)
+    place = (seat.shape["name"][0], top - HEADING_HEIGHT / 2)
     return svg.text(seat.heading, place, size=SMALL_SIZE, bold=True, colour="muted", anchor="start")
 
 

@@ -8,7 +8,6 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
-    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -78,9 +77,7 @@ class PrimaryBackupNarrator(Narrator):
         "store": ("store", "data", "value"),
     }
     needs = ("role", "backup", "view")
-
-    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "store", state)
+    holds = "store"
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return message["$"].lower() in ("forward", "copy", "done")

@@ -9,7 +9,6 @@ from typing import Any
 from labkit.view.director import (
     HEADLINE,
     Caption,
-    Element,
     NarratedStep,
     Narrator,
     Phrase,
@@ -26,6 +25,7 @@ class RpcNarrator(Narrator):
     needs = ("data",)
     fields = {"Request": ("number",)}
     minor = ("store.answers", "store.done", "number", "waiting")
+    holds = "data"
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -41,9 +41,6 @@ class RpcNarrator(Narrator):
 
     def wants(self, message: Mapping[str, Any]) -> bool:
         return "number" in message and message["$"] in ("Request", "Reply")
-
-    def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return self.cells(node, "data", state)
 
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind in ("start", "crash"):

@@ -112,6 +112,9 @@ function applyDifferences(oldElements, differences) {
     countsByKind[fields.kind] = (countsByKind[fields.kind] ?? 0) + 1;
     const slot = `${fields.kind} ${countsByKind[fields.kind]}`;
     if (difference === UNCHANGED && slot === previous.slot) return previous;
+    fields.cells &&= fields.cells.map((/** @type {number | object} */ cell) =>
+      typeof cell === "number" ? previous.cells[cell] : cell
+    );
     return { ...fields, ...(items && splice(previous, items)), slot };
   });
 }

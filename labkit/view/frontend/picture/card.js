@@ -254,7 +254,7 @@ export class Card {
     for (const element of elements) {
       const { slot } = element;
       const before = isChangedNow ? previous?.elements.find((old) => old.slot === slot) : undefined;
-      const moment = { time: scene.time, node, previous: before };
+      const moment = { time: scene.time, node, previous: before, hasHeads: this.seat.has_heads };
       const key = `${Boolean(before) && before !== element} ${clockReading(element, moment)}`;
       const drawn = this._drawnBySlot.get(slot);
       if (drawn?.element === element && drawn.key === key) continue;

@@ -188,7 +188,7 @@ export class Picture {
   /** Return the boxes that the label of a message must not cover. */
   obstacles() {
     const headings = [...this.floor.seats.values()]
-      .filter(({ heading }) => heading)
+      .filter(({ heading, has_heads }) => heading || has_heads)
       .map(({ bounds }) => ({ ...bounds, top: bounds.top - HEADING_HEIGHT }));
     const cards = [...this.cards.values()].flatMap((card) => card.obstacles());
     return [...headings, ...cards, ...this._hullTextBoxes, ...this._dropBoxes];
@@ -450,8 +450,10 @@ export class Picture {
  * Write the title of a group above its first card.
  * @param {Seat} seat
  */
-function drawHeading({ heading, x, bounds, shape }) {
-  const place = { x: x + shape.name[0], y: bounds.top - HEADING_HEIGHT / 2, dy: "0.35em" };
+function drawHeading({ heading, has_heads, x, bounds, shape }) {
+  // The heads of a table take a line of the same height.
+  const top = bounds.top - (has_heads ? HEADING_HEIGHT : 0);
+  const place = { x: x + shape.name[0], y: top - HEADING_HEIGHT / 2, dy: "0.35em" };
   return svg("text", { class: "lk-group", ...place }, heading);
 }
 

@@ -7,6 +7,7 @@ import { formatPoint } from "../base/geometry.js";
 import { clipToWidth, measureText, SMALL_SIZE } from "../base/measure.js";
 import { clamp } from "../base/numbers.js";
 import { gaugeText, itemsOf, recordText } from "../data/drawings.js";
+import { describeCells, drawCells } from "./cells.js";
 
 /** @import { DrawnElement, DrawnItem, Room, SceneNode } from "../types.d.ts" */
 
@@ -35,6 +36,7 @@ const BAR_SHARE = 0.8;
  * @property {number} time
  * @property {SceneNode} [node] Absent for a client.
  * @property {DrawnElement} [previous] The element as it was before, if this step changed it.
+ * @property {boolean} [hasHeads] Whether the heads of a table stand above this card.
  */
 
 /** @typedef {Room & {width: number, height: number}} Size */
@@ -46,14 +48,15 @@ const BAR_SHARE = 0.8;
  * @param {Moment} moment
  */
 export function drawElement(element, room, moment) {
+  if (element.kind === "cells") return drawCells(element, room, moment);
   const [x, y, width, height] = room.box;
   const { shapes, note } = BODIES[element.kind](element, { ...room, width, height }, moment);
   const title = clipToWidth(element.title ?? "", MAX_TITLE_WIDTH, SMALL_SIZE);
   return svg(
     "g",
     { class: `lk-element lk-${element.kind}` },
-    title ? drawText(title, "lk-element-title", room.title) : null,
-    note ? drawText(note, "lk-element-note", room.note) : null,
+    title && room.title.length ? drawText(title, "lk-element-title", room.title) : null,
+    note && room.note.length ? drawText(note, "lk-element-note", room.note) : null,
     svg("g", { transform: `translate(${x} ${y})` }, shapes),
   );
 }
@@ -107,6 +110,7 @@ const DESCRIPTIONS = {
     return [`${queue.count} waiting`, ...key].join(", ");
   },
   tally: ({ voters, needed }) => `${voters.join(", ") || "none"} (${needed} needed)`,
+  cells: describeCells,
   gauge: gaugeText,
   chart: ({ series }) => series.map(({ text }) => text).join(", "),
   countdown: (countdown, moment) => countdownAt(countdown, moment).text,
@@ -149,11 +153,11 @@ function drawRecords(records, { width, columns, rows }, { previous }) {
 
 /**
  * @param {DrawnItem | undefined} item Absent if the cell is vacant.
- * @param {{x: number, y: number, width: number}} place
+ * @param {{x: number, y: number, width: number, height?: number}} place
  * @param {boolean} [isNew]
  */
-function drawCell(item, { x, y, width }, isNew = false) {
-  const box = { x, y, width, height: CELL_HEIGHT, rx: Math.min(CELL_RADIUS, width / 3) };
+function drawCell(item, { x, y, width, height = CELL_HEIGHT }, isNew = false) {
+  const box = { x, y, width, height, rx: Math.min(CELL_RADIUS, width / 3) };
   if (!item) return svg("rect", { class: "lk-vacancy", ...box });
   const hasText = Boolean(recordText(item)) && width >= MIN_WIDTH_FOR_TEXT;
   const centre = { x: x + width / 2, y: y + CELL_HEIGHT / 2, dy: "0.35em" };
@@ -304,7 +308,7 @@ function drawTally({ voters, needed, slots }, { width, height, columns }) {
   const shapes = Array.from({ length: slots }, (_, index) => {
     const x = index * pitch + (index < needed ? 0 : QUORUM_GAP);
     const vote = index < voters.length ? { text: voters[index], colour } : undefined;
-    return drawCell(vote, { x, y: 0, width: pitch - CELL_GAP });
+    return drawCell(vote, { x, y: 0, width: pitch - CELL_GAP, height });
   });
   const threshold = drawThreshold(needed * pitch + (QUORUM_GAP - CELL_GAP) / 2, height);
   return { shapes: [...shapes, threshold], note: `needs ${needed}` };

@@ -1,0 +1,215 @@
+"""Chooses what the card of a node shows if no author has drawn it.
+
+The rule: the first two dicts, lists or sets that the node assigns, except those about other
+machines. If it has none, its disk. A rule that prefers what has been seen on several nodes picks
+hardly better, and its tables come and go.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from labkit.view.director.caption import RunState
+from labkit.view.director.drawing_rows import ElementData
+from labkit.view.director.elements import Log
+from labkit.view.director.focus import DISK, Focus
+from labkit.view.director.narrator_set import NarratorSet
+from labkit.view.director.tables import Holding, Structure, Table
+from labkit.view.layout.seating import groups_by_name
+from labkit.view.parts import with_inner_collections
+
+DEFAULT_TABLE_COUNT = 2
+
+
+@dataclass
+class _Program:
+    """The nodes that booted with the same attributes. Their cards show the same tables.
+
+    Attributes:
+        attributes: The structure of each attribute, in the order of assignment.
+        stored: Likewise for the keys of the disk.
+        is_about_machines: For each collection that has had contents.
+        shown: The structure of each table, by name.
+    """
+
+    nodes: list[str] = field(default_factory=list)
+    attributes: dict[str, Structure] = field(default_factory=dict)
+    stored: dict[str, Structure] = field(default_factory=dict)
+    is_about_machines: dict[str, bool] = field(default_factory=dict)
+    shown: dict[str, Structure] = field(default_factory=dict)
+
+
+class Holdings:
+    """The tables of a run.
+
+    Attributes:
+        machines: The ids of the nodes and clients so far. The caller updates this.
+        list_types: The result of `Trace.list_types`. The caller updates this.
+    """
+
+    def __init__(self, run: RunState, focus: Focus, narrators: NarratorSet):
+        self.machines = set(run.nodes)
+        self.list_types: Mapping[str, str] = {}
+        self._run = run
+        self._show = focus.show
+        self._narrators = narrators
+        groups = groups_by_name(run.nodes) if focus.groups is None else focus.groups
+        self._group_by_node = {node: title for title, nodes in groups.items() for node in nodes}
+        self._programs: dict[frozenset[str], _Program] = {}
+        self._program_by_node: dict[str, _Program] = {}
+        self._tables: dict[tuple[str, Structure, str], Table] = {}
+        self._tables_by_node: dict[str, list[Table]] = {}
+
+    def rows(self, node: str) -> list[ElementData]:
+        """Return a node's row of each of its tables."""
+        return [table.row(node) for table in self._tables_by_node.get(node, [])]
+
+    def names(self, node: str) -> list[str]:
+        """Return the names of a node's tables."""
+        return list(self._program_by_node[node].shown) if node in self._tables_by_node else []
+
+    def read(self, node: str) -> set[str]:
+        """Read what a node holds now, and return the nodes whose rows may have changed."""
+        if node not in self._program_by_node:
+            first_attributes = frozenset(self._run.state.get(node, ()))
+            self._program_by_node[node] = self._programs.setdefault(first_attributes, _Program())
+            self._program_by_node[node].nodes.append(node)
+        program = self._program_by_node[node]
+        previously_shown = program.shown
+        if node in self._run.state:
+            self._learn(node, program)
+            program.shown = self._choose(node, program)
+        if list(program.shown.items()) == list(previously_shown.items()):
+            return self._fill_tables(node, program)
+        return set(program.nodes).union(*(self._fill_tables(id, program) for id in program.nodes))
+
+    # --- Which tables a card shows
+
+    def _learn(self, node: str, program: _Program) -> None:
+        sources = (
+            (with_inner_collections(self._run.state[node]), program.attributes),
+            (self._run.disk.get(node, {}), program.stored),
+        )
+        for values, structures in sources:
+            for name, value in values.items():
+                if structures.get(name, "scalar") == "scalar":
+                    structures[name] = self._structure(node, name, value)
+                is_filled = (
+                    structures[name] != "scalar" and isinstance(value, list | dict) and value
+                )
+                if is_filled and program.is_about_machines.get(name, True):
+                    program.is_about_machines[name] = self._is_about_machines(node, value)
+        if log := self._log(node):
+            program.attributes[log.name] = "log"
+
+    def _structure(self, node: str, name: str, value: Any) -> Structure:
+        if isinstance(value, dict):
+            is_record = "$" in value or "value" in value
+            return "scalar" if is_record else "dict"
+        if not isinstance(value, list):
+            return "scalar"
+        part = self._run.drawn.get(node, {}).get("part")
+        list_type = self.list_types.get(f"{part}.{name}") or self.list_types.get(name)
+        if list_type == "set":
+            return "set"
+        # A tuple is one value, such as a ballot, unless it begins empty and so is meant to grow.
+        return "scalar" if list_type == "tuple" and value else "list"
+
+    def _is_about_machines(self, node: str, collection: Any) -> bool:
+        if not all(isinstance(key, str) and key in self.machines for key in collection):
+            return False
+        if not isinstance(collection, dict) or node not in collection:
+            return True
+        is_vector_clock = all(type(value) is int for value in collection.values())
+        return not is_vector_clock
+
+    def _choose(self, node: str, program: _Program) -> dict[str, Structure]:
+        structures: dict[str, Structure] = {DISK: "dict", **program.stored, **program.attributes}
+        names = self._default_names(node, program) if self._show is None else self._show
+        return {name: structures[name] for name in names if name in structures}
+
+    def _default_names(self, node: str, program: _Program) -> list[str]:
+        attributes = program.attributes
+        if logs := [name for name in attributes if attributes[name] == "log"]:
+            return logs  # It needs the whole width, and the rest of the state follows from it.
+
+        held = self._narrators.held_names(node)
+        minor = self._narrators.minor_names(node)
+
+        def is_data(name: str) -> bool:
+            return name in held or not (name in minor or program.is_about_machines.get(name))
+
+        stored = [name for name in program.stored if name not in attributes and is_data(name)]
+        collections = [name for name in attributes if attributes[name] != "scalar"]
+        names = (
+            [name for name in collections if is_data(name)]
+            or [name for name in stored if program.stored[name] != "scalar"]
+            or held
+            or ([DISK] if stored else [])
+        )
+        preferred = sorted(names, key=lambda name: name not in held)[:DEFAULT_TABLE_COUNT]
+        return [name for name in names if name in preferred]
+
+    # --- What a node holds in them
+
+    def _fill_tables(self, node: str, program: _Program) -> set[str]:
+        affected_nodes: set[str] = set()
+        tables = []
+        shown = program.shown if node in self._run.nodes else {}
+        for name, structure in shown.items():
+            key = (name, structure, self._group_by_node.get(node, ""))
+            if key not in self._tables:
+                self._tables[key] = Table(*key)
+            tables.append(self._tables[key])
+            affected_nodes.update(tables[-1].update(node, self._holding(node, name, structure)))
+        for table in self._tables_by_node.get(node, []):
+            if table not in tables:
+                affected_nodes.update(table.remove(node))
+        self._tables_by_node[node] = tables
+        return affected_nodes
+
+    def _memory_or_disk(self, node: str) -> Mapping[str, Any]:
+        return self._run.state.get(node, self._run.disk.get(node, {}))
+
+    def _log(self, node: str) -> Log | None:
+        state = self._memory_or_disk(node)
+        for narrator in self._narrators.matching(node):
+            if log := self._narrators.call(narrator, narrator.log, node, state):
+                return log
+        return None
+
+    def _holding(self, node: str, name: str, structure: Structure) -> Holding:
+        is_down = node not in self._run.state
+        if structure == "log" and (log := self._log(node)):
+            return Holding(log.entries, log=log, is_down=is_down)
+
+        disk = self._run.disk.get(node, {})
+        if name in self._program_by_node[node].attributes:
+            value = with_inner_collections(self._memory_or_disk(node)).get(name)
+        elif name == DISK:
+            # A trace records a deleted key as None.
+            value = {key: stored for key, stored in disk.items() if stored is not None}
+        else:
+            value = disk.get(name)
+        narrators = self._narrators.matching(node)
+        looks = {item.text: item for narrator in narrators for item in narrator.looks}
+        return Holding(_by_column(name, structure, value), looks=looks, is_down=is_down)
+
+
+def _by_column(name: str, structure: Structure, value: Any) -> Mapping[Any, Any]:
+    """Return the items of a value by key, index or member."""
+    if value is None:
+        return {}
+    if structure == "scalar":
+        return {name: value}
+    if structure == "dict" and isinstance(value, dict):
+        return value
+    # A program may assign a value of another type later, or store one under the same name.
+    items = value if isinstance(value, list) else [value]
+    if structure == "set":
+        return dict(zip(map(str, items), items, strict=True))
+    if structure == "dict":
+        return {name: value}
+    return dict(enumerate(items, 1 if structure == "log" else 0))

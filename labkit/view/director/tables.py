@@ -1,0 +1,227 @@
+"""Lines up what several replicas hold under one name, as elements of the kind "cells".
+
+Such an element is one node's row of a table. It has these fields:
+
+- "table" identifies the table. All of its rows have the same "title", heads and "order".
+- "cells" has a cell for each of at most `MAX_TABLE_COLUMNS` columns.
+- "order" lists their positions by importance. A picture with less room keeps the first ones.
+- "count" is the number of the node's items, including those that have no cell.
+- "first" is the index of the node's first item, if the heads are indices.
+- "commit" is a log's commit index.
+- "down" says that the node has crashed, so that the row shows its disk.
+
+A cell has its column's "head", and a "text" if the node holds something there. It may have a
+"colour" and a "term", and be a "gap", "tentative" or "discarded". "applied" is true for an entry
+that has been applied, and false for one that is committed but has not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from itertools import count, islice
+from typing import Any, Literal
+
+from labkit.view.director.colours import TINTS
+from labkit.view.director.drawing_rows import ElementData
+from labkit.view.director.elements import Item, Log
+from labkit.view.director.value_items import cell_text, entry_text, term_of
+from labkit.view.layout.plan import MAX_TABLE_COLUMNS
+
+Structure = Literal["dict", "set", "list", "log", "scalar"]
+Cell = dict[str, Any]
+
+MEMBER_SIGN = "✓"
+_ABSENT = object()
+
+
+@dataclass(frozen=True)
+class Holding:
+    """What one node holds in a table.
+
+    Attributes:
+        values: Its items, by key, index or member.
+        log: The log whose entries they are, if any.
+        looks: How its narrators draw certain values.
+    """
+
+    values: Mapping[Any, Any] = field(default_factory=dict)
+    log: Log | None = None
+    looks: Mapping[str, Item] = field(default_factory=dict)
+    is_down: bool = False
+
+
+class Table:
+    """The holdings of several nodes. Only the columns that are in view are ever formatted."""
+
+    def __init__(self, name: str, structure: Structure, group: str):
+        self.holdings: dict[str, Holding] = {}
+        self._name = name
+        self._structure = structure
+        self._id = f"{group} {structure} {name}".strip()
+        self._is_numbered = structure in ("list", "log")
+        # Each key's place from the left. The key that was written last is the dict's last.
+        self._places: dict[Any, int] = {}
+        self._next_places = count()
+        self._order: list[int] = []
+        # For the keys in view, from the left: each node's cell, and the value that has each tint.
+        self._columns: dict[Any, dict[str, Cell]] = {}
+        self._tinted_values: dict[Any, dict[str, Any]] = {}
+
+    def update(self, node: str, holding: Holding) -> list[str]:
+        """Replace what a node holds, and return the nodes whose rows may have changed."""
+        if holding == self.holdings.get(node):
+            return []
+        is_newcomer = node not in self.holdings
+        old = self.holdings.get(node, Holding())
+        self.holdings[node] = holding
+        if holding.values == old.values and not (is_newcomer or old.is_down):
+            return [node]
+
+        written_keys = [
+            key for key, value in holding.values.items() if old.values.get(key, _ABSENT) != value
+        ]
+        for key in written_keys:
+            self._places[key] = self._places.pop(key, next(self._next_places))
+        removed_keys = old.values.keys() - holding.values.keys()
+        # What a crash has erased remains as gaps, until the node is back.
+        if not holding.is_down:
+            self._drop_empty_columns(set(self._places) if old.is_down else removed_keys)
+        self._refresh(set(self._columns) if is_newcomer else removed_keys.union(written_keys))
+        return list(self.holdings)
+
+    def remove(self, node: str) -> list[str]:
+        """Take a node out of the table, and return the others."""
+        self.update(node, Holding())
+        del self.holdings[node]
+        return list(self.holdings)
+
+    def row(self, node: str) -> ElementData:
+        """Return a node's element."""
+        holding = self.holdings[node]
+        log = holding.log
+        element: ElementData = {
+            "kind": "cells",
+            "table": self._id,
+            "cells": [
+                _with_progress(column[node], key, log) if log else column[node]
+                for key, column in self._columns.items()
+            ],
+            "order": self._order,
+            "count": len(holding.values),
+        }
+        if self._structure == "scalar":
+            element["slots"] = 1
+        else:
+            element["title"] = self._name
+        if self._is_numbered:
+            element["first"] = next(iter(holding.values), 0)
+        if holding.is_down:
+            element["down"] = True
+        elif log:
+            element["commit"] = log.committed
+        return element
+
+    def _drop_empty_columns(self, keys: set[Any]) -> None:
+        for key in keys:
+            if not any(key in holding.values for holding in self.holdings.values()):
+                del self._places[key]
+
+    def _refresh(self, changed_keys: set[Any]) -> None:
+        """Choose the columns in view, and format those that are new or have changed."""
+        important_keys = self._important_keys()
+        keys = sorted(important_keys, key=int if self._is_numbered else self._place_of)
+        self._order = [keys.index(key) for key in important_keys]
+        self._tinted_values = {key: self._tinted_values.get(key, {}) for key in keys}
+        intact_keys = self._columns.keys() - changed_keys
+        self._columns = {
+            key: self._columns[key] if key in intact_keys else self._column(key) for key in keys
+        }
+
+    def _place_of(self, key: Any) -> int:
+        return self._places.get(key, 0)
+
+    def _important_keys(self) -> list[Any]:
+        """Return the keys to show, beginning with the one that was written last."""
+        if self._structure == "scalar":
+            return [self._name]
+        latest_keys = list(islice(reversed(self._places), MAX_TABLE_COLUMNS))
+        if not self._is_numbered or not latest_keys:
+            return latest_keys
+        # Indices stay consecutive. The later ones come first, so that the columns stand still
+        # while a replica catches up with the end of a log.
+        latest = latest_keys[0]
+        first = min(1, min(self._places))
+        later = range(latest, max(self._places) + 1)[:MAX_TABLE_COLUMNS]
+        earlier = range(latest - 1, first - 1, -1)[: MAX_TABLE_COLUMNS - len(later)]
+        return [*later, *earlier]
+
+    def _column(self, key: Any) -> dict[str, Cell]:
+        versions: list[Any] = []
+        for holding in self.holdings.values():
+            if key in holding.values and holding.values[key] not in versions:
+                versions.append(holding.values[key])
+        head = {"head": self._head(key, versions)}
+        tints = self._tints(key, versions)
+        cells = [head | self._cell(*version) for version in zip(versions, tints, strict=True)]
+
+        # In a log, a dashed outline means that an entry is not committed.
+        is_gap = self._structure != "log" and key in self._places
+        column = dict.fromkeys(self.holdings, head | {"gap": True} if is_gap else head)
+        for node, holding in self.holdings.items():
+            value = holding.values.get(key, _ABSENT)
+            if isinstance(value, str) and value in holding.looks:
+                column[node] = head | _item_cell(holding.looks[value])
+            elif value is not _ABSENT:
+                column[node] = cells[versions.index(value)]
+        return column
+
+    def _head(self, key: Any, versions: list[Any]) -> Any:
+        if self._is_numbered or self._structure == "scalar":
+            return key
+        if self._structure == "set" and versions:
+            return cell_text(versions[0])
+        # A trace has the key ("n1", 2) as the text "['n1', 2]".
+        return cell_text(key.strip("[]").replace("'", "") if key.startswith("[") else key)
+
+    def _tints(self, key: Any, versions: list[Any]) -> list[str | None]:
+        """Tell a column's different values apart. Each keeps its tint for as long as it is held."""
+        tinted = {tint: old for tint, old in self._tinted_values[key].items() if old in versions}
+        if len(versions) <= 1:
+            self._tinted_values[key] = dict(zip(TINTS, versions, strict=False))
+            return [None] * len(versions)
+        free_tints = [tint for tint in TINTS if tint not in tinted]
+        new_values = [value for value in versions if value not in tinted.values()]
+        tinted.update(zip(free_tints, new_values, strict=False))
+        self._tinted_values[key] = tinted
+        tint_by_position = {versions.index(value): tint for tint, value in tinted.items()}
+        return [tint_by_position.get(position) for position in range(len(versions))]
+
+    def _cell(self, value: Any, tint: str | None) -> Cell:
+        if self._structure == "set":
+            return {"text": MEMBER_SIGN}
+        is_entry = self._structure == "log" or (self._is_numbered and isinstance(value, dict))
+        term = term_of(value) if is_entry else None
+        if term is not None:
+            colour = TINTS[(term - 1) % len(TINTS)]
+            return {"text": entry_text(value), "term": term, "colour": colour}
+        text = entry_text(value) if self._structure == "log" else cell_text(value)
+        return _item_cell(Item(text, colour=tint))
+
+
+def _item_cell(item: Item) -> Cell:
+    cell: Cell = {"text": item.text}
+    if item.colour:
+        cell["colour"] = item.colour
+    if item.tentative:
+        cell["tentative"] = True
+    return cell
+
+
+def _with_progress(cell: Cell, index: int, log: Log) -> Cell:
+    """Add to a cell how far its node has got with that entry."""
+    if "text" not in cell:
+        return cell | {"discarded": True} if 0 < index <= log.discarded else cell
+    if log.applied is not None and index <= max(log.applied, log.committed):
+        cell = cell | {"applied": index <= log.applied}
+    return cell | {"tentative": True} if index > log.committed else cell

@@ -1,0 +1,165 @@
+/*
+ * Draws one node's row of a table, and the heads of its columns. labkit/view/director/tables.py
+ * describes the element, and labkit/view/pictures/cells.py draws it in stills.
+ */
+import { classes, svg } from "../base/dom.js";
+import { joinPresent } from "../base/format.js";
+import { clipToWidth, measureText, SMALL_SIZE } from "../base/measure.js";
+
+/** @import { DrawnCell, DrawnElement, Room } from "../types.d.ts" */
+
+// Sizes in pixels. labkit/view/layout/plan.py has the first two too.
+const CELL_GAP = 4;
+const MAX_TABLE_TITLE_WIDTH = 96;
+const CELL_RADIUS = 6;
+const BADGE_HEIGHT = 14;
+
+/**
+ * @param {DrawnElement} row
+ * @param {Room} room
+ * @param {{previous?: DrawnElement, hasHeads?: boolean}} moment
+ */
+export function drawCells(row, room, { previous, hasHeads }) {
+  const [left, y, fullWidth, height] = room.box;
+  const pitch = (fullWidth + CELL_GAP) / room.columns;
+  const width = pitch - CELL_GAP;
+  const positions = row.order.slice(0, room.columns);
+  const cells = row.cells.filter((_, position) => positions.includes(position));
+
+  const shapes = Array.from({ length: room.columns }, (_, column) => {
+    const cell = cells[column];
+    const box = { x: left + column * pitch, y, width, height, rx: CELL_RADIUS };
+    return drawCell(cell, box, Boolean(cell && previous) && isWritten(cell, row, previous));
+  });
+  const committedCount = row.commit + 1 - Number(cells[0]?.head);
+  if (committedCount >= 0 && committedCount <= cells.length) {
+    const x = left + committedCount * pitch - CELL_GAP / 2;
+    const bar = { class: "lk-threshold", d: `M${x} ${y - 2}v${height + 4}` };
+    shapes.push(svg("path", bar, svg("title", {}, `commit index ${row.commit}`)));
+  }
+  for (const [column, cell] of cells.entries()) {
+    const beginsTerm = cell.term !== undefined && cell.term !== cells[column - 1]?.term;
+    if (beginsTerm) shapes.push(drawTerm(cell, left + column * pitch, y));
+  }
+  const omittedCount = row.count - cells.filter(isHeld).length;
+  if (omittedCount) shapes.push(drawText(`+${omittedCount}`, "lk-cells-note", room.note));
+
+  return svg(
+    "g",
+    { class: "lk-element lk-cells" },
+    hasHeads && drawHeads(row, cells, room),
+    svg("g", { class: "lk-held" }, shapes),
+  );
+}
+
+/** @param {DrawnElement} row */
+export function describeCells({ cells, count }) {
+  const texts = cells.filter(isHeld).map(describeCell);
+  if (count > texts.length) texts.push(`${count - texts.length} more`);
+  return texts.join(", ") || "none";
+}
+
+/** @param {DrawnCell} cell */
+function isHeld({ text }) {
+  return text !== undefined;
+}
+
+/**
+ * Return whether the last step wrote a cell. Another replica's write may only bring it into view.
+ * @param {DrawnCell} cell
+ * @param {DrawnElement} row
+ * @param {DrawnElement} previous
+ */
+function isWritten(cell, row, previous) {
+  const old = previous.cells.find(({ head }) => head === cell.head);
+  return old ? old.text !== cell.text : row.count > previous.count;
+}
+
+/** @param {DrawnCell} cell */
+function describeCell({ head, text, term, tentative, applied, discarded }) {
+  if (text === undefined) return `${head}: ${discarded ? "discarded" : "missing"}`;
+  const remarks = joinPresent(", ", [
+    term !== undefined && `term ${term}`,
+    tentative && "not committed",
+    applied && "applied",
+    applied === false && "committed, but not applied",
+  ]);
+  return remarks ? `${head}: ${text} (${remarks})` : `${head}: ${text}`;
+}
+
+/**
+ * @param {string} text
+ * @param {string} className
+ * @param {number[]} place
+ */
+function drawText(text, className, [x, y]) {
+  return svg("text", { class: className, x, y, dy: "0.35em" }, text);
+}
+
+/**
+ * @param {DrawnElement} row
+ * @param {DrawnCell[]} cells
+ * @param {Room} room
+ */
+function drawHeads({ title = "", first }, cells, room) {
+  const [left, , width] = room.box;
+  const pitch = (width + CELL_GAP) / room.columns;
+  const heads = cells.map(({ head }, column) => {
+    const text = clipToWidth(String(head), pitch - CELL_GAP, SMALL_SIZE, true);
+    const x = left + (column + 0.5) * pitch - CELL_GAP / 2;
+    return drawText(text, classes("lk-column-head", first !== undefined && "lk-remark"), [
+      x,
+      room.title[1],
+    ]);
+  });
+  const shortTitle = clipToWidth(title, MAX_TABLE_TITLE_WIDTH, SMALL_SIZE);
+  return svg("g", { class: "lk-heads" }, drawText(shortTitle, "lk-cells-title", room.title), heads);
+}
+
+/**
+ * @param {DrawnCell | undefined} cell Absent if the table has no such column yet.
+ * @param {{x: number, y: number, width: number, height: number}} box
+ * @param {boolean} isNew
+ * @returns {SVGElement}
+ */
+function drawCell(cell, box, isNew) {
+  const { x, y, width, height } = box;
+  const centre = [x + width / 2, y + height / 2];
+  const tooltip = cell && svg("title", {}, describeCell(cell));
+  if (!cell || !isHeld(cell)) {
+    const slot = svg("rect", { class: cell?.gap ? "lk-missing" : "lk-unused", ...box });
+    return svg("g", {}, tooltip, slot, cell?.discarded && drawText("···", "lk-discarded", centre));
+  }
+  const isUnapplied = cell.applied === false;
+  const cellClasses = classes(
+    "lk-block",
+    (cell.tentative || isUnapplied) && "lk-block-open",
+    isUnapplied && "lk-block-unapplied",
+    isNew && "lk-block-new",
+  );
+  return svg(
+    "g",
+    { class: cellClasses, "data-colour": cell.colour },
+    tooltip,
+    svg("rect", box),
+    drawText(clipToWidth(cell.text, width - 4, SMALL_SIZE, true), "", centre),
+  );
+}
+
+/**
+ * Draw an entry's term on the corner of its cell.
+ * @param {DrawnCell} cell
+ * @param {number} left
+ * @param {number} top
+ */
+function drawTerm({ term, colour }, left, top) {
+  const width = Math.max(BADGE_HEIGHT, measureText(String(term), SMALL_SIZE, true) + 6);
+  const box = { x: left - CELL_GAP, y: top - BADGE_HEIGHT / 2, width, height: BADGE_HEIGHT };
+  return svg(
+    "g",
+    { class: "lk-term-badge", "data-colour": colour },
+    svg("title", {}, `term ${term}`),
+    svg("rect", { ...box, rx: BADGE_HEIGHT / 2 }),
+    drawText(String(term), "", [box.x + width / 2, top]),
+  );
+}

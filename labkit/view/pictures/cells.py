@@ -1,0 +1,88 @@
+"""Draws one node's row of a table, and the heads of its columns, as cells.js does."""
+
+from __future__ import annotations
+
+from labkit.view.layout.cast import Element
+from labkit.view.layout.plan import CELL_GAP, MAX_TABLE_TITLE_WIDTH, SMALL_SIZE, Room
+from labkit.view.layout.text import clipped, text_width
+from labkit.view.pictures import svg
+from labkit.view.pictures.svg import Box
+
+CELL_RADIUS = 6
+BADGE_HEIGHT = 14
+UNUSED_OPACITY = "0.05"
+DOWN_OPACITY = "0.5"
+
+
+def row_shapes(row: Element, room: Room, *, has_heads: bool) -> list[str]:
+    """Draw an element of the kind "cells"."""
+    left, top, width, height = room["box"]
+    pitch = (width + CELL_GAP) / room["columns"]
+    boxes = [
+        Box.of([left + column * pitch, top, pitch - CELL_GAP, height])
+        for column in range(room["columns"])
+    ]
+    cells = [row["cells"][position] for position in sorted(row["order"][: len(boxes)])]
+    shapes = list(map(_cell, cells, boxes)) + [_cell({}, box) for box in boxes[len(cells) :]]
+
+    if cells and "commit" in row:
+        committed_count = row["commit"] + 1 - cells[0]["head"]
+        if 0 <= committed_count <= len(cells):
+            x = left + committed_count * pitch - CELL_GAP / 2
+            bar = ((x, top - 2), (x, top + height + 2))
+            shapes.append(svg.lines([bar], stroke="text", stroke_width=2))
+    for previous, cell, box in zip([{}, *cells], cells, boxes, strict=False):
+        if "term" in cell and cell["term"] != previous.get("term"):
+            shapes.append(_term(cell, box))
+    if omitted_count := row["count"] - sum("text" in cell for cell in cells):
+        shapes.append(_remark(f"+{omitted_count}", room["note"]))
+    if "down" in row:
+        shapes = [svg.tag("g", "".join(shapes), opacity=DOWN_OPACITY)]
+    if not has_heads:
+        return shapes
+
+    title = clipped(row.get("title", ""), MAX_TABLE_TITLE_WIDTH, SMALL_SIZE)
+    _, y = room["title"]
+    colour = "muted" if "first" in row else None
+    heads = [
+        _words(str(cell["head"]), box._replace(top=y, bottom=y), colour)
+        for cell, box in zip(cells, boxes, strict=False)
+    ]
+    return [_remark(title, room["title"]), *heads, *shapes]
+
+
+def _remark(words: str, end: list[int]) -> str:
+    x, y = end
+    return svg.text(words, (x, y), size=SMALL_SIZE, colour="muted", anchor="end")
+
+
+def _words(words: str, box: Box, colour: str | None) -> str:
+    words = clipped(words, box.width, SMALL_SIZE, bold=True)
+    return svg.text(words, box.centre, size=SMALL_SIZE, bold=True, colour=colour)
+
+
+def _cell(cell: Element, box: Box) -> str:
+    colour = cell.get("colour")
+    fill, ink = svg.solid(colour) if colour else ("cell", None)
+    paint = {"fill": fill}
+    if "gap" in cell or "tentative" in cell:
+        paint = {"fill": "raised", "stroke": colour or "muted", "stroke_dasharray": "4 2"}
+        ink = None
+    elif cell.get("applied") is False:
+        paint = {"fill": f"pale {colour or 'muted'}", "stroke": colour or "muted"}
+        ink = None
+    elif "text" not in cell:
+        paint = {"fill": "text", "opacity": UNUSED_OPACITY}
+        ink = "muted"
+
+    words = "···" if "discarded" in cell else cell.get("text", "")
+    return svg.rectangle(box, rx=CELL_RADIUS, **paint) + _words(words, box, ink)
+
+
+def _term(cell: Element, box: Box) -> str:
+    """Draw an entry's term on the corner of its cell."""
+    term = str(cell["term"])
+    width = max(BADGE_HEIGHT, text_width(term, SMALL_SIZE, bold=True) + 6)
+    badge = Box.of([box.left - CELL_GAP, box.top - BADGE_HEIGHT / 2, width, BADGE_HEIGHT])
+    plate = svg.rectangle(badge, rx=BADGE_HEIGHT / 2, fill="raised", stroke=cell["colour"])
+    return plate + _words(term, badge, cell["colour"])
