@@ -233,6 +233,8 @@ def shape_of(interior: Interior, form: Form, width: int, facing: int) -> Shape:
     height = card_height(interior, form)
     box_left = -width if facing > 0 else 0
     left = box_left + (PADDING if facing > 0 else form.radius + EMBLEM_CLEARANCE)
+    if facing < 0 and any(room["slot"] == REQUESTS_SLOT for room in interior.rooms):
+        left -= TIMER_CLEARANCE
     top = -interior.height // 2
     name_x, name_y, name_width = interior.name
     status_x, status_y, status_width = interior.status

@@ -12,6 +12,7 @@ import { formatGroups, plural } from "../base/words.js";
 
 /** The multiples of an animation's own pace that the pace menu offers. */
 const PACE_FACTORS = [0.25, 0.5, 1, 2, 4, 8];
+const PICKING_HINT = "Click the nodes on one side";
 
 export class Controls {
   /** Identifies what the row of faults was last drawn for. */
@@ -205,7 +206,9 @@ export class Controls {
     const { player } = this;
     const sides = this._chosenSides();
     const [pickedIds, otherIds] = sides;
-    const hintText = pickedIds.length ? formatGroups(sides) : "Click the nodes on one side";
+    // A challenge has no room for the longer text.
+    const alternative = player.offers("advanced") ? ", or drag a line between them" : "";
+    const hintText = pickedIds.length ? formatGroups(sides) : PICKING_HINT + alternative;
     const hint = html("span", { class: "lk-hint" }, hintText);
     const applyButton = namedButton("apply", {
       text: "Split",

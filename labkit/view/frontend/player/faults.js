@@ -11,6 +11,8 @@ import { BUTTONS, FAULTS, PAUSED_AFTER } from "../base/kinds.js";
 
 /** The menu of a node's links has at most this many entries. */
 const MAX_LINK_OPTIONS = 200;
+/** A button with more names of nodes would not fit into a menu. */
+const MAX_NAMES_ON_BUTTON = 3;
 
 /**
  * One input of a form: a menu if it has `choices`, and otherwise a number.
@@ -126,6 +128,7 @@ export function nodeFaultControls(player, node, otherIds) {
       onclick: () => player.fault("partition", [[id], otherIds]),
     });
     if (player.offers("partition")) networkControls.push(cutOffButton);
+    if (player.offers("advanced")) networkControls.push(joinButton(player, id));
     if (player.offers("link")) networkControls.push(linkMenu(player, id, otherIds));
   }
 
@@ -140,6 +143,26 @@ export function nodeFaultControls(player, node, otherIds) {
     pastNotice(player),
     player.offers("advanced") ? fold("More faults", folds) : folds,
   ];
+}
+
+/**
+ * Create a button that moves a node to the smaller side of a partition, if it is on the other one.
+ * @param {Player} player
+ * @param {string} id
+ */
+function joinButton(player, id) {
+  const { groups } = player.scene;
+  if (groups?.length !== 2) return null;
+  const [smaller, larger] = [...groups].sort((a, b) => a.length - b.length);
+  if (smaller.includes(id) || smaller.length > MAX_NAMES_ON_BUTTON || larger.length < 2) {
+    return null;
+  }
+  const sides = [[...smaller, id], larger.filter((other) => other !== id)];
+  return button({
+    text: `Cut off with ${smaller.join(", ")}`,
+    title: `Move ${id} to the other side of the partition`,
+    onclick: () => player.fault("partition", sides),
+  });
 }
 
 /**

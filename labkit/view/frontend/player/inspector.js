@@ -58,6 +58,9 @@ export class Inspector {
   _nodeRowsKey = "";
   _linkSettingsKey = "";
 
+  /** @type {Selection | null} The selection for which the reader has pressed "More". */
+  _expanded = null;
+
   /** The part of a node's panel below its controls. */
   _nodeDetails = html("div");
   /** @type {Map<string, HTMLElement>} The value cells of `_nodeDetails`, by row name. */
@@ -87,6 +90,7 @@ export class Inspector {
     const node = selected?.type === "node"
       ? scene.nodes.find(({ id }) => id === selected.id)
       : null;
+    this.element.classList.toggle("lk-brief", Boolean(node) && this._isBrief(node));
     const isPast = this.isLive && this.player.inPast();
     // A challenge's offer changes with the cursor.
     const offered = Object.keys(FAULTS).filter((/** @type {Action} */ action) =>
@@ -97,7 +101,7 @@ export class Inspector {
     if (contentKey === this._contentKey) return;
     this._contentKey = contentKey;
 
-    const controlsKey = `${selectionKey} ${node?.look} ${node?.paused}`;
+    const controlsKey = `${selectionKey} ${node?.look} ${node?.paused} ${scene.groups?.join("|")}`;
     const needsNewControls = controlsKey !== this._controlsKey;
     this._controlsKey = controlsKey;
 
@@ -109,10 +113,29 @@ export class Inspector {
     else this._drawIntroduction();
   }
 
+  /**
+   * Return whether a node's menu is a single line of buttons, so that the run can be watched while
+   * the pointer waits on "Crash". A reader who is debugging wants the node's state instead.
+   * @param {SceneNode} node
+   */
+  _isBrief(node) {
+    const { player } = this;
+    const isPlayedWith = this.isLive && player.offers("advanced") && !player.isSteered;
+    const wantsDetails = player.isInspecting || this._expanded === player.selected;
+    return isPlayedWith && !wantsDetails && !node.error;
+  }
+
+  _expand() {
+    this._expanded = this.player.selected;
+    this.player.draw(true);
+    this.element.focus({ preventScroll: true });
+  }
+
   /** Move the focus to the first fault button, or else to the close button. */
   focusFirstButton() {
     /** @type {HTMLElement | null} */
-    const firstButton = this.element.querySelector(".lk-row button, .lk-close");
+    const firstButton = this.element.querySelector(".lk-brief .lk-row button") ??
+      this.element.querySelector(".lk-row button, .lk-close");
     firstButton?.focus({ preventScroll: true });
   }
 
@@ -158,7 +181,14 @@ export class Inspector {
     const controls = this.isLive && nodeFaultControls(this.player, node, otherIds);
     this._nodeDetails = html("div");
     this._nodeRowsKey = "";
-    setChildren(this.element, this._closableHeader(node.id), controls, this._nodeDetails);
+    const moreButton = button({
+      text: "More…",
+      title: `The state of ${node.id}, and further faults`,
+      kind: "lk-expand",
+      onclick: () => this._expand(),
+    });
+    const title = this._closableHeader(node.id);
+    setChildren(this.element, title, controls, moreButton, this._nodeDetails);
 
     for (const form of findForms()) form.open = openTitles.includes(form.dataset.fold);
   }

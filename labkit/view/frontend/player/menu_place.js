@@ -1,5 +1,6 @@
 /* While "Inspect" is closed, the inspector is a menu that floats over the picture. */
-import { movedInto, overlap } from "../base/boxes.js";
+import { movedInto, overlap, union } from "../base/boxes.js";
+import { clamp } from "../base/numbers.js";
 import { zoomOf } from "../base/page.js";
 
 /** @import { Player } from "./player.js" */
@@ -11,6 +12,8 @@ const MENU_GAP = 8;
 const MESSAGE_RADIUS = 14;
 /** Covering what is selected is this many times worse than covering another card. */
 const TARGET_WEIGHT = 10;
+/** A brief menu moves one pixel further from its node to uncover this many square pixels. */
+const DISTANCE_WEIGHT = 45;
 
 /**
  * Put the inspector beside what is selected, on the side where it covers the least of the cards.
@@ -19,6 +22,10 @@ const TARGET_WEIGHT = 10;
 export function placeMenu(player) {
   const menu = player.inspector.element;
   const stage = player.frame.stage.getBoundingClientRect();
+  if (menu.matches(".lk-brief")) {
+    placeBriefMenu(player, stage);
+    return;
+  }
   const target = boxOfSelection(player) ?? stage;
   const { width, height } = menu.getBoundingClientRect();
   const zoom = zoomOf(player.frame.stage);
@@ -41,6 +48,52 @@ export function placeMenu(player) {
   const cost = (place) =>
     cards.reduce((sum, card) => sum + overlap(place, card), TARGET_WEIGHT * overlap(place, target));
   const { left, top } = places.reduce((best, place) => (cost(place) < cost(best) ? place : best));
+  menu.style.left = `${(left - stage.left) / zoom}px`;
+  menu.style.top = `${(top - stage.top) / zoom}px`;
+}
+
+/**
+ * Put a menu of one line above or below its node, or else just outside the picture, so that it
+ * hides neither cards nor links.
+ * @param {Player} player
+ * @param {DOMRect} stage
+ */
+function placeBriefMenu({ inspector: { element: menu }, frame, controls, selected }, stage) {
+  const { width, height } = menu.getBoundingClientRect();
+  // It must not move while the pointer waits on one of its buttons.
+  if (menu.matches(":hover")) return;
+
+  /** @param {Element} parent @param {string} selector */
+  const boxesOf = (parent, selector) =>
+    [...parent.querySelectorAll(selector)].map((element) => element.getBoundingClientRect());
+  const emblemSelector = `[data-node="${CSS.escape(String(selected.id))}"] .lk-emblem`;
+  const [emblem = stage] = boxesOf(frame.stage, emblemSelector);
+  const linksArea = union([
+    emblem,
+    ...boxesOf(frame.stage, ".lk-emblem").filter((box) => box.width),
+  ]);
+  const obstacles = [
+    linksArea,
+    ...boxesOf(frame.stage, ".lk-sheet, .lk-requests"),
+    ...boxesOf(controls.faultRow, "button"),
+  ];
+
+  // This puts the first button, "Crash", about level with the emblem.
+  const left = clamp(emblem.left - emblem.width, stage.left, stage.right - width);
+  /** @param {number} top */
+  const cost = (top) => {
+    const place = new DOMRect(left, top, width, height);
+    const distance = Math.max(emblem.top - place.bottom, top - emblem.bottom);
+    return obstacles.reduce((sum, box) => sum + overlap(place, box), DISTANCE_WEIGHT * distance);
+  };
+  const tops = [
+    emblem.top - MENU_GAP - height,
+    emblem.bottom + MENU_GAP,
+    stage.top - height,
+    stage.bottom,
+  ];
+  const top = tops.reduce((best, other) => (cost(other) < cost(best) ? other : best));
+  const zoom = zoomOf(frame.stage);
   menu.style.left = `${(left - stage.left) / zoom}px`;
   menu.style.top = `${(top - stage.top) / zoom}px`;
 }

@@ -312,6 +312,8 @@ export class Player extends Playback {
    * @param {Values} [options]
    */
   fault(action, args, options = {}) {
+    // The menu stays open during a request, so that a crash can follow at the right moment.
+    if (action !== "request") this._closeNodeMenu();
     const reason = this.whyNoFaults();
     if (reason) {
       this.showAlert(`No action was taken: ${reason}.`);
@@ -425,7 +427,16 @@ export class Player extends Playback {
     this.refresh();
   }
 
+  /** Close the menu of a node, if it floats over the picture. */
+  _closeNodeMenu() {
+    const { selected } = this;
+    if (selected?.type !== "node" || this.isInspecting || this.isSteered) return;
+    this.select(null);
+    if (this.inspector.element.contains(this._focusedPart())) this.frame.focusNode(selected.id);
+  }
+
   startChoosingPartition() {
+    this._closeNodeMenu();
     this.isChoosingPartition = true;
     this.refresh();
   }

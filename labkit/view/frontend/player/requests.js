@@ -86,7 +86,6 @@ export class RequestCard {
     this._wantsToPlay = true;
 
     player.showAlert(null);
-    if (!player.isInspecting) player.select(null);
     player.fault("request", [to, index]);
     this._drawList();
   }
@@ -100,8 +99,7 @@ export class RequestCard {
     const sentCount = this._listAfter(player.trace.length).total;
     if (this._wantsToPlay && sentCount >= this._clicks.at(-1).number) {
       this._wantsToPlay = false;
-      if (!player.drivesCluster) player.pause();
-      player.play();
+      if (!player.isOver) player.play();
     }
     const shownCount = player.inPast() ? sentCount : this._listAfter(player.count).total;
     this._clicks = this._clicks.filter(({ number }) => number > shownCount);
