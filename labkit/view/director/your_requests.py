@@ -15,6 +15,7 @@ from labkit.view.layout.you import POOL_CLIENT, YOU
 
 MAX_LISTED_REQUESTS = 6  # no card has room for more
 MAX_ERROR_LENGTH = 60  # about two lines of the card
+_SERIAL_FIELDS = ("serial", "number", "seq", "request_id")
 
 # A client that is a key, as in sessions[you-2], keeps its id.
 _MENTION = re.compile(rf"(?<![\w\[]){POOL_CLIENT.pattern}('s)?")
@@ -82,10 +83,32 @@ def request_text(request: Mapping[str, Any]) -> str:
         >>> request_text({"$": "Put", "key": "x", "value": 7, "serial": None})
         'Put x=7'
     """
-    if "key" in request and "value" in request:
-        write = f"{short(request['key'])}{write_operator(request)}{short(request['value'])}"
-        return f"{request['$']} {write}".strip()
-    return " ".join(short(value) for value in request.values() if value is not None)
+    fields = _telling_fields(request)
+    texts = []
+    if "key" in fields and "value" in fields:
+        key = short(fields.pop("key"))
+        texts.append(key + write_operator(request) + short(fields.pop("value")))
+    for field, value in fields.items():
+        if isinstance(value, bool):
+            texts.append(field if value else f"not {field}")
+        elif value is not None:
+            texts.append(_flat_text(value))
+    return f"{request['$']} {', '.join(texts)}".strip()
+
+
+def _flat_text(value: Any) -> str:
+    """Format a field. A nested message or dictionary has no room for its brackets and quotes."""
+    if not isinstance(value, dict):
+        return short(value)
+    if "$" in value:
+        return request_text(value)
+    return short(", ".join(f"{key} {_flat_text(inner)}" for key, inner in value.items()))
+
+
+def _telling_fields(message: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of a message, without its serial number unless that is all it has."""
+    fields = {field: value for field, value in message.items() if field != "$"}
+    return {field: fields[field] for field in fields if field not in _SERIAL_FIELDS} or fields
 
 
 def reply_text(reply: Mapping[str, Any], nodes: Collection[str]) -> str:
@@ -100,7 +123,7 @@ def reply_text(reply: Mapping[str, Any], nodes: Collection[str]) -> str:
     name: str = reply["$"]
     if name == "Error" and reply.get("text"):
         return f"Error: {short(reply['text'], MAX_ERROR_LENGTH)}"
-    fields = {field: value for field, value in reply.items() if field != "$"}
+    fields = _telling_fields(reply)
     if fields in ({"result": True}, {"ok": True}) and name in ("Done", "Ok"):
         return name
     if len(fields) == 1:

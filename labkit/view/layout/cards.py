@@ -47,7 +47,7 @@ QUEUE_WIDTHS = (80, 260)
 QUEUE_PITCHES = (22, 18, 14, 11, 8, 6)  # the distances between its marks, the preferred one first
 MIN_WIDTH_FOR_KEY = 230
 MIN_ROWS_FOR_KEY = 3
-REPLY_ROWS = (2, 6)  # on the card "you", the least and the most
+REPLY_ROWS = (3, 6)  # on the card "you", the least and the most
 REQUESTS_MARGIN = 10  # above and below that card's contents
 TIMER_CLEARANCE = 10  # the part of `EMBLEM_CLEARANCE` that it may use, since it has no timer
 
