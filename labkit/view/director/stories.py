@@ -178,7 +178,12 @@ class Director:
         if groups is None:
             groups = {} if cast.edges else groups_by_name(cast.nodes)
         plan = make_plan(
-            cast, groups=groups, columns=focus.columns, is_ring=focus.ring, emblems=focus.pictograms
+            cast,
+            groups=groups,
+            columns=focus.columns,
+            is_ring=focus.ring,
+            is_composed=focus.is_composed,
+            emblems=focus.pictograms,
         )
         self._planned_version = cast.version
         if plan != self._plan:

@@ -323,6 +323,23 @@ export interface FloorPlan {
   lane: number;
   shapes: Shape[];
   cards: Record<string, PlannedCard>;
+  ring?: PlannedRing;
+}
+
+export interface PlannedRing {
+  centre: number[];
+  radius: number;
+  discs: Record<string, number[]>;
+  splits: Split[];
+}
+
+export interface Split {
+  sides: string[][];
+  discs: Record<string, number[]>;
+  cards: Record<string, PlannedCard>;
+  cut: number[][];
+  line: string;
+  islands: string;
 }
 
 export interface PlannedCard extends Point {

@@ -67,7 +67,7 @@ class Form(NamedTuple):
         elements: Whether they are stacked "below" the name or "beside" it, or stand "in line"
             with it.
         max_rows: Of each element.
-        radius: That of the emblem.
+        radius: That of the emblem, or 0 for a row of a table.
         margin: Above and below its contents. Two lines beside an emblem need only the least.
         max_elements: How many are shown, if not all are.
     """
@@ -81,7 +81,7 @@ class Form(NamedTuple):
     @property
     def is_slim(self) -> bool:
         """Whether it is too low for a name with the status below it."""
-        return self.radius < 20
+        return self.elements == "in line" and self.radius < 20
 
 
 # From the most generous to the most compact.

@@ -75,6 +75,7 @@ class Cast:
         version: Increases whenever the plan may have changed.
         contacts: The pairs between which a message was sent, each in alphabetical order.
         cut_links: Likewise, the single links that have been cut.
+        partitions: The sides of each different partition, all in alphabetical order.
         programs: The names of each node's first attributes, which tell its kind.
         demands: For each node or client, by slot.
         tables: For each node, the slot and the id of each table that it has shown.
@@ -90,6 +91,7 @@ class Cast:
         self.edges: list[list[str]] | None = None
         self.contacts: set[tuple[str, str]] = set()
         self.cut_links: set[tuple[str, str]] = set()
+        self.partitions: list[list[list[str]]] = []
         self.programs: dict[str, tuple[str, ...]] = {}
         self.status_widths: dict[str, int] = defaultdict(int)
         self.demands: dict[str, dict[str, Demand]] = defaultdict(dict)
@@ -122,6 +124,10 @@ class Cast:
                 pairs[node, peer] = None
             elif kind == "link" and data.get("cut") and {node, peer} <= set(self.ids):
                 self.cut_links.add((min(node, peer), max(node, peer)))
+            elif kind == "partition" and len(self.nodes) <= MAX_NAMED_NODES:
+                sides = sorted(sorted(side) for side in data)
+                if sides not in self.partitions:
+                    self.partitions.append(sides)
             elif kind == "state" and node not in self.programs:
                 self.programs[node] = tuple(sorted(data))
 
@@ -143,7 +149,7 @@ class Cast:
         self.version += 1
 
     def _size(self) -> int:
-        return len(self.contacts) + len(self.cut_links) + len(self.programs)
+        return len(self.contacts) + len(self.cut_links) + len(self.partitions) + len(self.programs)
 
     def _add_clients(self, ids: Iterable[str]) -> None:
         known_ids = set(self.ids)

@@ -6,6 +6,7 @@ import math
 
 from labkit.view.layout import cards, graphs
 from labkit.view.layout.cast import MAX_NAMED_NODES, Cast
+from labkit.view.layout.circle import middle
 from labkit.view.layout.fitting import (
     COMMON_STATUS_WIDTH,
 )
@@ -56,7 +57,7 @@ def as_discs(cast: Cast, ids: Party, space: Space, *, is_ring: bool) -> Floor:
     centres = {id: (left + x * across, top + y * down) for id, (x, y) in places.items()}
 
     # A name keeps away from the other emblems, from the links, and from the names before it.
-    taken = [*centres.values(), *(_middle(centres[a], centres[b]) for a, b in cast.edges or [])]
+    taken = [*centres.values(), *(middle(centres[a], centres[b]) for a, b in cast.edges or [])]
     for id, (x, y) in centres.items():
         offsets = [(0, rise), (0, -rise), (reach, 0), (-reach, 0)]
         if is_ring:  # only outwards
@@ -78,10 +79,6 @@ def as_discs(cast: Cast, ids: Party, space: Space, *, is_ring: bool) -> Floor:
         )
         floor["cards"][id] = make_card(floor, shape, (x, y), drift=places[id][0])
     return floor
-
-
-def _middle(first: Place, second: Place) -> Place:
-    return (first[0] + second[0]) / 2, (first[1] + second[1]) / 2
 
 
 def _roomiest(centre: Place, offsets: list[tuple[int, int]], taken: list[Place]) -> tuple[int, int]:

@@ -81,7 +81,7 @@ def _kind(cast: Cast, id: str) -> tuple[str, tuple[str, ...] | None]:
     return seating.family(id), cast.programs.get(id)
 
 
-def _contents(cast: Cast, id: str, column: Party) -> Contents:
+def contents_of(cast: Cast, id: str, column: Party) -> Contents:
     """Return what a card holds. It has the same room as its peers, so that their slots line up.
 
     A column that holds nothing throughout a finished run leaves that room to the other columns.
@@ -121,7 +121,7 @@ def _candidates(
         for previous, id in zip(["", *ids], ids, strict=False)
         if titles.get(id) != titles.get(previous)
     }
-    contents = {id: _contents(cast, id, ids) for id in ids}
+    contents = {id: contents_of(cast, id, ids) for id in ids}
     columns = [
         Column(form, {id: cards.arrange(contents[id], form, max_width) for id in ids}, headings)
         for form in FORMS

@@ -18,6 +18,7 @@ from labkit.view.layout.spaces import (
     SPACES,
     Space,
 )
+from labkit.view.layout.table import beside_a_table, suits_a_table
 
 MAX_SILENT_NODES = 9  # among more, no links are drawn until somebody speaks
 MAX_LINKS = 70  # a denser mesh is drawn without its links
@@ -31,12 +32,15 @@ def make_plan(
     groups: Groups,
     columns: Sequence[str] = (),
     is_ring: bool = False,
+    is_composed: bool = False,
     emblems: Mapping[str, str] | None = None,
 ) -> Plan:
     """Lay out a picture. The options are those of `Focus`, whose `pictograms` are the `emblems`."""
     floors: list[Floor] = []
+    has_table = not (is_composed or groups or columns or is_ring) and suits_a_table(cast)
     for space in SPACES:
-        floor = _floor(cast, groups, space, columns=columns, is_ring=is_ring)
+        floor = beside_a_table(cast, space) if has_table else None
+        floor = floor or _floor(cast, groups, space, columns=columns, is_ring=is_ring)
         # A renderer would never choose a floor that is no narrower than the one before.
         if not floors or floor["width"] < floors[-1]["width"]:
             floors.append(floor)
@@ -45,6 +49,8 @@ def make_plan(
     for patterns, name in (emblems or {}).items():
         emblem_by_id |= dict.fromkeys(seating.matching(patterns, cast.ids), name)
     names = {pictograms.SERVER, *pictograms.BY_LOOK.values(), *emblem_by_id.values()}
+    if has_table:
+        names.add(pictograms.CUT)
     return Plan(
         floors=floors,
         links=[list(link) for link in sorted(_links(cast) | cast.cut_links)],

@@ -13,6 +13,7 @@ from labkit.errors import LabkitError
 
 SERVER = "server"
 CLIENT = "user"
+CUT = "scissors"
 # A node's state can replace its own pictogram by one of these. The player has the same names.
 BY_LOOK = {"leader": "crown", "down": "zap", "paused": "pause"}
 

@@ -16,6 +16,8 @@ SMALL_SIZE = 13
 MIN_SCALE = 12 / SMALL_SIZE
 MAX_SCALE = 1.3  # beyond this, the names would outweigh the title
 
+ISLAND_MARGIN = 11  # between a disc and the shore of its side of a partition
+
 MAX_TITLE_WIDTH = 240  # of an element
 CELL_HEIGHT = 22
 CELL_GAP = 4
@@ -55,7 +57,7 @@ class Shape(TypedDict):
     """The parts of a card, relative to the centre of its emblem. Similar nodes share one.
 
     Attributes:
-        radius: That of the emblem.
+        radius: That of the emblem. It is 0 for a row of a table, whose emblem is on a `Ring`.
         box: The card's left, top, width and height. A disc or a dot has none.
         name: The x and y of the name, and the width that it may take. On a card the name begins
             there, and at a disc it is centred. A dot has none.
@@ -92,6 +94,39 @@ class Card(TypedDict):
     has_heads: bool
 
 
+class Split(TypedDict):
+    """A ring and its table while a partition divides the nodes in two.
+
+    Attributes:
+        discs: With `cards`, where the nodes stand meanwhile.
+        cut: The ends of the straight line between the sides of the ring.
+        line: The SVG path of that line, and of its continuation through the table.
+        islands: The SVG path of a polygon through the discs of each side.
+    """
+
+    sides: list[list[str]]
+    discs: dict[str, list[int]]
+    cards: dict[str, Card]
+    cut: list[list[int]]
+    line: str
+    islands: str
+
+
+class Ring(TypedDict):
+    """The emblems of nodes whose cards form a table. The links end at these discs.
+
+    Attributes:
+        radius: That of a disc.
+        discs: The centre of each node's disc.
+        splits: One for each partition of the run that has two sides.
+    """
+
+    centre: list[int]
+    radius: int
+    discs: dict[str, list[int]]
+    splits: list[Split]
+
+
 class Floor(TypedDict):
     """One arrangement of all cards.
 
@@ -109,6 +144,7 @@ class Floor(TypedDict):
     lane: int
     shapes: list[Shape]
     cards: dict[str, Card]
+    ring: NotRequired[Ring]
 
 
 class Plan(TypedDict):

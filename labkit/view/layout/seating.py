@@ -77,6 +77,11 @@ def default_columns(cast: Cast, groups: Groups) -> list[Party] | None:
     return _chain(parties, cast) or _two_sides(parties)
 
 
+def are_peers(cast: Cast) -> bool:
+    """Return whether all nodes are of one kind, so that they would share a column."""
+    return cast.nodes in _parties(cast, {})
+
+
 def _parties(cast: Cast, groups: Groups) -> list[Party]:
     """Split the cast into the groups, the clients, and the nodes of each kind."""
     titles = {id: title for title, members in groups.items() for id in members}

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from itertools import pairwise
 
 from labkit.view.layout import Place, Plan
-from labkit.view.layout.plan import MAX_SCALE, MIN_SCALE, Shape
+from labkit.view.layout.circle import offset_from_line
+from labkit.view.layout.plan import MAX_SCALE, MIN_SCALE, Shape, Split
 from labkit.view.pictures.svg import Box, between, point
 
 Size = tuple[float, float]
@@ -88,9 +90,11 @@ class Floor:
 
     Attributes:
         scale: The picture's pixels for each of the floor's own, in which all else is given.
+        discs: The emblems that stand on a ring, apart from their cards.
+        split: How that ring is parted for the `sides` of a partition, if it is.
     """
 
-    def __init__(self, plan: Plan, room: Size):
+    def __init__(self, plan: Plan, room: Size, sides: Sequence[Sequence[str]] = ()):
         width, height = room
         fitting = (floor for floor in plan["floors"] if floor["width"] * MIN_SCALE <= width)
         floor = self._plan = next(fitting, plan["floors"][-1])
@@ -106,6 +110,9 @@ class Floor:
         stretch = min(max(spare_width - 2 * INSET, 0), floor["stretch"])
         self._left = (spare_width - stretch) / 2
         self._top = (self.height / self.scale - floor["height"]) / 2
+        self.ring = floor.get("ring")
+        self.split = self.split_for(sides)
+        cards = floor["cards"] | (self.split["cards"] if self.split else {})
         self.seats = {
             id: Seat(
                 centre=(self._left + card["x"] + card["drift"] * stretch, self._top + card["y"]),
@@ -115,13 +122,38 @@ class Floor:
                 heading=card["heading"],
                 has_heads=card["has_heads"],
             )
-            for id, card in floor["cards"].items()
+            for id, card in cards.items()
         }
+        self.discs: dict[str, Seat] = {}
+        if self.ring:
+            for id, place in (self.split or self.ring)["discs"].items():
+                row = self.seats[id]
+                shape = row.shape | {"radius": self.ring["radius"], "box": None}
+                self.discs[id] = replace(row, centre=self.place_at(place), shape=shape)
+
+    def split_for(self, sides: Sequence[Sequence[str]]) -> Split | None:
+        """Return how the plan parts its ring for a partition, if it does."""
+        splits = self.ring["splits"] if self.ring else []
+        sorted_sides = sorted(sorted(side) for side in sides)
+        return next((split for split in splits if split["sides"] == sorted_sides), None)
+
+    def place_at(self, planned: Sequence[float]) -> Place:
+        """Return where a place of the plan is in the picture."""
+        return self._left + planned[0], self._top + planned[1]
+
+    def share_before_cut(self, route: Route) -> float:
+        """Return how far a message gets on a link between the sides of the split."""
+        assert self.split is not None
+        start, end = map(self.place_at, self.split["cut"])
+        before, beyond = (abs(offset_from_line(route.at(share), start, end)) for share in (0, 1))
+        return before / (before + beyond)
 
     def route(self, source: str, target: str) -> Route:
         """Return the way between two different nodes or clients."""
-        start = self.seats[source]
-        end = self.seats[target]
+        start = self.discs.get(source, self.seats[source])
+        end = self.discs.get(target, self.seats[target])
+        if source in self.discs and target in self.discs:
+            return _chord(start, end, between(start.centre, end.centre, 0.5))
         if (bend := self._plan["bend"]) is not None:
             centre_x = math.fsum(seat.centre[0] for seat in self.seats.values()) / len(self.seats)
             centre = (centre_x, self.height / self.scale / 2)
@@ -131,6 +163,8 @@ class Floor:
             return self._bow(start, end)
         if start.column > end.column:
             return self.route(target, source).reversed()
+        if target in self.discs:
+            return self._into_ring(start, end)
 
         # A card in the middle has its emblem on the left, so its links to the right leave its edge.
         origin = start.port if start.facing > 0 else (start.bounds.right, start.centre[1])
@@ -141,6 +175,18 @@ class Floor:
         y = self._top + self._plan["lane"]
         entry = (middle_column.left - LINK_CLEARANCE, y)
         return Route(_wave(origin, entry), _wave((middle_column.right, y), end.port))
+
+    def _into_ring(self, client: Seat, disc: Seat) -> Route:
+        """Enter the ring between the two nearest discs, unless the link ends at one of them."""
+        assert self.ring is not None
+        first, second, *_ = sorted(self.discs.values(), key=lambda seat: seat.centre[0])
+        if disc in (first, second):
+            end = disc.rim(client.port)
+            return Route(_bent(client.port, between(client.port, end, 0.5), end))
+        y = (first.centre[1] + second.centre[1]) / 2
+        gate = (first.bounds.left, y)
+        turn = (self.place_at(self.ring["centre"])[0], y)
+        return Route(_wave(client.port, gate), _bent(gate, turn, disc.rim(turn)))
 
     def _bow(self, start: Seat, end: Seat) -> Route:
         x, start_y = start.port
@@ -153,13 +199,17 @@ class Floor:
         return Route((start.port, (outer_x, start_y), (outer_x, end_y), end.port))
 
     def _bounds_in(self, column: int) -> Box | None:
-        return next((seat.bounds for seat in self.seats.values() if seat.column == column), None)
+        seats = [*self.discs.values(), *self.seats.values()]
+        return next((seat.bounds for seat in seats if seat.column == column), None)
 
 
 def _chord(start: Seat, end: Seat, control: Place) -> Route:
-    first = start.rim(control)
-    last = end.rim(control)
-    return Route((first, between(first, control, 2 / 3), between(last, control, 2 / 3), last))
+    return Route(_bent(start.rim(control), control, end.rim(control)))
+
+
+def _bent(start: Place, control: Place, end: Place) -> Curve:
+    """Return a quadratic curve."""
+    return start, between(start, control, 2 / 3), between(end, control, 2 / 3), end
 
 
 def _wave(start: Place, end: Place) -> Curve:

@@ -6,13 +6,13 @@ import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
-from itertools import groupby
+from itertools import combinations, groupby
 from string import ascii_uppercase
 
 from labkit.view.layout import Place, Plan, pictograms
-from labkit.view.layout.plan import HEADS_HEIGHT, NAME_SIZE, SMALL_SIZE, STATUS_SIZE, Shape
+from labkit.view.layout.plan import HEADS_HEIGHT, NAME_SIZE, SMALL_SIZE, STATUS_SIZE, Shape, Split
 from labkit.view.layout.text import clipped, text_width
-from labkit.view.pictures import svg
+from labkit.view.pictures import discs, svg
 from labkit.view.pictures.floor import Floor, Route, Seat, Size
 from labkit.view.pictures.footage import Appearance, Connectivity, Footage, Journey, evenly
 from labkit.view.pictures.panels import Panel
@@ -56,7 +56,8 @@ class Stage:
         self._footage = footage
         self._shot = shot
         self._plan: Plan = footage.story["plan"]
-        self._floor = Floor(self._plan, room)
+        # Nobody changes places during a shot, so a ring is parted only for its last frame.
+        self._floor = Floor(self._plan, room, footage.network.at(shot.end).sides)
         self._used_pictograms: set[str] = set()
 
     def draw(self) -> Drawing:
@@ -76,6 +77,7 @@ class Stage:
             card += panel.draw()
             place = f"translate({svg.point(seat.centre)})"
             shapes += svg.tag("g", card + _heading(seat), data_node=id, transform=place)
+        shapes += "".join(self._disc(id, seat) for id, seat in floor.discs.items())
         shapes += messages
 
         paths = {name: self._plan["pictograms"][name] for name in sorted(self._used_pictograms)}
@@ -85,6 +87,13 @@ class Stage:
     def _pictogram(self, name: str, centre: Place, side: float, colour: str) -> str:
         self._used_pictograms.add(name)
         return svg.pictogram(name, centre, side, colour)
+
+    def _disc(self, id: str, seat: Seat) -> str:
+        radius = seat.shape["radius"]
+        draw = partial(discs.disc, id, radius=radius, pictogram=self._pictogram)
+        shapes = self._shot.show(self._footage.appearances[id], draw)
+        shapes += self._shot.show(self._footage.elements[id], partial(discs.votes, radius=radius))
+        return svg.tag("g", shapes, data_node=id, transform=f"translate({svg.point(seat.centre)})")
 
     def _card(self, id: str, appearance: Appearance) -> list[str]:
         if appearance.look == "absent":
@@ -101,6 +110,8 @@ class Stage:
         shapes = ""
         if shape["box"]:
             shapes = svg.rectangle(Box.of(shape["box"]), rx=CARD_RADIUS, fill=sheet_fill, **outline)
+        if id in self._floor.discs:
+            return [shapes]
         plain_fill = "cell" if appearance.is_running else sheet_fill
         disc_fill, on_disc = svg.solid(colour) if colour else (plain_fill, _plain_ink(appearance))
         shapes += svg.tag("circle", r=shape["radius"], fill=disc_fill, **outline)
@@ -113,14 +124,34 @@ class Stage:
     def _network(self, network: Connectivity) -> list[str]:
         """Draw the partition and the links."""
         paths: dict[bool, str] = defaultdict(str)
-        for source, target in self._plan["links"]:
-            paths[network.blocks(source, target)] += self._floor.route(source, target).path
+        floor = self._floor
+        split = self._split_of(network)
+        links = {(source, target) for source, target in self._plan["links"]}
+        for source, target in sorted(links.union(combinations(sorted(floor.discs), 2))):
+            if not (split and network.separates(source, target)):
+                paths[network.blocks(source, target)] += floor.route(source, target).path
         shapes = ""
         if whole := paths[False]:
             shapes += svg.tag("path", d=whole, fill="none", stroke="edge", stroke_width=1.8)
         if severed := paths[True]:
             shapes += svg.tag("path", d=severed, fill="none", stroke="red", stroke_dasharray="2 6")
-        return [shapes + _partition(network.sides, self._floor.seats)]
+        if split and floor.ring:
+            islands = discs.islands_and_cut(split, floor.ring["radius"], self._pictogram)
+            return [svg.moved(islands, floor.place_at((0, 0))) + shapes]
+        return [shapes + _partition(network.sides, floor)]
+
+    def _split_of(self, network: Connectivity) -> Split | None:
+        """Return the floor's split, if that shows the partition of this network."""
+        split = self._floor.split_for(network.sides)
+        return split if split is self._floor.split else None
+
+    def _share_at_cut(self, journey: Journey, route: Route) -> float | None:
+        """Return where on its way a message dies on the cut, if it does."""
+        network = self._footage.network.at(min(journey.end, self._shot.end))
+        is_blocked = journey.is_lost and network.separates(journey.source, journey.target)
+        if is_blocked and self._split_of(network):
+            return self._floor.share_before_cut(route)
+        return None
 
     def _messages(self) -> tuple[str, str]:
         """Draw the messages, and the trails that remain if none with a text is left."""
@@ -132,6 +163,7 @@ class Stage:
             if journey.source != journey.target
         ]
         taken = [seat.bounds for seat in self._floor.seats.values()]
+        taken += [seat.bounds for seat in self._floor.discs.values()]
         hulls = _hulls(self._footage.network.at(shot.end).sides, self._floor.seats)
         taken += [_hull_text_box(hull) for hull in hulls if hull[0].shape["box"]]
         needs_tag = len(journeys) > MAX_PLAIN_LABELS or bool(self._footage.authors_tags)
@@ -151,12 +183,18 @@ class Stage:
     def _trails(self, journeys: list[Journey], taken: list[Box]) -> str:
         """Draw the last messages again, so that a run that has fallen silent shows them."""
         latest = {(journey.source, journey.target): journey for journey in journeys}
+        network = self._footage.network.at(self._shot.end)
         lines = labels = ""
         for journey in sorted(latest.values(), key=lambda journey: journey.end)[-MAX_TRAILS:]:
             words, colour = self._footage.label(journey)
             route = self._floor.route(journey.source, journey.target)
             box = self._message_box(journey, words)
-            share = _claim(route, RESTING_SHARES, box.grown(TIP_LENGTH / 2), taken)
+            cut_share = self._share_at_cut(journey, route)
+            crosses_cut = self._floor.split and network.separates(journey.source, journey.target)
+            if crosses_cut and cut_share is None:
+                continue  # It is from before the partition, and would seem to get through.
+            shares = RESTING_SHARES if cut_share is None else [cut_share]
+            share = _claim(route, shares, box.grown(TIP_LENGTH / 2), taken)
             if share is None:
                 continue
             if journey.is_lost:
@@ -179,6 +217,11 @@ class Stage:
             margin + (1 - 2 * margin) * _progress(journey, instant.time)
             for instant in (shot.start, shot.end)
         )
+        if (cut_share := self._share_at_cut(journey, route)) is not None:
+            first_share, halting_share = (
+                cut_share * min(1, _progress(journey, instant.time) / journey.reach)
+                for instant in (shot.start, shot.end)
+            )
         last_share = halting_share
 
         dot = svg.tag("circle", r=DOT_RADIUS, fill=colour or "muted")
@@ -186,7 +229,7 @@ class Stage:
         until = arrival
         if journey.end > shot.end:
             until = math.inf
-            shares = [last_share, *RESTING_SHARES]
+            shares = [last_share, *RESTING_SHARES] if cut_share is None else [last_share]
             if (share := _claim(route, shares, box.grown(TIP_LENGTH / 2), taken)) is not None:
                 last_share = halting_share = share
                 shape = visible(_tip(route, share, box, colour) if words else "", halt) + shape
@@ -268,11 +311,11 @@ def _heading(seat: Seat) -> str:
     return svg.text(seat.heading, place, size=SMALL_SIZE, bold=True, colour="muted", anchor="start")
 
 
-def _partition(sides: list[list[str]], seats: dict[str, Seat]) -> str:
+def _partition(sides: list[list[str]], floor: Floor) -> str:
     """Outline the cards outside the largest side, and say what the outlines mean."""
-    letters = _side_letters(sides, seats)
+    letters = _side_letters(sides, floor.seats | floor.discs)
     shapes = ""
-    for hull in _hulls(sides, seats):
+    for hull in _hulls(sides, floor.seats):
         shapes += svg.rectangle(
             _hull_box(hull),
             rx=17,

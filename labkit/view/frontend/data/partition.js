@@ -10,6 +10,17 @@ export function largestSide(sides) {
 }
 
 /**
+ * Return whether two partitions have the same sides, in any order.
+ * @param {string[][]} first
+ * @param {string[][]} second
+ */
+export function haveSameSides(first, second) {
+  /** @param {string[][]} sides */
+  const keyOf = (sides) => JSON.stringify(sides.map((side) => [...side].sort()).sort());
+  return keyOf(first) === keyOf(second);
+}
+
+/**
  * Return whether a partition lies between two nodes. A node in no group reaches every side.
  * @param {string[][]} groups
  * @param {string} a

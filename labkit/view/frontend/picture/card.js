@@ -6,6 +6,7 @@ import { clipToWidth, measureText, SMALL_SIZE } from "../base/measure.js";
 import { brief, formatSeconds } from "../base/words.js";
 import { isFilled } from "../data/colours.js";
 import { isBlank, withHighlights } from "../data/drawings.js";
+import { Disc } from "./disc.js";
 import { clockReading, describeElement, drawElement, isIdle } from "./elements.js";
 
 /** @import { Appearance } from "../data/colours.js" */
@@ -50,6 +51,8 @@ const COLOUR_BY_LOOK = { leader: "blue", candidate: "amber" };
 export class Card {
   /** @type {Box | null} Where its speech bubble is, if that is visible. */
   bubbleBox = null;
+  /** @type {Disc | null} Its emblem, if that stands apart from it. */
+  disc = null;
   /** @type {Map<string, {element: DrawnElement, key: string, shape: SVGElement, text: string}>} */
   _drawnBySlot = new Map();
   /** Identifies what the texts were last fitted for. */
@@ -85,10 +88,12 @@ export class Card {
     // The tooltip counts down with the timer, so it is written only when the pointer asks for it.
     this.body.addEventListener("pointermove", () => this._writeTooltip());
     if (!onactivate) return;
-    this.body.addEventListener("click", (event) => {
+    /** @param {Event} event */
+    this._onclick = (event) => {
       event.stopPropagation();
       onactivate(id);
-    });
+    };
+    this.body.addEventListener("click", this._onclick);
     this.body.addEventListener("keydown", (event) => {
       if (event.key !== "Enter") return;
       event.preventDefault();
@@ -99,12 +104,16 @@ export class Card {
   /**
    * @param {Seat} seat
    * @param {Plan} plan
+   * @param {Seat} [emblemSeat] If its emblem is a disc on a ring.
    */
-  place(seat, plan) {
-    const { radius, box, name } = seat.shape;
+  place(seat, plan, emblemSeat = seat) {
+    const { box, name } = seat.shape;
+    const { radius } = emblemSeat.shape;
+    this.emblemSeat = emblemSeat;
     this.seat = seat;
     this.plan = plan;
     this._attachParts();
+    this._placeDisc();
     setAttribute(this.body, "transform", `translate(${formatPoint(seat.x, seat.y)})`);
     setAttribute(this.body, "text-anchor", box ? "start" : "middle");
 
@@ -148,15 +157,17 @@ export class Card {
     this._drawElements(node, context);
     this._drawStatus(details);
     this._drawTimer(node);
+    if (this.disc) this._drawDisc(node, context, isAbsent);
     this._drawBubble(isAbsent ? null : node?.note);
     this._describe(node, details);
   }
 
   /** Return the boxes that a message's label must not cover. */
   obstacles() {
-    const { x, y, bounds, shape: { box, name, status, radius } } = this.seat;
-    const reach = 2 * (radius + TIMER_DISTANCE);
-    const boxes = [bounds, boxAround({ x, y }, reach, reach)];
+    const { x, y, bounds, shape: { box, name, status } } = this.seat;
+    const reach = 2 * (this.emblemSeat.shape.radius + TIMER_DISTANCE);
+    const boxes = [bounds, boxAround(this.emblemSeat, reach, reach)];
+    if (this.disc?.votesBox) boxes.push(this.disc.votesBox);
     // The texts of a disc stand outside it.
     for (const text of box ? [] : [name, status].filter(Boolean)) {
       boxes.push(boxAround({ x: x + text[0], y: y + text[1] }, text[2], NAME_SIZE));
@@ -167,10 +178,42 @@ export class Card {
   /** A dot leaves out the parts that it never shows, because the browser would style them too. */
   _attachParts() {
     const { tooltip, sheet, emblem, timer, pictogram, name, status, contents, letters } = this;
-    const parts = this.seat.shape.name
+    let parts = this.seat.shape.name
       ? [tooltip, sheet, emblem, timer, pictogram, name, status, contents, letters]
       : [tooltip, emblem, pictogram];
+    if (this.emblemSeat !== this.seat) parts = [tooltip, sheet, name, status, contents];
     if (this.body.childElementCount !== parts.length) this.body.replaceChildren(...parts);
+  }
+
+  /** Hand the emblem to a disc, if it stands apart. */
+  _placeDisc() {
+    if (this.emblemSeat === this.seat) {
+      this.disc?.body.remove();
+      this.disc = null;
+      return;
+    }
+    if (!this.disc) {
+      this.disc = new Disc(this.id);
+      this.disc.body.addEventListener("click", this._onclick);
+      this.body.after(this.disc.body);
+    }
+    this.disc.place(this.emblemSeat, [this.emblem, this.timer, this.letters]);
+  }
+
+  /**
+   * @param {SceneNode | undefined} node
+   * @param {CardContext} context
+   * @param {boolean} isAbsent
+   */
+  _drawDisc(node, context, isAbsent) {
+    const pictogram = this._pictogramPath(node);
+    this.disc.draw({
+      states: stateClasses(node, context),
+      colour: colourOf(node, context) ?? "",
+      badge: pictogram === this.plan.pictograms.server ? "" : pictogram,
+      tally: this._drawnBySlot.get("tally 1")?.element,
+      isAbsent,
+    });
   }
 
   /**
@@ -273,7 +316,7 @@ export class Card {
    * @param {SceneNode | undefined} node
    */
   _drawTimer(node) {
-    const { radius, rooms } = this.seat.shape;
+    const { radius, rooms } = this.emblemSeat.shape;
     const hasCountdown = rooms.some(({ slot }) => slot.startsWith("countdown"));
     const isShown = Boolean(node?.timer) && radius >= MIN_RADIUS_FOR_TIMER && !hasCountdown;
     this.timer.toggleAttribute("hidden", !isShown);
@@ -289,7 +332,7 @@ export class Card {
     this.bubble.toggleAttribute("hidden", !note);
     this.bubbleBox = null;
     if (!note) return;
-    const { x, y, facing, drift, shape } = this.seat;
+    const { x, y, facing, drift, shape } = this.emblemSeat;
     const text = clipToWidth(note, MAX_BUBBLE_TEXT_WIDTH, SMALL_SIZE);
     const width = measureText(text, SMALL_SIZE) + 16;
     const side = facing || (drift > 0.5 ? -1 : 1);

@@ -13,6 +13,7 @@ import { Flights } from "./flights.js";
 import { Floor } from "./floor.js";
 import { Labels } from "./labels.js";
 import { drawCause, drawDrop, drawHulls, Links, sideLetters } from "./links.js";
+import { drawSplit, stoppedAtCut } from "./split.js";
 import { atRest, awayFromNodes, parked, separated } from "./targets.js";
 
 /** @import { Seat } from "./floor.js" */
@@ -29,6 +30,7 @@ const MAX_MARKED_DROPS = 3;
 /** How far the pointer must move, in pixels, before a click becomes a line that cuts the network. */
 const MIN_CUT_LENGTH = 24;
 const GLIDE_TIMING = { duration: 350, easing: "ease-out" };
+const NODE_SELECTOR = ".lk-node, .lk-disc";
 
 /**
  * @typedef {object} PictureHandlers
@@ -51,6 +53,8 @@ export class Picture {
   _plan = null;
   /** @type {Scene["groups"] | undefined} The partition that is drawn. */
   _sides;
+  /** @type {Scene["groups"]} The partition of the latest scene, for which the floor is made. */
+  _groups = null;
   /** @type {Map<string, string>} The letters that show which nodes share a side. */
   _sideLetters = new Map();
   /** @type {Box[]} The texts beside its outlines. */
@@ -84,6 +88,7 @@ export class Picture {
     /** @param {string} name */
     const layer = (name) => svg("g", { class: `lk-${name}` });
     this.layers = {
+      islands: layer("islands"),
       hulls: layer("hulls"),
       links: layer("links"),
       headings: layer("headings"),
@@ -98,7 +103,7 @@ export class Picture {
     this.background = svg(
       "svg",
       { class: "lk-ground", "aria-hidden": "true" },
-      [links, hulls, headings, causes, drops],
+      [this.layers.islands, links, hulls, headings, causes, drops],
     );
     this.foreground = svg(
       "svg",
@@ -127,7 +132,8 @@ export class Picture {
     const stage = this.element.closest(".lk-story");
     stage.style.setProperty("--lk-floor-height", `${minHeight}px`);
     const room = { width, height: this.element.clientHeight };
-    const floor = new Floor(plan.floors, room);
+    const floor = new Floor(plan.floors, room, this._groups);
+    const earlierSplit = this.floor?.split;
     const earlierPlan = this._plan ?? this.trace.film.planOfReplacedRun;
     this.floor = floor;
     this._plan = plan;
@@ -136,9 +142,12 @@ export class Picture {
       setAttribute(element, "viewBox", `0 0 ${floor.size.width} ${floor.size.height}`);
     }
     this.flights.resize(floor);
-    for (const seat of floor.seats.values()) this._cardOf(seat.id).place(seat, plan);
-    // The cards glide to the places of a new plan, but follow a new size at once.
-    if (earlierPlan && earlierPlan !== plan) this._glideFrom(new Floor(earlierPlan.floors, room));
+    for (const [id, seat] of floor.seats) this._cardOf(id).place(seat, plan, floor.discs.get(id));
+    // The cards glide to the places of a new plan or partition, but follow a new size at once.
+    const isRegrouped = String(earlierSplit?.sides) !== String(floor.split?.sides);
+    if (earlierPlan && (earlierPlan !== plan || isRegrouped)) {
+      this._glideFrom(new Floor(earlierPlan.floors, room, earlierSplit?.sides));
+    }
     const seatsWithHeadings = [...floor.seats.values()].filter(({ heading }) => heading);
     this.layers.headings.replaceChildren(...seatsWithHeadings.map(drawHeading));
 
@@ -158,11 +167,20 @@ export class Picture {
   _glideFrom(earlierFloor) {
     if (matchMedia("(prefers-reduced-motion: reduce)").matches) return;
     const ratio = earlierFloor.scale / this.floor.scale;
-    for (const { id, x, y } of this.floor.seats.values()) {
-      const from = earlierFloor.seats.get(id);
-      if (!from || (from.x === x && from.y === y)) continue;
+    /**
+     * @param {SVGElement} element
+     * @param {Point | undefined} from
+     * @param {Point} to
+     */
+    const glide = (element, from, { x, y }) => {
+      if (!from || (from.x === x && from.y === y)) return;
       const translate = [`${from.x * ratio - x}px ${from.y * ratio - y}px`, "0 0"];
-      this.cards.get(id).body.animate({ translate }, GLIDE_TIMING);
+      element.animate({ translate }, GLIDE_TIMING);
+    };
+    for (const [id, seat] of this.floor.seats) {
+      const { body, disc } = this.cards.get(id);
+      glide(body, earlierFloor.seats.get(id), seat);
+      if (disc) glide(disc.body, earlierFloor.emblemOf(id), disc.seat);
     }
   }
 
@@ -171,7 +189,10 @@ export class Picture {
    * @param {Emphasis} emphasis
    */
   draw(scene, emphasis) {
-    if (this.trace.film.plan !== this._plan) this.resize();
+    const isRegrouped = scene.groups !== this._groups &&
+      this.floor?.splitFor(scene.groups) !== this.floor?.split;
+    this._groups = scene.groups;
+    if (isRegrouped || this.trace.film.plan !== this._plan) this.resize();
     if (!this.floor) return;
 
     const { selected } = emphasis;
@@ -245,7 +266,10 @@ export class Picture {
     if (sides === this._sides) return;
     this._sides = sides;
     this._sideLetters = sideLetters(sides ?? []);
-    const hulls = drawHulls(sides ?? [], this.floor);
+    const { split } = this.floor;
+    this.layers.islands.replaceChildren();
+    if (split) this.layers.islands.append(drawSplit(this.floor, this._plan.pictograms.scissors));
+    const hulls = split ? [] : drawHulls(sides ?? [], this.floor);
     this.layers.hulls.replaceChildren(...hulls.flatMap(({ shapes }) => shapes));
     this._hullTextBoxes = hulls.flatMap(({ textBoxes }) => textBoxes);
   }
@@ -290,6 +314,7 @@ export class Picture {
     let { flights } = scene;
     if (emphasis.reducedMotion) flights = atRest(flights);
     if (emphasis.areMessagesTargets) flights = parked(awayFromNodes(flights), this);
+    if (this.floor.split) flights = stoppedAtCut({ ...scene, flights }, this.floor);
     if (emphasis.isChoosingMessage) flights = separated(flights, this);
 
     const inStory = this._labelsOf(scene, emphasis);
@@ -358,7 +383,8 @@ export class Picture {
   _listenToPointer() {
     const { foreground, handlers } = this;
     foreground.addEventListener("pointerdown", (event) => {
-      if (!this.floor || event.button || closest(event, ".lk-node") || !handlers.maySplit()) return;
+      if (!this.floor || event.button || closest(event, NODE_SELECTOR)) return;
+      if (!handlers.maySplit()) return;
       this._cutStart = this._pointerPosition(event);
     });
     foreground.addEventListener("pointermove", (event) => {
@@ -404,7 +430,7 @@ export class Picture {
    * @param {MouseEvent} event
    */
   _messageAt(event) {
-    if (!this.floor || closest(event, ".lk-node")) return null;
+    if (!this.floor || closest(event, NODE_SELECTOR)) return null;
     const label = closest(event, ".lk-label");
     if (label) return Number(label.getAttribute("data-seq"));
     const { x, y } = this._pointerPosition(event);
@@ -421,9 +447,12 @@ export class Picture {
       foreground.setPointerCapture(event.pointerId);
     }
 
-    const firstSide = this._memberIds.filter((id) =>
-      cross(start, end, this.floor.seats.get(id)) > 0
-    );
+    // A line that lies mostly in a table divides its rows, and any other line the emblems.
+    const firstSide = this._memberIds.filter((id) => {
+      const card = this.floor.seats.get(id);
+      const isInTable = (start.x + end.x) / 2 > card.x;
+      return cross(start, end, isInTable ? card : this.floor.emblemOf(id)) > 0;
+    });
     const secondSide = this._memberIds.filter((id) => !firstSide.includes(id));
     this._cutSides = firstSide.length && secondSide.length ? [firstSide, secondSide] : null;
 

@@ -5,6 +5,7 @@
 import { boxAround } from "../base/boxes.js";
 import { direction, formatPoint } from "../base/geometry.js";
 import { clamp } from "../base/numbers.js";
+import { haveSameSides } from "../data/partition.js";
 
 /** @import { Berth, Box, FloorPlan, PlannedCard, Point, Shape } from "../types.d.ts" */
 
@@ -34,8 +35,9 @@ export class Floor {
   /**
    * @param {FloorPlan[]} plans The widest first.
    * @param {{width: number, height: number}} room In CSS pixels.
+   * @param {string[][] | null} [sides] Those of the partition, by which a ring groups its nodes.
    */
-  constructor(plans, room) {
+  constructor(plans, room, sides) {
     const plan = plans.find(({ width }) => width * MIN_SCALE <= room.width) ?? plans.at(-1);
     this.plan = plan;
     /** The height in CSS pixels that it needs for its texts to be large enough. */
@@ -51,15 +53,52 @@ export class Floor {
     this.size = { width: room.width / this.scale, height: height / this.scale };
 
     const stretch = clamp(this.size.width - plan.width - 2 * INSET, 0, plan.stretch);
-    this._left = (this.size.width - plan.width - stretch) / 2;
-    this._top = (this.size.height - plan.height) / 2;
+    this.origin = {
+      x: (this.size.width - plan.width - stretch) / 2,
+      y: (this.size.height - plan.height) / 2,
+    };
+    this.split = this.splitFor(sides);
     /** @type {Map<string, Seat>} */
     this.seats = new Map();
-    for (const [id, card] of Object.entries(plan.cards)) {
-      const centre = { x: this._left + card.x + card.drift * stretch, y: this._top + card.y };
+    for (const [id, card] of Object.entries({ ...plan.cards, ...this.split?.cards })) {
+      const centre = this.pointAt([card.x + card.drift * stretch, card.y]);
       const shape = plan.shapes[card.shape];
       this.seats.set(id, { ...card, ...centre, id, shape, bounds: boundsOf(centre, shape) });
     }
+    /** @type {Map<string, Seat>} The emblems that stand on a ring, apart from their cards. */
+    this.discs = new Map();
+    for (const [id, place] of Object.entries((this.split ?? plan.ring)?.discs ?? {})) {
+      const row = this.seats.get(id);
+      const centre = this.pointAt(place);
+      const facing = place[0] < plan.ring.centre[0] ? 1 : -1;
+      /** @type {Shape} */
+      const shape = { ...row.shape, radius: plan.ring.radius, box: null };
+      this.discs.set(id, { ...row, ...centre, facing, shape, bounds: boundsOf(centre, shape) });
+    }
+  }
+
+  /**
+   * Return how the plan parts its ring for a partition, if it does.
+   * @param {string[][] | null | undefined} sides
+   */
+  splitFor(sides) {
+    return this.plan.ring?.splits.find((split) => haveSameSides(split.sides, sides ?? []));
+  }
+
+  /**
+   * Return where a place of the plan is in the picture.
+   * @param {number[]} place
+   */
+  pointAt([x, y]) {
+    return { x: this.origin.x + x, y: this.origin.y + y };
+  }
+
+  /**
+   * Return the seat at which the links of a node or client end.
+   * @param {string} id
+   */
+  emblemOf(id) {
+    return this.discs.get(id) ?? this.seats.get(id);
   }
 
   /**
@@ -86,7 +125,7 @@ export class Floor {
     if (!this.seats.has(from) || !this.seats.has(to)) return null;
     const key = `${from}>${to}`;
     if (!this._routes.has(key)) {
-      this._routes.set(key, new Route(this._points(this.seats.get(from), this.seats.get(to))));
+      this._routes.set(key, new Route(this._points(this.emblemOf(from), this.emblemOf(to))));
     }
     return this._routes.get(key);
   }
@@ -98,17 +137,32 @@ export class Floor {
    */
   _points(from, to) {
     if (from === to) return loop(from);
-    if (this.plan.bend === 0) return [rim(from, to), rim(to, from)];
+    const areDiscs = this.discs.has(from.id) && this.discs.has(to.id);
+    if (areDiscs || this.plan.bend === 0) return [rim(from, to), rim(to, from)];
     if (this.plan.bend) return this._chord(from, to);
     if (from.column === to.column) return this._bow(from, to);
     if (from.column > to.column) return this._points(to, from).reverse();
+    if (this.discs.has(to.id)) return this._intoRing(from, to);
 
     // A card in the middle has its emblem on the left, so its links to the right leave its edge.
     const start = from.facing > 0 ? port(from) : { x: from.bounds.right, y: from.y };
     if (to.column === from.column + 1) return wave(start, port(to));
     const { left, right } = this._firstSeatOf(1).bounds;
-    const y = this._top + this.plan.lane;
+    const y = this.origin.y + this.plan.lane;
     return [...wave(start, { x: left - LINK_CLEARANCE, y }), ...wave({ x: right, y }, port(to))];
+  }
+
+  /**
+   * A client's link enters the ring between the two nearest discs, unless it ends at one of them.
+   * @param {Seat} client
+   * @param {Seat} disc
+   */
+  _intoRing(client, disc) {
+    const [first, second] = [...this.discs.values()].sort((a, b) => a.x - b.x);
+    if (disc === first || disc === second) return [port(client), rim(disc, port(client))];
+    const gate = { x: first.bounds.left, y: (first.y + second.y) / 2 };
+    const turn = { x: this.pointAt(this.plan.ring.centre).x, y: gate.y };
+    return [...wave(port(client), gate), ...curve(gate, turn, rim(disc, turn)).slice(1)];
   }
 
   /**
@@ -133,7 +187,7 @@ export class Floor {
     const start = port(from);
     const end = port(to);
     const opposite = this._firstSeatOf(from.column + from.facing)?.bounds;
-    const wall = (from.facing > 0 ? opposite?.left : opposite?.right) ?? this._left;
+    const wall = (from.facing > 0 ? opposite?.left : opposite?.right) ?? this.origin.x;
     // The curve reaches three quarters of this depth.
     const depth = Math.min(
       MIN_BOW + BOW_PER_PIXEL * Math.abs(to.y - from.y),
@@ -145,7 +199,7 @@ export class Floor {
 
   /** @param {number} column */
   _firstSeatOf(column) {
-    return [...this.seats.values()].find((seat) => seat.column === column);
+    return [...this.discs.values(), ...this.seats.values()].find((seat) => seat.column === column);
   }
 }
 
@@ -251,8 +305,8 @@ function wave(start, end) {
 }
 
 /**
- * Return points along a cubic Bézier curve, by de Casteljau's construction.
- * @param {Point[]} controls Its four control points.
+ * Return points along a Bézier curve, by de Casteljau's construction.
+ * @param {Point[]} controls Its control points.
  */
 function curve(...controls) {
   return Array.from({ length: CURVE_PIECES + 1 }, (_, piece) => {

@@ -46,6 +46,7 @@ export class Links {
    */
   constructor(trace, floor, onclick) {
     this._clients = trace.film.plan.clients;
+    this._hasCut = Boolean(floor.split);
     const plannedLinks = trace.film.plan.links;
     const usedKeys = new Set(plannedLinks.map((link) => link.join()));
     const pairs = new Map(plannedLinks.map((link) => [link.join(), link]));
@@ -57,7 +58,8 @@ export class Links {
       const line = svg("path", { class: "lk-link", d });
       const hitArea = svg("path", { class: "lk-link-hit", d }, svg("title", {}, `${a} – ${b}`));
       hitArea.addEventListener("click", (event) => onclick(event, `${a}>${b}`));
-      this._links.push({ a, b, isUsed: usedKeys.has(key), line, hitArea });
+      const isUsed = usedKeys.has(key) || (floor.discs.has(a) && floor.discs.has(b));
+      this._links.push({ a, b, isUsed, line, hitArea });
       this.lines.push(line);
       if (trace.nodes.includes(a) && trace.nodes.includes(b)) this.hitAreas.push(hitArea);
     }
@@ -84,11 +86,13 @@ export class Links {
         (hasOneSpeed && hasOwnSpeed(settings, scene.links.get("*>*")))
       );
       const isCut = directions.some(({ cut }) => cut);
-      const isSevered = isCut || areSeparated(scene.groups ?? [], a, b);
+      const isSeparated = areSeparated(scene.groups ?? [], a, b);
+      const isSevered = isCut || isSeparated;
+      const isDrawn = isUsed && !(isSeparated && this._hasCut);
       const isSelected = [`${a}>${b}`, `${b}>${a}`, "*>*"].includes(selectedLink);
       const lineClasses = classes(
         "lk-link",
-        !isUsed && !isCut && !isSelected && "lk-silent",
+        !isDrawn && !isCut && !isSelected && "lk-silent",
         isFaulty && "lk-troubled",
         isSelected && "lk-chosen",
         isSevered && "lk-severed",

@@ -41,7 +41,7 @@ export function placeMenu(player) {
     ...aboveAndBelow.map((top) => [target.left + (target.width - width) / 2, top]),
   ].map(([left, top]) => movedInto(new DOMRect(left, top, width, height), stage));
 
-  const cards = [...player.frame.stage.querySelectorAll(".lk-sheet")]
+  const cards = [...player.frame.stage.querySelectorAll(".lk-sheet, .lk-disc")]
     .map((sheet) => sheet.getBoundingClientRect())
     .filter((box) => box.width);
   /** @param {Box} place */
@@ -107,7 +107,9 @@ function boxOfSelection({ selected, frame: { stage } }) {
   /** @param {string} id */
   const cardOf = (id) => stage.querySelector(`[data-node="${CSS.escape(id)}"]`);
   /** @param {string} id */
-  const boxOfEmblem = (id) => cardOf(id)?.querySelector(".lk-emblem")?.getBoundingClientRect();
+  const discOf = (id) => stage.querySelector(`[data-disc="${CSS.escape(id)}"]`);
+  /** @param {string} id */
+  const boxOfEmblem = (id) => (discOf(id) ?? cardOf(id))?.querySelector(".lk-emblem")?.getBoundingClientRect();
   /** @param {number} x @param {number} y */
   const boxAround = (x, y) =>
     new DOMRect(x - MESSAGE_RADIUS, y - MESSAGE_RADIUS, 2 * MESSAGE_RADIUS, 2 * MESSAGE_RADIUS);

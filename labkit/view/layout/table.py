@@ -1,0 +1,223 @@
+"""Peers as discs on a ring, between their clients and a table of what they hold.
+
+In a column, the links of more than three peers are a tangle of arcs. Here they are straight, and
+the cards still line up.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from labkit.view.layout import cards, graphs, seating
+from labkit.view.layout.cards import Form
+from labkit.view.layout.cast import Cast
+from labkit.view.layout.circle import Circle
+from labkit.view.layout.columns import MAX_CARD_GAP
+from labkit.view.layout.fitting import Column, cards_with_heads, contents_of, fit_column
+from labkit.view.layout.plan import ISLAND_MARGIN, NAME_SIZE, Card, Floor, Place, Ring, Split
+from labkit.view.layout.seating import Party
+from labkit.view.layout.spaces import MARGIN, Space, empty_floor, make_card
+from labkit.view.layout.text import text_width
+
+MIN_PEERS = 4
+MAX_PEERS = 9  # more rows do not fit a laptop's screen
+DISC_RADII = {6: 22, MAX_PEERS: 18}  # by the most discs
+MAX_DISC_GROWTH = 5  # of that radius, for long names
+NAME_PADDING = 4
+
+# The ring takes this share of the width beside the clients, whatever the table holds, so that it
+# stays in its place while a log grows.
+RING_SHARE = 0.41
+MIN_RING_WIDTH = 250  # on shorter links, the label of a message could not move
+MAX_CLIENT_WIDTH = 190
+CLIENTS_CORRIDOR = 24  # in which the links of several clients run together
+MIN_FLOOR_HEIGHT = 300
+
+# A name above its status leaves the most width to the elements.
+ROW_FORMS = (Form("beside", 1, radius=0), Form("in line", 1, radius=0))
+# Rather than change its layout when the values get long, a live view shows only the first element.
+LIVE_ROW_FORMS = (*ROW_FORMS, *(form._replace(max_elements=1) for form in ROW_FORMS))
+MAX_STATUS_WIDTH = 126  # enough for "candidate, term 10"
+ROW_GAPS = (3, 8)  # the least and the most
+CUT_GAP = 14  # between the sides of the table, in addition
+MAX_JOINED_SLOPE = 0.75  # a steeper cut does not point at the table, and is not joined to it
+MAX_SPLITS = 32  # Each enlarges the plan. Earlier partitions are drawn as outlines instead.
+
+
+def suits_a_table(cast: Cast) -> bool:
+    """Return whether the nodes are a handful of peers. A live run is judged before they talk."""
+    nodes = cast.nodes
+    if not MIN_PEERS <= len(nodes) <= MAX_PEERS or _disc_radius(nodes) is None:
+        return False
+    if not (graphs.is_complete(nodes, cast.edges) and seating.are_peers(cast)):
+        return False
+    have_talked = any(set(pair) <= set(nodes) for pair in cast.contacts)
+    return cast.is_live or (have_talked and seating.default_columns(cast, {}) is not None)
+
+
+def beside_a_table(cast: Cast, space: Space) -> Floor | None:
+    """Lay out a cast that `suits_a_table`, or return None if the space is too small."""
+    max_height = space.height - 2 * MARGIN
+    clients = None
+    ring_left = MARGIN
+    if cast.clients:
+        clients = fit_column(cast, cast.clients, {}, MAX_CLIENT_WIDTH, max_height)
+        if clients is None:
+            return None
+        ring_left += clients.width + clients.form.radius
+        ring_left += CLIENTS_CORRIDOR if len(cast.clients) > 1 else MARGIN
+
+    ring_width = round(RING_SHARE * (space.width - ring_left))
+    if ring_width < MIN_RING_WIDTH:
+        return None
+    table_left = ring_left + ring_width + MARGIN
+    rows = _fit_rows(cast, space.width - MARGIN - table_left, max_height)
+    if rows is None:
+        return None
+
+    heights = [rows.height(ROW_GAPS[0]) + CUT_GAP, clients.height() if clients else 0]
+    height = min(space.height, max(MIN_FLOOR_HEIGHT, max(heights) + 2 * MARGIN))
+    floor = empty_floor(bend=None, height=height)
+    floor["width"] = space.width
+    if clients:
+        _seat_clients(floor, clients)
+    table = _Table(cast, floor, rows, table_left)
+    floor["cards"] |= table.seated(cast.nodes, [])
+
+    circle = _circle(cast.nodes, ring_left, ring_width, height)
+    partitions = [sides for sides in cast.partitions if _halves(sides, cast.nodes)]
+    splits = (_split(circle, table, sides) for sides in partitions[-MAX_SPLITS:])
+    floor["ring"] = Ring(
+        centre=_rounded(circle.centre),
+        radius=circle.disc_radius,
+        discs=_discs(circle.places()),
+        splits=[split for split in splits if split],
+    )
+    return floor
+
+
+def _disc_radius(nodes: Party) -> int | None:
+    """Return the radius of discs that hold these names, or None if a name is too long."""
+    usual = next(radius for count, radius in DISC_RADII.items() if len(nodes) <= count)
+    needed = max(text_width(id, NAME_SIZE, bold=True) for id in nodes) // 2 + NAME_PADDING
+    return max(usual, needed) if needed <= usual + MAX_DISC_GROWTH else None
+
+
+def _circle(nodes: Party, left: int, width: int, height: int) -> Circle:
+    radius = _disc_radius(nodes)
+    assert radius is not None
+    reach = radius + ISLAND_MARGIN
+    return Circle(
+        ids=nodes,
+        centre=(left + width / 2, height / 2),
+        half_width=width / 2 - reach,
+        half_height=height / 2 - reach,
+        disc_radius=radius,
+    )
+
+
+def _seat_clients(floor: Floor, clients: Column) -> None:
+    gap = clients.gap(floor["height"] - 2 * MARGIN, MAX_CARD_GAP)
+    for id, y in clients.centres(floor["height"], gap).items():
+        shape = cards.shape_of(clients.interiors[id], clients.form, clients.width, facing=1)
+        card = make_card(floor, shape, (MARGIN + clients.width, y), drift=0)
+        floor["cards"][id] = card | {"facing": 1}
+
+
+def _fit_rows(cast: Cast, width: int, max_height: int) -> Column | None:
+    """Return the rows in the first form that fits. A node's first tally is shown on its disc."""
+    contents = {}
+    for id in cast.nodes:
+        whole = contents_of(cast, id, cast.nodes)
+        demands = tuple((slot, demand) for slot, demand in whole.demands if slot != "tally 1")
+        status_width = min(whole.status_width, MAX_STATUS_WIDTH)
+        contents[id] = replace(whole, demands=demands, status_width=status_width)
+    for form in LIVE_ROW_FORMS if cast.is_live else ROW_FORMS:
+        rows = Column(form, {id: cards.arrange(contents[id], form, width) for id in contents}, {})
+        rows.headed = cards_with_heads(cast, rows)
+        if rows.width <= width and rows.height(ROW_GAPS[0]) <= max_height:
+            return rows
+    return None
+
+
+@dataclass(frozen=True)
+class _Table:
+    """The rows of the nodes, from `left` to the right margin of a floor."""
+
+    cast: Cast
+    floor: Floor
+    rows: Column
+    left: int
+
+    @property
+    def right(self) -> int:
+        return self.floor["width"] - MARGIN
+
+    def ordered(self, ids: Party) -> Column:
+        """Return the rows in another order, in which others may need heads."""
+        rows = replace(self.rows, interiors={id: self.rows.interiors[id] for id in ids})
+        rows.headed = cards_with_heads(self.cast, rows)
+        return rows
+
+    def seated(self, upper: Party, lower: Party) -> dict[str, Card]:
+        """Return the cards in this order, with a wider gap above the `lower` ones."""
+        rows = self.ordered(upper + lower)
+        height = self.floor["height"]
+        spare_height = height - 2 * MARGIN - rows.height(gap=0)
+        gap = (spare_height - CUT_GAP) // (len(rows.interiors) - 1)
+        gap = min(max(gap, ROW_GAPS[0]), ROW_GAPS[1])
+        cut_gap = CUT_GAP if lower else 0
+
+        seated = {}
+        for id, y in rows.centres(height - cut_gap, gap).items():
+            shape = cards.shape_of(rows.interiors[id], rows.form, self.right - self.left, facing=-1)
+            place = (self.left, y + cut_gap if id in lower else y)
+            card = make_card(self.floor, shape, place, drift=0)
+            seated[id] = card | {"column": 1, "facing": -1, "has_heads": id in rows.headed}
+        return seated
+
+
+def _halves(sides: Sequence[Party], nodes: Party) -> bool:
+    """Return whether a partition puts each node on one of two sides, and no client on any."""
+    return len(sides) == 2 and all(sides) and sorted(sides[0] + sides[1]) == sorted(nodes)
+
+
+def _split(circle: Circle, table: _Table, sides: list[Party]) -> Split | None:
+    """Part the ring and the table, or return None if the table would become too high."""
+    islands, cut = circle.parted(min(sides, key=len))
+    upper, lower = ([id for id in circle.ids if id in island] for island in islands)
+    if table.ordered(upper + lower).height(ROW_GAPS[0]) + CUT_GAP > table.floor["height"]:
+        return None
+    seated = table.seated(upper, lower)
+    row_height = cards.card_height(table.rows.interiors[upper[-1]], table.rows.form)
+    y = seated[upper[-1]]["y"] + (row_height + CUT_GAP + ROW_GAPS[0]) // 2
+    return Split(
+        sides=sides,
+        discs=_discs(islands[0] | islands[1]),
+        cards=seated,
+        cut=[_rounded(end) for end in cut],
+        line=_cut_path(cut, (table.left, y), table.right),
+        islands="".join(f"M{_points(island.values())}z" for island in islands),
+    )
+
+
+def _cut_path(cut: list[Place], entry: Place, right: int) -> str:
+    """Return the line through the ring, and that through the table from its `entry` on."""
+    (start_x, start_y), (end_x, end_y) = cut
+    if abs(end_y - start_y) > MAX_JOINED_SLOPE * (end_x - start_x):
+        return f"M{_points(cut)}M{_points([entry])}H{right}"
+    bend = [(entry[0], end_y), (end_x, entry[1]), entry]
+    return f"M{_points(cut)}C{_points(bend)}H{right}"
+
+
+def _discs(places: Mapping[str, Place]) -> dict[str, list[int]]:
+    return {id: _rounded(place) for id, place in places.items()}
+
+
+def _rounded(place: Place) -> list[int]:
+    return [round(place[0]), round(place[1])]
+
+
+def _points(places: Iterable[Place]) -> str:
+    return " ".join(f"{round(x)} {round(y)}" for x, y in places)
