@@ -1,8 +1,9 @@
 """The live view: a widget that plays the trace and asks the kernel for more of it.
 
-The player in the browser plays what it has, and asks the cluster to run on shortly before it gets
-to the end of that. So a slow kernel makes the picture wait but never stutter, and two views of one
-cluster never disagree.
+The player in the browser plays what it has, so two views of one cluster never disagree. Usually the
+picture keeps moving at its `Tempo`, and under a `Lease` the kernel keeps the cluster just ahead of
+it. An author's story, a challenge and a debugging session have the pace of a recording instead.
+That depends on what happens next, so their player asks the cluster to advance well ahead.
 
 A view shows one run at a time. A fault at a past moment replaces it by a fork, because the
 notebook's cluster cannot go back. When a cell changes that cluster, it replaces the fork again.
@@ -11,6 +12,7 @@ notebook's cluster cannot go back. When a cell changes that cluster, it replaces
 from __future__ import annotations
 
 import asyncio
+import math
 import time
 import traceback
 import uuid
@@ -28,8 +30,10 @@ from labkit.view import assets
 from labkit.view.director import Director, Focus
 from labkit.view.director import story as story_of
 from labkit.view.director.drawing_rows import without_first_events
+from labkit.view.director.tempo import MAX_RATE, Tempo
 from labkit.view.kernel import main_loop, shell
 from labkit.view.layout import Cast
+from labkit.view.lease import Lease
 from labkit.view.player_faults import (
     PlayerFault,
     fork_at,
@@ -49,6 +53,8 @@ EVENTS_PER_MESSAGE = 5_000
 # responsive. The clock is checked after each of this many parts of the requested period.
 ADVANCE_BUDGET_SECONDS = 0.05
 ADVANCE_PARTS = 8
+# A cluster on a real network blocks the kernel while its time passes. This rate leaves half free.
+MAX_REAL_NETWORK_RATE = 0.5
 # Real seconds between two notices that the trace has grown: about one frame of the player.
 NOTICE_INTERVAL = 1 / 30
 # The recording in a saved notebook has at most this many events, or about half a megabyte.
@@ -93,14 +99,21 @@ class LiveView(anywidget.AnyWidget):
     ):
         self._loop = loop
         self._focus = focus or Focus()
+        self._speed = speed
 
         # The run on screen.
         self._cluster = cluster
         self._run = 0
         self._director: Director | None = None
+        self._input_count = 0  # the requests and faults that the director has been told of
         self._cast = Cast(is_live=True)  # all runs share it, so that the cards stay where they are
         self._buttons = buttons
         self._offer()
+
+        # While the player plays: what it has been sent, in the terms of a request, and until when.
+        self._lease: Lease | None = None
+        self._sent: dict[str, int] = {}
+        self._sent_until = 0.0
 
         # While a copy is shown: the time that the notebook's cluster had reached before that.
         self._original_time: float | None = None
@@ -129,6 +142,7 @@ class LiveView(anywidget.AnyWidget):
             "title": self._focus.title or cluster.trace.title,
             "run": uuid.uuid4().hex[:12],
             "layout": chosen_layout(layout),
+            "keeps_moving": self._current_director().tempo is not None,
         }
         super().__init__(
             _esm=assets.script("widget.js"),
@@ -148,11 +162,20 @@ class LiveView(anywidget.AnyWidget):
         return unwatch
 
     def _make_director(self) -> Director:
-        return Director(self._cluster.trace, self._focus, cast=self._cast)
+        trace = self._cluster.trace
+        tempo = None
+        if not self._focus.tells_story:
+            max_rate = MAX_RATE if self._cluster.loop.is_simulated else MAX_REAL_NETWORK_RATE
+            tempo = Tempo(trace, self._speed, max_rate)
+        return Director(trace, self._focus, cast=self._cast, tempo=tempo)
 
     def _current_director(self) -> Director:
         if self._director is None:
             self._director = self._make_director()
+        # What a request or a fault leads to is captioned, however often it has been seen.
+        if self._director.tempo and self._input_count != len(self._cluster.inputs):
+            self._input_count = len(self._cluster.inputs)
+            self._director.forget_repetitions()
         return self._director
 
     def __repr__(self) -> str:
@@ -234,6 +257,7 @@ class LiveView(anywidget.AnyWidget):
         """Stop watching the cluster, and close the widget."""
         if unwatch := getattr(self, "_unwatch", None):  # missing if the constructor failed
             unwatch()
+        self._end_lease()
         for timer in (self._notice_timer, self._recording_timer):
             if timer is not None:
                 timer.cancel()
@@ -245,17 +269,26 @@ class LiveView(anywidget.AnyWidget):
 
     def answer(self, message: dict[str, Any]) -> None:
         """Handle a request from the player, and send it what is new."""
-        kind = message.get("type")
-        if message.get("run", 0) != self._run:
+        if message.get("run", 0) == self._run:
+            self._dispatch(message)
+        else:
             # The request is not carried out. Its player may not know yet that the run has been
             # replaced, as after a reload of the page.
             self._announce_run(shared=0, time=self._cluster.now)
-        elif kind == "hello":
+
+    def _dispatch(self, message: dict[str, Any]) -> None:
+        kind = message.get("type")
+        if kind == "hello":
             self._greet(message)
         elif kind == "pull":
             self._send_events(message)
-        elif kind == "advance":
-            error = self._try_action(self._advance, float(message["to"]))
+        elif kind == "play":
+            self._play(message)
+        elif kind == "stop":
+            self._end_lease()
+        elif kind in ("advance", "step"):
+            run = self._advance if kind == "advance" else self._step
+            error = self._try_action(run, float(message["to"]))
             self._send_events(message, error=error)
         elif kind == "fault":
             error = self._try_action(self._change_present, message)
@@ -311,6 +344,7 @@ class LiveView(anywidget.AnyWidget):
 
     def _replace_run(self, cluster: Any, **details: Any) -> None:
         """Show the run of a `cluster` from now on. The `details` are for `_announce_run`."""
+        self._end_lease()
         if cluster is not self._cluster:
             self._director = None
         self._cluster = cluster
@@ -359,6 +393,65 @@ class LiveView(anywidget.AnyWidget):
         while cluster.now < target_time and time.perf_counter() < deadline:
             cluster.advance(min(target_time, cluster.now + step))
 
+    def _step(self, latest_time: float) -> None:
+        """Run until an instant at which something happens, or until `latest_time`."""
+        cluster = self._cluster
+        length = len(cluster.trace)
+        cluster.advance(latest_time, stop=lambda: len(cluster.trace) > length)
+        cluster.advance(cluster.now)
+
+    def _play(self, request: dict[str, Any]) -> None:
+        """Begin a lease, in place of the previous one."""
+        self._end_lease()
+        if self._recording_timer is not None:
+            self._recording_timer.cancel()  # Making a recording would hold up the picture.
+        tempo = self._current_director().tempo
+        assert tempo is not None
+        self._lease = Lease(
+            self._loop,
+            tempo,
+            self._tick,
+            shown_time=float(request["from"]),
+            lead_seconds=float(request["lead"]),
+            pace_factor=float(request["pace"]),
+        )
+        self._send_events(request, error=self._keep_lead(self._lease))
+
+    def _tick(self, lease: Lease) -> None:
+        previous_time = self._cluster.now
+        lease.follow_picture(self._sent_until)
+        error = self._keep_lead(lease)
+        if error or self._cluster.now > previous_time:
+            self._send_events({"type": "tick", **self._sent}, error=error)
+
+    def _keep_lead(self, lease: Lease) -> str | None:
+        """Run as far as a lease allows. If that fails, end it and return the error message."""
+        error = self._try_action(self._run_ahead, lease)
+        if error:
+            self._end_lease()
+        return error
+
+    def _run_ahead(self, lease: Lease) -> None:
+        cluster = self._cluster
+        cluster.start()
+        deadline = time.perf_counter() + ADVANCE_BUDGET_SECONDS
+        while time.perf_counter() < deadline:
+            self._current_director().read()
+            target_time = min(lease.target_time, self._quiet_time())
+            if cluster.now >= target_time:
+                return
+            # Any step may slow the picture down, which brings the target nearer.
+            if cluster.loop.heap and self._speed is None and cluster.loop.is_simulated:
+                next_time, *_ = cluster.loop.heap[0]
+                cluster.advance(min(target_time, next_time))
+            else:
+                self._advance(target_time)
+
+    def _end_lease(self) -> None:
+        if self._lease is not None:
+            self._lease.end()
+            self._lease = None
+
     def _send_events(
         self, request: dict[str, Any], *, error: str | None = None, **extra: Any
     ) -> None:
@@ -369,20 +462,33 @@ class LiveView(anywidget.AnyWidget):
         start = min(request.get("have") or 0, len(trace))
         stop = min(start + EVENTS_PER_MESSAGE, len(trace))
         columns = trace.columns(start, stop)
+        story = self._story(request.get("captions") or 0, request.get("read") or 0)
         message = {
             "type": "events",
             "run": self._run,
             "answers": request["type"],
             "start": start,
             "columns": columns,
-            "story": self._story(request.get("captions") or 0, request.get("read") or 0),
+            "story": story,
             "length": len(trace),
             "now": cluster.now,
-            "faults": str(faults),
             "fault_count": len(faults),
             "marks": trace.marks,
             "error": error,
         }
+        if request.get("fault_count") != len(faults):
+            message["faults"] = str(faults)
+        if tempo := self._current_director().tempo:
+            update = tempo.since(request.get("tempo") or 0)
+            message["tempo"] = update
+            self._sent_until = cluster.now
+            self._sent = {
+                "have": stop,
+                "captions": story["start"] + len(story["captions"]),
+                "read": story["read"],
+                "tempo": update["start"] + len(update["changes"]),
+                "fault_count": len(faults),
+            }
         self.send(message | extra)
 
     def _story(self, have: int = 0, read: int = 0) -> dict[str, Any]:
@@ -397,11 +503,18 @@ class LiveView(anywidget.AnyWidget):
         """Make room for the buttons of the card "you", and return them as part of a story."""
         return {"offer": self._buttons.offer(self._cluster, self._cast)} if self._buttons else {}
 
+    def _quiet_time(self) -> float:
+        """Return when the final outcome is stated, or infinity if more can happen."""
+        cluster = self._cluster
+        if cluster.is_idle and len(cluster.trace):
+            return float(cluster.trace[-1].time + OUTCOME_DELAY)
+        return math.inf
+
     def _outcome(self) -> dict[str, Any] | None:
         """Return the final outcome if nothing more can happen, or else the focus's, if any."""
         cluster = self._cluster
-        if cluster.started and not cluster.loop.heap and len(cluster.trace):
-            start = cluster.trace[-1].time + OUTCOME_DELAY
+        start = self._quiet_time()
+        if start < math.inf:
             if phrases := self._focus.outcome_of(cluster):
                 return {"from": start, "phrases": phrases, "source": "focus"}
             if phrases := self._current_director().summary():
@@ -498,8 +611,9 @@ def show_live(
 ) -> None:
     """Show a cluster live, with its controls. Outside a notebook, print its current state.
 
-    The animation stops and states its outcome when nothing more can happen. If `outcome` is given,
-    it also does so at the cluster's current time.
+    This boots the nodes. The animation stops and states its outcome when nothing more can happen.
+    If `outcome` is given, it also does so at the cluster's current time. It waits for each caption
+    to be read only if `says`, `outcome`, `start` or `end` is given.
 
     Args:
         cluster: The cluster.
@@ -531,6 +645,8 @@ def show_live(
 
     buttons = None if requests is None else RequestButtons(requests, cluster)
 
+    if not cluster.started:
+        cluster.run(0)
     loop = main_loop()
     if loop is None:
         print(repr(Replay(cluster.trace, at=float(cluster.now if at is None else at))))

@@ -67,3 +67,50 @@ def test_a_run_in_a_cell_is_watched_as_it_was_recorded(lab):
     expect(page.locator(".labkit-live .lk-play")).to_have_attribute("aria-label", "Pause")
     expect(page.locator(".labkit-live .lk-node.lk-leader")).to_have_count(1)
     expect(page.locator(".labkit-replay iframe")).to_be_hidden()
+
+
+WOKEN_BY_A_BUTTON = """
+import ipywidgets
+from labkit import Cluster, Node
+
+class Sleeper(Node):
+    def start(self):
+        if self.disk.get("has_booted"):
+            self.every(0.05, lambda: None)
+        self.disk["has_booted"] = True
+
+def use_button(_):
+    if cluster.is_idle:
+        cluster.restart("n1")
+    else:
+        button.description = f"{cluster.now:.3f} {cluster.up('n2')}"
+
+cluster = Cluster(Sleeper, size=2)
+button = ipywidgets.Button()
+button.on_click(use_button)
+display(button)
+cluster.view()
+"""
+
+
+def test_a_widget_wakes_a_quiet_run_and_the_paused_picture_is_the_notebooks_cluster(lab):
+    page = lab.open(lab.write("woken.ipynb", WOKEN_BY_A_BUTTON))
+    lab.run_all(page)
+    lab.wait_idle(page)
+    view = page.locator(".labkit-live")
+    play = view.locator(".lk-play")
+    button = page.locator(".widget-button")
+    play.click()
+    expect(play).to_have_attribute("aria-label", "Start again")
+    button.click()
+    expect(play).to_have_attribute("aria-label", "Pause")
+
+    view.locator(".lk-node[data-node=n2] .lk-emblem").click()
+    view.locator(".lk-inspector .lk-danger").click()
+    expect(view.locator(".lk-words")).to_have_text("n2 crashes.")
+    play.click()
+    expect(play).to_have_attribute("aria-label", "Continue")
+    button.click()
+    expect(button).to_contain_text("False")
+    time, _ = button.inner_text().split()
+    expect(view.locator(".lk-timeline")).to_have_attribute("aria-valuenow", time)

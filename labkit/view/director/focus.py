@@ -93,6 +93,11 @@ class Focus:
         has_contents = self.draw or self.watch or self.says or self.messages or self.pictograms
         return bool(has_contents or self.columns or self.ring)
 
+    @property
+    def tells_story(self) -> bool:
+        """Whether an author has written about one run, which the reader needs time to read."""
+        return bool(self.says or self.outcome or self.start or self.end < math.inf)
+
     def for_any_run(self) -> Focus:
         """Return the options that stay true if the run takes another course.
 

@@ -215,6 +215,10 @@ class Pacing:
         self._last_explanations[key] = caption.why
         return replace(caption, why=()) if is_known else caption
 
+    def forget_repetitions(self) -> None:
+        """Show the next captions even if they have often been shown before."""
+        self._repetitions = RepetitionLimit()
+
     def tail(self, now: float) -> list[CaptionData]:
         """Return the captions that are not final yet, as they would be if the run ended now."""
         if now <= self._final_until and self._open_caption is None:

@@ -14,7 +14,15 @@ from labkit.catalog.plugins import CaptionWarning
 from labkit.engine.data.values import plain
 from labkit.engine.trace.state import ClusterState
 from labkit.engine.trace.trace import Trace
-from labkit.view.director.caption import HEADLINE, STEP, Caption, NarratedStep, RunState, SendRecord
+from labkit.view.director.caption import (
+    DETAIL,
+    HEADLINE,
+    STEP,
+    Caption,
+    NarratedStep,
+    RunState,
+    SendRecord,
+)
 from labkit.view.director.colours import AttributeRanking, WatchLabels
 from labkit.view.director.default_captions import (
     UNPREDICTABLE_DROPS,
@@ -28,6 +36,7 @@ from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
 from labkit.view.director.pacing import Occasion, Pacing
 from labkit.view.director.templates import say
+from labkit.view.director.tempo import Tempo
 from labkit.view.director.your_requests import YourRequests, addressed
 from labkit.view.layout import Cast, Plan, make_plan
 from labkit.view.layout.seating import groups_by_name
@@ -50,6 +59,7 @@ class Director:
             for: returns whether it is still the same at a virtual time. From then on, the default
             captions replace the focus's.
         cast: What other runs have shown in the same picture, which keeps room for that too.
+        tempo: For a picture that does not wait for captions: its speed, which this keeps current.
     """
 
     def __init__(
@@ -58,7 +68,9 @@ class Director:
         focus: Focus | None = None,
         is_as_recorded: Callable[[float], bool] | None = None,
         cast: Cast | None = None,
+        tempo: Tempo | None = None,
     ):
+        self.tempo = tempo
         self._trace = trace
         self._cast = cast or Cast()
         self._events_in_cast = 0
@@ -93,6 +105,21 @@ class Director:
         )
         self._pacing = Pacing(self._reader.arrivals, self._message_names, self._focus.start)
 
+    def read(self) -> None:
+        """Read the trace's new events."""
+        if self._drawings.has_tables:
+            self._drawings.holdings.list_types = self._trace.list_types()
+        for step in self._reader.steps():
+            for loss in self._reader.losses.until(step.time):
+                self._read_step(loss)
+            self._read_step(step)
+        if self.tempo:
+            self.tempo.read()
+
+    def forget_repetitions(self) -> None:
+        """Caption the next steps even if similar ones have often been captioned."""
+        self._pacing.forget_repetitions()
+
     def since(self, have: int = 0, read: int = 0) -> dict[str, Any]:
         """Read the trace's new events, and return the update for a player.
 
@@ -111,12 +138,7 @@ class Director:
             - "plan" is the layout of the picture (see `layout.Plan`), unless the player has it.
             - "problems" lists the errors in narrators and in the focus so far.
         """
-        if self._drawings.has_tables:
-            self._drawings.holdings.list_types = self._trace.list_types()
-        for step in self._reader.steps():
-            for loss in self._reader.losses.until(step.time):
-                self._read_step(loss)
-            self._read_step(step)
+        self.read()
         for loss in self._reader.losses.until(self._trace.now):
             self._read_step(loss)
         self._caption_marks(before=None)
@@ -394,7 +416,14 @@ class Director:
         # Only now, because the narrators must hear every step to keep their drawings up to date.
         if self._default_narrator.has_own_caption(step):
             return self._default_narrator.own_captions(step)
-        return list(self._default_narrator.tell(step)) if best_captions is None else best_captions
+        return self._default_captions(step) if best_captions is None else best_captions
+
+    def _default_captions(self, step: NarratedStep) -> list[Caption]:
+        # While the picture moves on, a protocol's bookkeeping would crowd out its own captions.
+        is_plain_timer = step.kind == "timer" and not step.notes
+        if self.tempo and is_plain_timer and self._follows_protocol(step.node):
+            return []
+        return list(self._default_narrator.tell(step))
 
     def _sends_one_way(self, step: NarratedStep, server: str) -> bool:
         names = {flight.name for flight in step.sent}
@@ -405,6 +434,8 @@ class Director:
         last_due = step.time
         if step.sent and step.kind != "drop":
             last_due = max(flight.due or step.time for flight in step.sent)
+            if self.tempo and _top_weight(captions) >= STEP:
+                self.tempo.mark_as_news(flight.id for flight in step.sent)
         cause_sent_at = None if step.flight is None else step.flight.time
         occasion = Occasion(
             time=step.time, seq=step.seq, cause_sent_at=cause_sent_at, last_due=last_due
@@ -412,6 +443,9 @@ class Director:
         if self._cast.has_requests:
             captions = [addressed(caption) for caption in captions]
         for caption in captions:
+            if self.tempo and step.kind == "invoke":
+                # The reader has sent the request, and would rather read what becomes of it.
+                caption.weight = min(caption.weight, DETAIL)
             self._pacing.add(caption, occasion)
 
 

@@ -750,6 +750,8 @@ export type LiveModel = WidgetModel<
     header: TraceHeader & {
       steered?: "cell" | "replay";
       is_challenge?: boolean;
+      /** Whether the run has a tempo, and is shown by a `LivePlayer`. */
+      keeps_moving?: boolean;
     };
     speed: number | null;
     views: string[];
@@ -824,13 +826,20 @@ export interface BridgeReply {
   error: string | null;
 }
 
+/** The changes of speed from the index `start` on. */
+export interface TempoUpdate {
+  start: number;
+  /** Each is a virtual time, and the virtual seconds per real second from then on. */
+  changes: [number, number][];
+}
+
 /** A batch of events, in answer to a request. */
 export interface EventsMessage {
   type: "events";
   /** The number of the run. */
   run: number;
-  /** The type of the request. */
-  answers: "hello" | "pull" | "advance" | "fault";
+  /** The type of the request, or "tick" for a batch that is sent unasked under a lease. */
+  answers: "hello" | "pull" | "play" | "tick" | "step" | "advance" | "fault";
   /** The seq of the batch's first event. */
   start: number;
   /** The events. They may end before the kernel's trace does. */
@@ -841,6 +850,7 @@ export interface EventsMessage {
   now: number;
   /** The captions from the index `start` on. */
   story?: Story & { start: number };
+  tempo?: TempoUpdate;
   /** All marks of the run. */
   marks?: Mark[];
   /** The faults injected so far, as Python code. */

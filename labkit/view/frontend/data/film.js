@@ -7,6 +7,7 @@
  */
 import { Drawings } from "./drawings.js";
 import { clamp, TIME_EPSILON, upperBound } from "../base/numbers.js";
+import { Tempo } from "./tempo.js";
 
 /** @import { Caption, Chapter, Plan, Story } from "../types.d.ts" */
 
@@ -45,6 +46,8 @@ export class Film {
   /** @type {Map<number, string>} The label of each message that a caption mentions, by its id. */
   labels = new Map();
   drawings = new Drawings();
+  /** The speed at which a `LivePlayer` plays, instead of that of the captions. */
+  tempo = new Tempo();
   /** @type {Story["watched"]} Undefined unless the animation has a `watch` function. */
   watched;
   /** @type {Plan | null} The layout of the picture. It is replaced only if it changes. */
@@ -140,10 +143,23 @@ export class Film {
    * @returns {Caption | undefined}
    */
   shownCaptionAt(time, count = Infinity) {
-    const begunCaptions = this.captions.slice(0, this.indexAt(time) + 1);
-    return begunCaptions.findLast((caption) =>
-      !isGap(caption) && hasHappened(caption, time, count)
-    );
+    for (let index = this.indexAt(time); index >= 0; index -= 1) {
+      const caption = this.captions[index];
+      if (!isGap(caption) && hasHappened(caption, time, count)) return caption;
+    }
+    return undefined;
+  }
+
+  /**
+   * Return the captions that begin after `start`, and whose events have happened.
+   * @param {number} start
+   * @param {number} time
+   * @param {number} count
+   */
+  shownCaptionsSince(start, time, count) {
+    const firstIndex = upperBound(this.captions, start, (caption) => caption.from);
+    const begunCaptions = this.captions.slice(firstIndex, this.indexAt(time) + 1);
+    return begunCaptions.filter((caption) => !isGap(caption) && hasHappened(caption, time, count));
   }
 
   /**
@@ -246,11 +262,10 @@ export class Film {
   /** @param {number} firstIndex The index of the first caption that may have changed. */
   _reindexFrom(firstIndex) {
     this.version += 1;
-    this.labels = new Map(this.captions.flatMap((caption) => caption.messages ?? []));
-
     this._starts = this._starts.slice(0, firstIndex);
     let position = firstIndex ? this._starts[firstIndex - 1] + this._durationOf(firstIndex - 1) : 0;
     for (let index = firstIndex; index < this.captions.length; index += 1) {
+      for (const [id, label] of this.captions[index].messages ?? []) this.labels.set(id, label);
       this._starts.push(position);
       position += this._durationOf(index);
     }

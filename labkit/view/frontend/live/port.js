@@ -1,6 +1,6 @@
 /*
  * The connection between a player and its run in the kernel. The player sends small requests, and
- * the kernel answers each with a batch of events.
+ * the kernel answers each with a batch of events. Under a lease, it also sends batches unasked.
  */
 
 /** @import { Action } from "../base/kinds.js" */
@@ -120,8 +120,13 @@ export class KernelPort {
    */
   request(request) {
     const { trace } = this.player;
-    const { captions, read } = trace.film;
-    const alreadyReceived = { have: trace.length, captions: captions.length, read };
+    const { captions, read, tempo } = trace.film;
+    const alreadyReceived = {
+      have: trace.length,
+      captions: captions.length,
+      read,
+      tempo: tempo.changes.length,
+    };
     this.model.send({ run: this.run, ...alreadyReceived, ...request });
     clearTimeout(this._replyTimer);
     this._replyTimer = setTimeout(() => this._setKernelSilent(true), REPLY_TIMEOUT_MILLISECONDS);
@@ -163,7 +168,7 @@ export class KernelPort {
       this._pullMissingEvents();
     } else if (now > trace.now) {
       // Time has passed without any event.
-      this._append(trace.columns(0), { now, skip: 0, wasRequested: false });
+      this._append(trace.columns(0), { now, skip: 0 });
     }
   }
 
@@ -172,6 +177,11 @@ export class KernelPort {
     const { player } = this;
     const { trace } = player;
     const { answers } = message;
+    // A tick continues what the kernel sent last, which may have been for another page.
+    if (answers === "tick" && message.start > trace.length) {
+      this._pullMissingEvents();
+      return;
+    }
 
     clearTimeout(this._replyTimer);
     this._setKernelSilent(false);
@@ -180,10 +190,7 @@ export class KernelPort {
     this._storeMetadata(message);
 
     const alignment = alignBatch(trace, message);
-    if (alignment) {
-      const wasRequested = answers === "advance" || answers === "fault";
-      this._append(message.columns, { ...alignment, wasRequested });
-    }
+    if (alignment) this._append(message.columns, { ...alignment, answers });
     // The kernel limits the real time of one advance, so it may have stopped short of the request.
     this._requestedTime = Math.min(this._requestedTime, Math.max(message.now, trace.now));
 
@@ -210,7 +217,7 @@ export class KernelPort {
    */
   _storeMetadata(message) {
     const { trace } = this.player;
-    const { marks, story } = message;
+    const { marks, story, tempo } = message;
     this.faultsAsPython = message.faults ?? this.faultsAsPython;
     this.faultCount = message.fault_count ?? this.faultCount;
     this._kernelLength = Math.max(this._kernelLength, message.length);
@@ -220,6 +227,7 @@ export class KernelPort {
 
     if (marks) trace.marks = marks;
     if (story) trace.film.update(story);
+    if (tempo) trace.film.tempo.update(tempo);
   }
 
   /**
@@ -228,12 +236,13 @@ export class KernelPort {
    * @param {object} options
    * @param {number | undefined} options.now As for `Trace.append`.
    * @param {number} options.skip As for `Trace.append`.
-   * @param {boolean} options.wasRequested False if other code, such as a cell, ran the cluster.
+   * @param {EventsMessage["answers"]} [options.answers] The type of the request, if any.
    */
-  _append(columns, { now, skip, wasRequested }) {
+  _append(columns, { now, skip, answers }) {
     const { player } = this;
     const wasAtEnd = player.atNow;
-    player.appendEvents(columns, now, skip);
+    const isFromCell = [undefined, "hello", "pull"].includes(answers);
+    player.appendEvents(columns, now, skip, answers);
 
     if (this._opening) {
       const { time, stay } = this._opening;
@@ -241,7 +250,7 @@ export class KernelPort {
       this._opening = null;
       player.seek(time);
       if (!player.atNow && !stay) player.catchUp();
-    } else if (!wasRequested && wasAtEnd && !player.atNow) {
+    } else if (isFromCell && wasAtEnd && !player.atNow) {
       player.catchUp();
     }
   }

@@ -3,6 +3,7 @@
  * on screen until all events of the new one are here.
  */
 import { focusedElement } from "../base/dom.js";
+import { LivePlayer } from "./live_player.js";
 import { Player } from "../player/player.js";
 import { alignBatch, KernelPort } from "./port.js";
 import { Trace } from "../data/trace.js";
@@ -22,6 +23,8 @@ export class Session {
   isForking = false;
   /** @type {Parameters<Player["fault"]>[]} The faults that were injected in the meantime. */
   waitingFaults = [];
+  /** Whether the next run plays on, because the one that it replaces was playing. */
+  _playsOn = false;
 
   /**
    * @param {LiveModel} model
@@ -47,8 +50,16 @@ export class Session {
    * @param {{time: number, count: number, action: string, args: Value[], options: Values}} request
    */
   fork(request) {
+    this._holdPicture();
     this.isForking = true;
     this.model.send({ type: "fork", run: this.run, ...request });
+  }
+
+  /** Pause until the run has been replaced. */
+  _holdPicture() {
+    const { player } = this;
+    if (this.header.keeps_moving && (player.playing || player.isOver)) this._playsOn = true;
+    player.pause();
   }
 
   /** Inject the faults that have waited for a fork, at the end of what it has to show. */
@@ -59,6 +70,8 @@ export class Session {
       this.player.goNow();
       this.player.fault(...fault);
     }
+    if (this._playsOn && !this.player.isOver) this.player.play();
+    this._playsOn = false;
   }
 
   /** Called when the player has drawn its whole page. */
@@ -76,6 +89,7 @@ export class Session {
    * @param {PlayerOptions} options
    */
   _createPlayer(trace, options) {
+    if (this.header.keeps_moving) return new LivePlayer(this.root, trace, options);
     return new Player(this.root, trace, options);
   }
 
@@ -132,6 +146,7 @@ export class Session {
       this._appendToNextRun(message);
     } else if (message.type === "refused") {
       this.player.showAlert(message.error);
+      this._playsOn = false;
       this._finishFork();
     }
   }
@@ -144,7 +159,7 @@ export class Session {
     // A page that has been reloaded or disconnected may have missed a run.
     if (run === previous.run + 1) trace.append(previous.trace.columns(shared));
     this._next = { run, trace, message };
-    this.player.pause();
+    this._holdPicture();
     this._pull();
   }
 
@@ -161,6 +176,7 @@ export class Session {
     if (!alignment) return;
 
     if (message.story) trace.film.update(message.story);
+    if (message.tempo) trace.film.tempo.update(message.tempo);
     trace.append(message.columns, alignment.now, alignment.skip);
     if (trace.length < message.length) this._pull();
     else this._showNextRun();

@@ -116,7 +116,7 @@ export class CaptionPanel {
    * @param {Caption | undefined} caption
    */
   _isOutdated(caption) {
-    if (!caption) return false;
+    if (!caption || this.player.isCaptionFresh) return false;
     const { trace, scene } = this.player;
     const { seq } = caption;
     const end = seq === undefined ? trace.countAt(eventTime(caption)) : trace.stepEnd(seq);

@@ -109,7 +109,8 @@ function boxOfSelection({ selected, frame: { stage } }) {
   /** @param {string} id */
   const discOf = (id) => stage.querySelector(`[data-disc="${CSS.escape(id)}"]`);
   /** @param {string} id */
-  const boxOfEmblem = (id) => (discOf(id) ?? cardOf(id))?.querySelector(".lk-emblem")?.getBoundingClientRect();
+  const boxOfEmblem = (id) =>
+    (discOf(id) ?? cardOf(id))?.querySelector(".lk-emblem")?.getBoundingClientRect();
   /** @param {number} x @param {number} y */
   const boxAround = (x, y) =>
     new DOMRect(x - MESSAGE_RADIUS, y - MESSAGE_RADIUS, 2 * MESSAGE_RADIUS, 2 * MESSAGE_RADIUS);

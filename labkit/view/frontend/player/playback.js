@@ -93,6 +93,11 @@ export class Playback extends Steps {
     return outcome !== null && outcome.to === undefined;
   }
 
+  /** Whether the caption counts as news, even if the picture has moved on since its event. */
+  get isCaptionFresh() {
+    return false;
+  }
+
   /** The playback speed at the cursor, in virtual seconds per real second. */
   get rate() {
     return (this.speed ?? this.film.rate(this.time)) * this.paceFactor;
@@ -139,6 +144,14 @@ export class Playback extends Steps {
   inPast() {
     if (this.atNow || this.drivesCluster) return false;
     return !this.pausedWhileDriving || this.film.hasEventBetween(this.time, this.trace.now);
+  }
+
+  /**
+   * Return how many virtual seconds have passed in the last real seconds of playback.
+   * @param {number} seconds
+   */
+  recentPeriod(seconds) {
+    return seconds * this.rate;
   }
 
   /**
@@ -194,8 +207,13 @@ export class Playback extends Steps {
     this.refresh();
   }
 
+  /** Do what the button "Pause" does. */
+  requestPause() {
+    this.pause();
+  }
+
   togglePlay() {
-    if (this.playing) this.pause();
+    if (this.playing) this.requestPause();
     else this.play();
   }
 

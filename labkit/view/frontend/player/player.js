@@ -137,10 +137,8 @@ export class Player extends Playback {
       this._listenToKeys(),
       watchSize(root, () => this._resize()),
       watchVisibility(root, (isVisible) => {
-        this._isVisible = isVisible;
-        this.lastFrameStamp = null;
+        this._setVisible(isVisible);
         if (isVisible) preference.recall();
-        this.refresh();
       }),
     ];
     this._resize();
@@ -153,7 +151,7 @@ export class Player extends Playback {
 
   /** @returns {NextStep | null} What the main button does. */
   get nextStep() {
-    if (this.playing) return { text: "Pause", take: () => this.pause() };
+    if (this.playing) return { text: "Pause", take: () => this.requestPause() };
     return { text: this.isOver ? "Start again" : "Continue", take: () => this.play() };
   }
 
@@ -249,12 +247,13 @@ export class Player extends Playback {
   /* --- The live cluster --- */
 
   /**
-   * Add events from the kernel. The parameters are those of `Trace.append`.
+   * Add events from the kernel. The first parameters are those of `Trace.append`.
    * @param {EventColumns} columns
    * @param {number | undefined} now
    * @param {number} skipCount
+   * @param {string} [_answers] The type of the request that they answer.
    */
-  appendEvents(columns, now, skipCount) {
+  appendEvents(columns, now, skipCount, _answers) {
     const { trace, pendingFaults } = this;
     const wasAtPresent = this.atNow || this.pausedWhileDriving;
     const previousLength = trace.length;
@@ -321,7 +320,6 @@ export class Player extends Playback {
       this.stopChoosingPartition();
       this.session.waitingFaults.push([action, args, options]);
     } else if (this._needsFork(action, args)) {
-      this.pause();
       this.stopChoosingPartition();
       this.session.fork({ time: this.time, count: this.count, action, args, options });
     } else {
@@ -481,6 +479,13 @@ export class Player extends Playback {
     this._frameRequest = requestAnimationFrame((timestamp) => this._onAnimationFrame(timestamp));
   }
 
+  /** @param {boolean} isVisible */
+  _setVisible(isVisible) {
+    this._isVisible = isVisible;
+    this.lastFrameStamp = null;
+    this.refresh();
+  }
+
   _resize() {
     this.frame.resize();
     this.refresh();
@@ -567,12 +572,14 @@ export class Player extends Playback {
 
   _sceneAtCursor() {
     // An outcome or a step stays on the screen, so earlier notes and lost messages are cleared.
-    const rate = this.isAtStep || this.film.outcomeAt(this.time) ? 0 : this.rate;
+    const isCleared = this.isAtStep || Boolean(this.film.outcomeAt(this.time));
+    /** @param {number} seconds */
+    const period = (seconds) => isCleared ? 0 : this.recentPeriod(seconds);
     return scene(this.trace, this.time, {
       count: this.count,
-      fade: LOSS_FADE_SECONDS * rate,
-      recent: this.playing ? CHANGE_HIGHLIGHT_SECONDS * rate : 0,
-      noted: NOTE_SECONDS * rate,
+      fade: period(LOSS_FADE_SECONDS),
+      recent: this.playing ? period(CHANGE_HIGHLIGHT_SECONDS) : 0,
+      noted: period(NOTE_SECONDS),
       isCaptioned: !this.debugger && !this.isAtStep,
     });
   }

@@ -156,6 +156,11 @@ export class Steps {
 
   _advanceCluster() {
     this._advanceAttempts += 1;
-    this.port.advance(this.trace.now + ADVANCE_INCREMENT_SECONDS * this._advanceAttempts);
+    this._searchForStep(this.trace.now + ADVANCE_INCREMENT_SECONDS * this._advanceAttempts);
+  }
+
+  /** @param {number} time How far the cluster may run. */
+  _searchForStep(time) {
+    this.port.advance(time);
   }
 }

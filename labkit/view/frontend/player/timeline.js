@@ -51,7 +51,11 @@ export class Timeline {
   draw(time, { now, revealedUntil, isOpenEnded }) {
     const { film } = this;
     const captionIndex = film.indexAt(time);
-    const key = `${film.captions.length} ${now} ${revealedUntil} ${isOpenEnded} ${captionIndex}`;
+    // Not the time itself, or the blocks of a long run would be drawn again in every frame.
+    const revealed = [revealedUntil, revealedUntil + SAME_INSTANT_SECONDS].map((until) =>
+      `${film.indexAt(until)} ${film.shownCaptionAt(until)?.from}`
+    );
+    const key = `${film.captions.length} ${now} ${revealed} ${isOpenEnded} ${captionIndex}`;
     if (key !== this._blocksKey) {
       this._blocksKey = key;
       const chapters = film.chapters(Math.max(time, revealedUntil));

@@ -1,0 +1,64 @@
+/*
+ * The player's permission for the kernel to run the cluster and to push its events. It ends unless
+ * it is renewed. labkit/view/lease.py is the kernel's side.
+ */
+import { clamp } from "../base/numbers.js";
+
+/** @import { KernelPort } from "./port.js" */
+
+/** Each renewal also corrects the kernel's idea of where the picture is. */
+const RENEWAL_MILLISECONDS = 1200;
+/** A busy kernel would pile up renewals, so one that is unanswered is repeated only after this. */
+const RETRY_MILLISECONDS = 10_000;
+
+// The lead, in real seconds, is the round trip plus a margin for two of the kernel's ticks. With a
+// shorter one the picture has to wait, and with a longer one a click comes late.
+const LEAD_MARGIN_SECONDS = 0.18;
+const MIN_LEAD_SECONDS = 0.25;
+export const MAX_LEAD_SECONDS = 0.6;
+/** A slow answer is forgotten by this factor with each later one. */
+const ROUND_TRIP_DECAY = 0.7;
+
+export class Lease {
+  _isGranted = false;
+  _isAnswered = true;
+  _renewalStamp = 0;
+  /** The longest recent wait for an answer, in real seconds. */
+  _roundTrip = 0;
+
+  /** @param {KernelPort} port */
+  constructor(port) {
+    this.port = port;
+  }
+
+  /**
+   * Grant the lease, or renew it if that is due.
+   * @param {number} time The virtual time on screen.
+   * @param {number} paceFactor
+   */
+  keep(time, paceFactor) {
+    const age = performance.now() - this._renewalStamp;
+    if (!this._isAnswered && age < RETRY_MILLISECONDS) return;
+    if (this._isGranted && age < RENEWAL_MILLISECONDS) return;
+
+    this._isGranted = true;
+    this._isAnswered = false;
+    this._renewalStamp = performance.now();
+    const lead = clamp(this._roundTrip + LEAD_MARGIN_SECONDS, MIN_LEAD_SECONDS, MAX_LEAD_SECONDS);
+    this.port.request({ type: "play", from: time, lead, pace: paceFactor });
+  }
+
+  /** Call this when the kernel has answered. */
+  confirm() {
+    if (this._isAnswered) return;
+    this._isAnswered = true;
+    const seconds = Math.min((performance.now() - this._renewalStamp) / 1000, MAX_LEAD_SECONDS);
+    this._roundTrip = Math.max(seconds, this._roundTrip * ROUND_TRIP_DECAY);
+  }
+
+  end() {
+    if (!this._isGranted) return;
+    this._isGranted = false;
+    this.port.model.send({ type: "stop", run: this.port.run });
+  }
+}

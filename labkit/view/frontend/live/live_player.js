@@ -1,0 +1,237 @@
+/*
+ * The player of a cluster that the reader plays with. Its picture never stands still for a caption,
+ * and the cluster is only a moment ahead of it, so that a click acts on what is shown.
+ */
+import { eventTime } from "../data/film.js";
+import { Lease, MAX_LEAD_SECONDS } from "./lease.js";
+import { TIME_EPSILON } from "../base/numbers.js";
+import { Player } from "../player/player.js";
+
+/** @import { PlayerOptions } from "../player/player.js" */
+/** @import { Trace } from "../data/trace.js" */
+/** @import { Caption, EventColumns, EventsMessage } from "../types.d.ts" */
+
+/** A caption stays for this many real seconds, unless a weightier one or a fault comes. */
+const CAPTION_SECONDS = 2;
+
+export class LivePlayer extends Player {
+  _lease = new Lease(this.port);
+  /** Whether only the lead lies ahead: the reader has not rewound, and no cell has run ahead. */
+  _isAtPresent = false;
+  /** Whether the picture has come to rest because nothing more could happen. */
+  _isQuiet = false;
+  /** @type {Caption | undefined} The weightiest that has come while another was being read. */
+  _waitingCaption;
+  /** Where the latest caption that playback has passed begins, in virtual seconds. */
+  _passedCaptionStart = -1;
+
+  /**
+   * @param {HTMLElement} root
+   * @param {Trace} trace
+   * @param {PlayerOptions} options
+   */
+  constructor(root, trace, options) {
+    super(root, trace, options);
+    const endLease = () => this._lease.end();
+    document.addEventListener("visibilitychange", endLease);
+    this._cleanups.push(endLease, () => document.removeEventListener("visibilitychange", endLease));
+  }
+
+  /** @override */
+  get _followsFilm() {
+    return false;
+  }
+
+  /** @override */
+  get isCaptionFresh() {
+    return this.playing && this._readingSecondsLeft > 0;
+  }
+
+  /** The time from which nothing more can happen, or Infinity. */
+  get _quietTime() {
+    return this.film.outcome?.from ?? Infinity;
+  }
+
+  /** @override */
+  inPast() {
+    return !this.atNow && !this._isAtPresent;
+  }
+
+  /**
+   * @param {number} seconds
+   * @override
+   */
+  recentPeriod(seconds) {
+    return this.time - this.film.tempo.timeBefore(this.time, seconds * this.paceFactor);
+  }
+
+  /* --- The reader's requests. If one ends the lease, the next frame may grant a new one. --- */
+
+  /**
+   * @param {number} time
+   * @param {number} [count]
+   * @override
+   */
+  seek(time, count) {
+    super.seek(time, count);
+    this._isAtPresent = this.atNow;
+    this._isQuiet = this.atNow && this._quietTime < Infinity;
+    this._lease.end();
+  }
+
+  /** @override */
+  play() {
+    if (this.playing) this.drivesCluster = true;
+    else super.play();
+  }
+
+  /** @override */
+  pause() {
+    this._lease.end();
+    super.pause();
+  }
+
+  /**
+   * Play the lead first, so that the paused picture is the notebook's cluster.
+   * @override
+   */
+  requestPause() {
+    this._lease.end();
+    if (this._isAtPresent) this.drivesCluster = false;
+    else this.pause();
+  }
+
+  /**
+   * @param {number} paceFactor
+   * @override
+   */
+  setPace(paceFactor) {
+    super.setPace(paceFactor);
+    this._lease.end();
+  }
+
+  /**
+   * @param {boolean} isVisible
+   * @override
+   */
+  _setVisible(isVisible) {
+    super._setVisible(isVisible);
+    if (!isVisible) this._lease.end();
+  }
+
+  /* --- The cluster --- */
+
+  /**
+   * The kernel does this by itself, for as long as frames are drawn that renew the lease.
+   * @override
+   */
+  keepClusterAhead() {}
+
+  /**
+   * The cluster stops at the step, so that it stays the run on screen.
+   * @param {number} time
+   * @override
+   */
+  _searchForStep(time) {
+    this.port.request({ type: "step", to: time });
+  }
+
+  /**
+   * @param {EventColumns} columns
+   * @param {number | undefined} now
+   * @param {number} skipCount
+   * @param {EventsMessage["answers"]} [answers]
+   * @override
+   */
+  appendEvents(columns, now, skipCount, answers) {
+    const { trace } = this;
+    const { now: previousNow, length: previousLength } = trace;
+    const wasPausedAtNow = !this.playing && this.atNow;
+    const wasQuiet = this._isQuiet;
+    super.appendEvents(columns, now, skipCount);
+
+    if (answers === "play") this._lease.confirm();
+    const isLead = answers === "play" || answers === "tick";
+    if (isLead) {
+      if (wasPausedAtNow) this.goNow(); // The kernel had not heard of the pause yet.
+      return;
+    }
+    if (trace.now > previousNow + TIME_EPSILON) this._isAtPresent = false;
+    const hasNews = trace.length > previousLength || this._quietTime === Infinity;
+    if (wasQuiet && hasNews && !this.playing) this._start({ drivesCluster: true });
+  }
+
+  /* --- Playing --- */
+
+  /**
+   * @param {number} elapsedSeconds
+   * @override
+   */
+  advanceCursor(elapsedSeconds) {
+    const { trace, film: { tempo }, paceFactor } = this;
+    const targetTime = tempo.timeAfter(this._smoothTime ?? this.time, elapsedSeconds * paceFactor);
+    const endTime = Math.min(trace.now, this._quietTime);
+    const isAtEnd = targetTime >= endTime;
+    const isQuiet = isAtEnd && endTime === this._quietTime;
+    // The outcome would replace the last caption, so the cursor waits just before it.
+    const time = Math.min(targetTime, trace.now, this._quietTime - 2 * TIME_EPSILON);
+    this._smoothTime = time;
+    this._isQuiet = false;
+    this._measureLag(isAtEnd && !isQuiet && this.drivesCluster, elapsedSeconds);
+
+    const stop = this._nextStop();
+    if (stop && eventTime(stop) <= time) {
+      this._stopAt(stop);
+      return;
+    }
+    if (this._movesInThisFrame(elapsedSeconds)) this._glideTo(time, stop);
+    this._chooseCaption(elapsedSeconds);
+    const isNearEnd = tempo.timeAfter(time, MAX_LEAD_SECONDS * paceFactor) >= endTime;
+    if (isNearEnd) this._isAtPresent = true;
+
+    const isFinished = this.drivesCluster ? isQuiet && !this._readingSecondsLeft : isAtEnd;
+    if (isFinished) {
+      this.goNow();
+      this.pause();
+    } else if (this.drivesCluster && this._isVisible) {
+      this._lease.keep(time, paceFactor);
+    }
+  }
+
+  /** @param {number} elapsedSeconds */
+  _chooseCaption(elapsedSeconds) {
+    const { film, time, count } = this;
+    this._readingSecondsLeft = Math.max(0, this._readingSecondsLeft - elapsedSeconds);
+    for (const caption of film.shownCaptionsSince(this._passedCaptionStart, time, count)) {
+      this._passedCaptionStart = caption.from;
+      // A fault is usually the reader's own click, which gets its answer at once.
+      if (caption.kind === "fault" || caption.weight > (this._captionBeingRead?.weight ?? 0)) {
+        this._beginReading(caption);
+      } else if (caption.weight >= (this._waitingCaption?.weight ?? 0)) {
+        this._waitingCaption = caption;
+      }
+    }
+    if (this._readingSecondsLeft) return;
+    const next = this._waitingCaption ?? film.shownCaptionAt(time, count);
+    if (next?.from !== this._captionBeingRead?.from) this._beginReading(next);
+  }
+
+  /**
+   * @param {Caption | undefined} caption
+   * @override
+   */
+  _beginReading(caption) {
+    this._captionBeingRead = caption;
+    this._readingSecondsLeft = CAPTION_SECONDS;
+    this._waitingCaption = undefined;
+  }
+
+  /** @override */
+  _takeCaptionAtCursor() {
+    super._takeCaptionAtCursor();
+    const caption = this._captionBeingRead;
+    this._waitingCaption = undefined;
+    this._passedCaptionStart = caption?.from ?? -1;
+    if (caption && eventTime(caption) >= this.time - TIME_EPSILON) this._beginReading(caption);
+  }
+}
