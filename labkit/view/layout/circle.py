@@ -45,7 +45,8 @@ class Circle:
             if distance >= self.disc_radius + ISLAND_MARGIN + CUT_CLEARANCE:
                 break
         islands.sort(key=lambda island: round(fmean(y for _, y in island.values())))
-        return islands, [self._exit(end, start), self._exit(start, end)]
+        # The scissors take the margin before the start.
+        return islands, [self._exit(end, start, 0), self._exit(start, end, self.disc_radius)]
 
     def _place(self, seat: float) -> Place:
         angle = 2 * math.pi * (seat + 0.5) / len(self.ids)
@@ -73,12 +74,12 @@ class Circle:
         mean = fmean(arc.values())
         return {id: self._place(mean + spacing * (seat - mean)) for id, seat in arc.items()}
 
-    def _exit(self, start: Place, end: Place) -> Place:
-        """Return where the line from `start` through `end` leaves the box around the ring."""
+    def _exit(self, start: Place, end: Place, margin: int) -> Place:
+        """Return where the line from `start` through `end` leaves a box around the ring."""
         shares = []
         for axis, half_size in enumerate((self.half_width, self.half_height)):
             if step := end[axis] - start[axis]:
-                edge = self.centre[axis] + math.copysign(half_size + self.disc_radius, step)
+                edge = self.centre[axis] + math.copysign(half_size + margin, step)
                 shares.append((edge - start[axis]) / step)
         share = min(shares)
         return start[0] + share * (end[0] - start[0]), start[1] + share * (end[1] - start[1])

@@ -18,7 +18,7 @@ from labkit.view.layout.spaces import (
     SPACES,
     Space,
 )
-from labkit.view.layout.table import beside_a_table, suits_a_table
+from labkit.view.layout.table import TABLE_SPACES, beside_a_table, suits_a_table
 
 MAX_SILENT_NODES = 9  # among more, no links are drawn until somebody speaks
 MAX_LINKS = 70  # a denser mesh is drawn without its links
@@ -38,7 +38,7 @@ def make_plan(
     """Lay out a picture. The options are those of `Focus`, whose `pictograms` are the `emblems`."""
     floors: list[Floor] = []
     has_table = not (is_composed or groups or columns or is_ring) and suits_a_table(cast)
-    for space in SPACES:
+    for space in TABLE_SPACES if has_table else SPACES:
         floor = beside_a_table(cast, space) if has_table else None
         floor = floor or _floor(cast, groups, space, columns=columns, is_ring=is_ring)
         # A renderer would never choose a floor that is no narrower than the one before.

@@ -17,8 +17,11 @@ from labkit.view.layout.columns import MAX_CARD_GAP
 from labkit.view.layout.fitting import Column, cards_with_heads, contents_of, fit_column
 from labkit.view.layout.plan import ISLAND_MARGIN, NAME_SIZE, Card, Floor, Place, Ring, Split
 from labkit.view.layout.seating import Party
-from labkit.view.layout.spaces import MARGIN, Space, empty_floor, make_card
+from labkit.view.layout.spaces import MARGIN, SPACES, WIDE, Space, empty_floor, make_card
 from labkit.view.layout.text import text_width
+
+# A table has a use for every pixel beside JupyterLab's file browser, so it gets one more floor.
+TABLE_SPACES = sorted([*SPACES, WIDE._replace(width=990)], reverse=True)
 
 MIN_PEERS = 4
 MAX_PEERS = 9  # more rows do not fit a laptop's screen
@@ -28,9 +31,9 @@ NAME_PADDING = 4
 
 # The ring takes this share of the width beside the clients, whatever the table holds, so that it
 # stays in its place while a log grows.
-RING_SHARE = 0.41
-MIN_RING_WIDTH = 250  # on shorter links, the label of a message could not move
-MAX_CLIENT_WIDTH = 190
+RING_SHARE = 0.39
+MIN_RING_WIDTH = 245  # on shorter links, the label of a message could not move
+MAX_CLIENT_WIDTH = 230  # enough for the card "you"
 CLIENTS_CORRIDOR = 24  # in which the links of several clients run together
 MIN_FLOOR_HEIGHT = 300
 
