@@ -17,6 +17,8 @@ def test_label_badge_role_and_log_are_taken_from_the_attributes_that_the_class_n
     node = page.locator(".lk-node[data-node=n1]")
     expect(node.locator(".lk-doing")).to_contain_text("epoch 3")
     expect(node).to_have_attribute("data-colour", "blue")
+    expect(node.locator(".lk-heads text")).to_have_text(["journal", "1", "2"])
+    expect(node.locator(".lk-block text")).to_have_text(["a", "b"])
 
 
 class Caller(Node):

@@ -11,6 +11,7 @@ from labkit.view.director import Countdown, Records, Tag
 from labkit.view.layout.pictograms import pictogram_path
 from tests.browser.test_legibility import Order
 from tests.harness.projector import Animation, Projector
+from tests.view.protocol_runs import long_log
 from tests.view.test_elements import draw_queue, overloaded, tag_job
 
 
@@ -95,3 +96,20 @@ def test_a_tag_shows_its_pictogram_and_a_leader_without_one_a_crown(page: Page, 
         (".lk-label", "coffee"),
     ):
         expect(page.locator(f"{owner} .lk-pictogram")).to_have_attribute("d", pictogram_path(name))
+
+
+def test_a_long_log_shows_its_end_and_the_inspector_lists_all_of_it(page: Page, tmp_path):
+    document = long_log(20)
+    page.goto(Replay(document, at=document["now"]).save(tmp_path / "log.html").as_uri())
+    expect(page.locator(".lk-heads")).to_have_count(1)
+    expect(page.locator(".lk-column-head").last).to_have_text("21")
+    card = page.locator(".lk-node[data-node=n2]")
+    entries = card.locator(".lk-block text")
+    expect(entries.last).to_have_text("x=19")
+    expect(card.locator(".lk-cells-note")).to_have_text(f"+{21 - entries.count()}")
+    expect(card.locator(".lk-threshold")).to_have_text("commit index 21")
+
+    card.press("Enter")
+    listing = page.locator(".lk-items")
+    expect(listing).to_contain_text("2: Entry(term=1, command=Put(key='x', value=0,")
+    expect(listing).to_contain_text("21: Entry(")

@@ -132,7 +132,7 @@ def test_a_narrator_draws_a_crashed_node_from_its_disk():
     [running] = elements_after(rows, len(cluster.trace) - 1)["n1"]
     [crashed] = elements_after(rows, len(cluster.trace))["n1"]
     assert running["count"] == 2
-    assert [item["text"] for item in crashed["items"]] == ["stored"]
+    assert [item["text"] for item in crashed["cells"] if "text" in item] == ["stored"]
 
 
 @pytest.mark.parametrize(("first_on_disk", "tentative"), [("a", ["b"]), ("stale", ["stale", "b"])])
@@ -146,8 +146,9 @@ def test_a_crash_does_not_make_a_committed_entry_tentative(first_on_disk, tentat
     cluster = Cluster(Follower, size=1)
     cluster.run(0.1)
     cluster.crash("n1")
-    [log] = elements_after(story(cluster.trace)["drawings"], len(cluster.trace))["n1"]
-    assert [item["text"] for item in log["items"] if item.get("tentative")] == tentative
+    for focus, field in ((Focus(), "cells"), (Focus(ring=True), "items")):
+        [log] = elements_after(story(cluster.trace, focus)["drawings"], len(cluster.trace))["n1"]
+        assert [item["text"] for item in log[field] if item.get("tentative")] == tentative
 
 
 def test_a_long_log_shows_its_last_entries_and_counts_the_others():

@@ -398,6 +398,8 @@ class Trace(Displayable):
             header["joined"] = self.joined
         if self.drawn:
             header["drawn"] = self.drawn
+        if list_types := self.list_types():
+            header["list_types"] = list_types
         if self.marks:
             header["marks"] = self.marks
         return header
@@ -421,10 +423,7 @@ class Trace(Displayable):
 
     def document(self) -> dict[str, Any]:
         """Return the whole trace as JSON data: the `header`, with the `columns` under "events"."""
-        document = self.header() | {"events": self.columns()}
-        if list_types := self.list_types():
-            document["list_types"] = list_types
-        return document
+        return self.header() | {"events": self.columns()}
 
     @classmethod
     def from_document(cls, document: dict[str, Any]) -> Trace:
@@ -440,8 +439,6 @@ class Trace(Displayable):
         for values in zip(*columns, strict=True):
             trace.record(values)
         trace.causes.read_column(document["events"])
-        trace._list_types = dict(document.get("list_types", {}))
-        trace._typed_event_count = len(trace)
         compact(trace)
         return trace
 
@@ -603,6 +600,7 @@ def empty_trace(header: Any) -> Trace:
     trace.now = header["now"]
     trace.marks = list(header.get("marks", []))
     trace.drawn = dict(header.get("drawn", {}))
+    trace._list_types = dict(header.get("list_types", {}))
     return trace
 
 

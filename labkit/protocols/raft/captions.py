@@ -66,6 +66,7 @@ class ElectionNarrator(Narrator):
     }
     needs = ("role", "term")
     types = {"term": int}
+    minor = ("votes", "votes_received", "votes_granted", "voters")  # the tally shows them
 
     def __init__(self, run: RunState):
         super().__init__(run)

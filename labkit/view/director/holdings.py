@@ -110,7 +110,10 @@ class Holdings:
             return "scalar" if is_record else "dict"
         if not isinstance(value, list):
             return "scalar"
-        part = self._run.drawn.get(node, {}).get("part")
+        drawn = self._run.drawn.get(node, {})
+        if name == drawn.get("log"):
+            return "log"
+        part = drawn.get("part")
         list_type = self.list_types.get(f"{part}.{name}") or self.list_types.get(name)
         if list_type == "set":
             return "set"

@@ -75,7 +75,8 @@ class Table:
         is_newcomer = node not in self.holdings
         old = self.holdings.get(node, Holding())
         self.holdings[node] = holding
-        if holding.values == old.values and not (is_newcomer or old.is_down):
+        has_same_items = holding.values and holding.values == old.values
+        if has_same_items and not old.is_down:
             return [node]
 
         written_keys = [
@@ -146,13 +147,16 @@ class Table:
         if self._structure == "scalar":
             return [self._name]
         latest_keys = list(islice(reversed(self._places), MAX_TABLE_COLUMNS))
-        if not self._is_numbered or not latest_keys:
+        logs = [holding.log for holding in self.holdings.values() if holding.log]
+        snapshot_ends = [log.discarded for log in logs if log.discarded]
+        if not self._is_numbered or not (latest_keys or snapshot_ends):
             return latest_keys
+        indices = [*snapshot_ends, *self._places]
         # Indices stay consecutive. The later ones come first, so that the columns stand still
         # while a replica catches up with the end of a log.
-        latest = latest_keys[0]
-        first = min(1, min(self._places))
-        later = range(latest, max(self._places) + 1)[:MAX_TABLE_COLUMNS]
+        latest = indices[-1]
+        first = min(1, *indices)
+        later = range(latest, max(indices) + 1)[:MAX_TABLE_COLUMNS]
         earlier = range(latest - 1, first - 1, -1)[: MAX_TABLE_COLUMNS - len(later)]
         return [*later, *earlier]
 

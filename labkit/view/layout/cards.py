@@ -55,8 +55,8 @@ TABLE_CELL_HEIGHT = 28
 TABLE_CELL_PADDING = 8
 TABLE_CELL_WIDTHS = (40, 104)
 ROOMY_TABLE_HEIGHT = 44  # of the interior, if the form has margins to spare
-# A name between the heads and the cells is as bad as leaving out this share of a table.
-DETACHED_HEADS_LOSS = 0.3
+# A name between the heads and the cells is about as bad as leaving out half of the columns.
+DETACHED_HEADS_LOSS = 0.2
 PIP_SIZE = 9  # of a vote beside a name
 
 
@@ -98,6 +98,8 @@ FORMS = (
         for radius in (20, 14)
     ),
 )
+# On a phone, a table needs the whole width of its card, and five such cards must fit.
+NARROW_TABLE_FORM = Form("below", 1, radius=16, margin=5)
 
 
 @dataclass(frozen=True)
@@ -165,7 +167,7 @@ def arrange(contents: Contents, form: Form, max_card_width: int) -> Interior:
     votes = demands.pop("tally 1", None) if has_tables else None
     votes_width = votes.count * (PIP_SIZE + CELL_GAP) - CELL_GAP + QUORUM_GAP if votes else 0
 
-    is_one_line = form.is_slim or (is_below and line_width <= max_width)
+    is_one_line = line_width <= max_width if is_below else form.is_slim
     header_width = line_width if is_one_line else max(name_width, status_width)
     header_height = LINE_HEIGHT if is_one_line else 2 * LINE_HEIGHT
     votes_left = (line_width if is_one_line else name_width) + TEXT_GAP
@@ -294,7 +296,7 @@ def _elements(demands: Mapping[str, Demand], form: Form, max_width: int, *, over
     height = CELL_HEIGHT if form.is_slim else TABLE_CELL_HEIGHT
     stack = line_of_tables(tables, max_width, height, overhang=overhang)
     if is_below:
-        stack.loss += DETACHED_HEADS_LOSS * len(tables)
+        stack.loss += DETACHED_HEADS_LOSS
     if others and is_in_line:
         stack.add(rest, stack.width + indent, max(0, height - rest.height) // 2)
     elif others:
@@ -336,7 +338,8 @@ def _table_row(slot: str, demand: Demand, columns: int, height: int, title_width
     body = Body(columns * pitch - CELL_GAP, height, columns)
     title = [text_end, -HEADS_HEIGHT // 2]
     room = _room(slot, body, (left, 0), title=title, note=[text_end, height // 2])
-    return Stack([room], left + body.width, height, hidden_share)
+    # The columns that are left out first matter least.
+    return Stack([room], left + body.width, height, hidden_share**2)
 
 
 def stack_elements(

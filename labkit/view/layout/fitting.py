@@ -122,9 +122,11 @@ def _candidates(
         if titles.get(id) != titles.get(previous)
     }
     contents = {id: contents_of(cast, id, ids) for id in ids}
+    has_tables = any(cast.tables[id] for id in ids)
+    forms = (*FORMS, cards.NARROW_TABLE_FORM) if has_tables else FORMS
     columns = [
         Column(form, {id: cards.arrange(contents[id], form, max_width) for id in ids}, headings)
-        for form in FORMS
+        for form in forms
     ]
     for column in columns:
         column.headed = cards_with_heads(cast, column)

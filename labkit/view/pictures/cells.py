@@ -23,7 +23,9 @@ def row_shapes(row: Element, room: Room, *, has_heads: bool) -> list[str]:
         for column in range(room["columns"])
     ]
     cells = [row["cells"][position] for position in sorted(row["order"][: len(boxes)])]
-    shapes = list(map(_cell, cells, boxes)) + [_cell({}, box) for box in boxes[len(cells) :]]
+    # The slots lie below the cells, so that an opening needs to draw them only once.
+    slots = "".join(svg.rectangle(box, rx=CELL_RADIUS) for box in boxes)
+    shapes = [svg.tag("g", slots, fill="text", opacity=UNUSED_OPACITY), *map(_cell, cells, boxes)]
 
     if cells and "commit" in row:
         committed_count = row["commit"] + 1 - cells[0]["head"]
@@ -72,11 +74,8 @@ def _cell(cell: Element, box: Box) -> str:
         paint = {"fill": f"pale {colour or 'muted'}", "stroke": colour or "muted"}
         ink = None
     elif "text" not in cell:
-        paint = {"fill": "text", "opacity": UNUSED_OPACITY}
-        ink = "muted"
-
-    words = "···" if "discarded" in cell else cell.get("text", "")
-    return svg.rectangle(box, rx=CELL_RADIUS, **paint) + _words(words, box, ink)
+        return _words("···", box, "muted") if "discarded" in cell else ""
+    return svg.rectangle(box, rx=CELL_RADIUS, **paint) + _words(cell.get("text", ""), box, ink)
 
 
 def _term(cell: Element, box: Box) -> str:

@@ -63,6 +63,7 @@ class CausalDeliveryNarrator(Narrator):
     types = dict.fromkeys(names, list | dict | None)
     minor = ("vt", "store", "relations")
     one_way = ("Say",)
+    holds = "delivered"
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return ("delivered" in attributes or "shown" in attributes) and "role" not in attributes

@@ -4,6 +4,7 @@
  */
 import {
   button,
+  classes,
   focusedElement,
   html,
   jumpLink,
@@ -29,9 +30,11 @@ import { linkSettings } from "../data/world.js";
 /** @import { Action } from "../base/kinds.js" */
 /** @import { Player } from "./player.js" */
 /** @import { Trace } from "../data/trace.js" */
-/** @import { Child, Scene, SceneNode, Selection, Values } from "../types.d.ts" */
+/** @import { Child, DrawnElement, Scene, SceneNode, Selection, Value, Values } from "../types.d.ts" */
 
 const DISK_ROW = "on disk";
+/** Of a table that a card shows, the panel lists this many items, which are the last ones. */
+const MAX_LISTED_ITEMS = 1000;
 const MAX_TIMERS = 4;
 /** A step has buttons for at most this many of the messages that it sent. */
 const MAX_SENT_MESSAGES = 6;
@@ -48,6 +51,7 @@ const MAX_TOOLTIP_FIELD_LENGTH = 40;
  * @property {string} text
  * @property {boolean} [isAttribute] False for other rows, such as the timers.
  * @property {boolean} [hasChanged]
+ * @property {boolean} [isListing] Whether the text has a line for each item of a table.
  */
 
 export class Inspector {
@@ -198,7 +202,11 @@ export class Inspector {
    * @param {Scene} scene
    */
   _drawNodeDetails(node, scene) {
-    const rows = nodeRows(node, scene);
+    const { current } = this.trace.film.drawings.at(node.id, scene.count);
+    const listings = (current?.elements ?? []).flatMap((element) => listingRows(node, element));
+    const isUnlisted = (/** @type {NodeRow} */ row) =>
+      listings.every(({ name }) => name !== row.name);
+    const rows = [...listings, ...nodeRows(node, scene).filter(isUnlisted)];
     const rowsKey = rows.map(({ name }) => name).join("\n") + (node.record.error?.seq ?? "");
     if (rowsKey !== this._nodeRowsKey) {
       this._nodeRowsKey = rowsKey;
@@ -207,10 +215,11 @@ export class Inspector {
       setChildren(this._nodeDetails, errorBox(node), html("dl", {}, entries));
     }
 
-    for (const { name, text, hasChanged } of rows) {
+    for (const { name, text, hasChanged, isListing } of rows) {
       const cell = this._nodeCells.get(name);
-      setText(cell.firstElementChild ?? cell, clip(text, MAX_ATTRIBUTE_LENGTH));
-      setAttribute(cell, "class", hasChanged ? "lk-changed" : "");
+      setText(cell.firstElementChild ?? cell, isListing ? text : clip(text, MAX_ATTRIBUTE_LENGTH));
+      setAttribute(cell, "class", classes(hasChanged && "lk-changed", isListing && "lk-items"));
+      if (isListing) cell.tabIndex = 0; // It scrolls.
     }
   }
 
@@ -421,6 +430,34 @@ function errorBox({ error }) {
   if (!error) return null;
   const content = [html("b", {}, error.error), html("div", {}, error.where)];
   return html("div", { class: "lk-error", role: "alert" }, content);
+}
+
+/**
+ * If an element is a row of a table, list its whole values, also those that are out of view.
+ * @param {SceneNode} node
+ * @param {DrawnElement} element
+ * @returns {NodeRow[]}
+ */
+function listingRows(node, { kind, title, count, first }) {
+  if (kind !== "cells" || !title || !count) return [];
+  const { disk } = node.record;
+  const isAttribute = node.up && title in node.attributes;
+  /** @type {Value} */
+  const value = isAttribute ? node.attributes[title] : disk[title];
+  if (value === null || typeof value !== "object") return [];
+  // A disk may hold a log in another form, whose positions are not the indices.
+  if (!isAttribute && Array.isArray(value) && Array.isArray(value.at(-1))) return [];
+
+  const items = Object.entries(value);
+  const lines = items.slice(-MAX_LISTED_ITEMS).map(([key, item]) => {
+    const text = clip(repr(item), MAX_ATTRIBUTE_LENGTH);
+    if (!Array.isArray(value)) return `${key}: ${text}`;
+    return first === undefined ? text : `${first + Number(key)}: ${text}`;
+  });
+  if (!lines.length) return [];
+  if (items.length > lines.length) lines.unshift(`${items.length - lines.length} earlier`);
+  const hasChanged = node.changed.has(title);
+  return [{ name: title, text: lines.join("\n"), isAttribute, hasChanged, isListing: true }];
 }
 
 /**

@@ -1,0 +1,203 @@
+"""Without any drawing code, the cards show what the replicas hold and where they disagree."""
+
+from dataclasses import dataclass, field
+
+import pytest
+
+from labkit import Cluster, LabkitError, Message, Node, on
+from labkit.protocols.multi_paxos import MultiPaxos
+from labkit.protocols.sessions import Put
+from labkit.view import Replay
+from labkit.view.director import Director, Focus, Records, story, tables
+from labkit.view.director.drawing_rows import elements_after
+from tests.view.protocol_runs import divergent_logs
+
+
+class Write(Message):
+    key: str
+    value: int
+
+
+class Store(Node):
+    def start(self):
+        self.data = {}
+        self.writes = 0
+
+    @on(Write)
+    def write(self, msg, sender):
+        self.data[msg.key] = msg.value
+        self.writes += 1
+        return msg
+
+
+class DiskStore(Node):
+    @on(Write)
+    def write(self, msg, sender):
+        self.disk[msg.key] = msg.value
+        return msg
+
+
+@dataclass
+class Helper:
+    seen: set[str] = field(default_factory=lambda: {"a"})
+
+
+def booted(**attributes) -> Cluster:
+    class Holder(Node):
+        def start(self):
+            vars(self).update(attributes)
+
+    cluster = Cluster(Holder, size=2)
+    cluster.run(0.1)
+    return cluster
+
+
+def diverged(program: type[Node] = Store) -> Cluster:
+    cluster = Cluster(program, size=2)
+    writes = [("n1", "x", 1), ("n2", "y", 2), ("n2", "x", 3), ("n1", "y", 2), ("n1", "z", 4)]
+    for node, key, value in writes:
+        cluster.client("ann").call(node, Write(key, value))
+    return cluster
+
+
+def last_elements(cluster: Cluster, node: str = "n1", **options) -> list[dict]:
+    rows = story(cluster.trace.document(), Focus(**options))["drawings"]
+    return elements_after(rows, len(cluster.trace)).get(node, [])
+
+
+def texts(row: dict) -> dict:
+    return {cell["head"]: cell.get("text") for cell in row["cells"]}
+
+
+@pytest.mark.parametrize(
+    ("attributes", "expected"),
+    [
+        ({"n": 1, "a": {}, "b": [], "c": {}}, {"a": {}, "b": {}}),
+        ({"a": ["p", "q"], "b": {"p", "q"}}, {"a": {0: "p", 1: "q"}, "b": {"p": "✓", "q": "✓"}}),
+        ({"acks": {"n1"}, "ballot": (1, "n1"), "alive": {"n1": True}}, {}),
+        ({"vector": {"n1": 1, "n2": 0}}, {"vector": {"n1": "1", "n2": "0"}}),
+        ({"helper": Helper()}, {"helper.seen": {"a": "✓"}}),
+        ({"a": {"x": {"version": 2, "value": "v"}}}, {"a": {"x": "v"}}),
+    ],
+)
+def test_a_card_shows_the_first_two_collections_that_are_not_about_machines(attributes, expected):
+    assert {row["title"]: texts(row) for row in last_elements(booted(**attributes))} == expected
+
+
+@pytest.mark.parametrize("program", [Store, DiskStore])
+def test_replicas_share_their_columns_and_only_disagreement_has_a_colour(program):
+    cluster = diverged(program)
+    [first], [second] = (last_elements(cluster, node) for node in cluster.ids)
+    assert first["cells"] == [
+        {"head": "x", "text": "1", "colour": "tint1"},
+        {"head": "y", "text": "2"},
+        {"head": "z", "text": "4"},
+    ]
+    assert second["cells"] == [
+        {"head": "x", "text": "3", "colour": "tint2"},
+        {"head": "y", "text": "2"},
+        {"head": "z", "gap": True},
+    ]
+
+
+@pytest.mark.parametrize(("program", "kept"), [(Store, [None] * 3), (DiskStore, ["1", "2", "4"])])
+def test_a_crash_leaves_what_is_on_the_disk(program, kept):
+    cluster = diverged(program)
+    cluster.crash("n1")
+    [row] = last_elements(cluster)
+    assert list(texts(row).values()) == kept
+
+
+def test_a_write_to_a_large_store_comes_into_view_and_formats_only_its_column(monkeypatch):
+    class Large(Store):
+        def start(self):
+            super().start()
+            self.data = {f"k{number}": 0 for number in range(300)}
+
+    cluster = Cluster(Large, size=3)
+    cluster.run(0.1)
+    director = Director(cluster.trace)
+    director.since()
+    formatted = []
+
+    def cell_text(value):
+        formatted.append(value)
+        return str(value)
+
+    monkeypatch.setattr(tables, "cell_text", cell_text)
+    cluster.client("ann").call("n1", Write("k7", 1))
+    [row] = elements_after(director.since()["drawings"], len(cluster.trace))["n3"]
+    assert row["cells"][row["order"][0]]["head"] == "k7"
+    assert row["count"] == 300
+    assert formatted == ["k7", 1, 0]
+
+
+@pytest.mark.parametrize(
+    ("options", "kinds"),
+    [
+        ({"watch": "writes"}, []),
+        ({"show": []}, []),
+        ({"watch": "writes", "show": ["writes", "data"]}, ["cells", "cells"]),
+        ({"show": ["data"], "draw": lambda node, state: [Records(["a"])]}, ["records"]),
+    ],
+)
+def test_an_authors_choice_replaces_the_default(options, kinds):
+    assert [element["kind"] for element in last_elements(diverged(), **options)] == kinds
+
+
+@pytest.mark.parametrize("show", [["dta"], "data", [3], True, ["_data"]])
+def test_a_bad_show_lists_the_choices(show):
+    with pytest.raises(LabkitError, match="the choices are 'data', 'writes', 'disk'"):
+        Replay(diverged(), show=show)
+
+
+def test_a_still_draws_the_tables_and_describes_them():
+    still = Replay(diverged()).still()
+    assert still.svg.count(">data</text>") == 2
+    assert "data: x: 3, y: 2" in still.alt
+
+
+@pytest.mark.usefixtures("slow")
+def test_raft_logs_keep_their_no_ops_and_disagree_by_term():
+    document = divergent_logs()
+    elements = elements_after(story(document)["drawings"], len(document["events"]["kind"]))
+    sixth_cells = [log["cells"][5] for log, _ in elements.values()]
+    assert {
+        (cell["head"], cell["text"], cell["colour"], "tentative" in cell) for cell in sixth_cells
+    } == {(6, "x=10", "tint1", True), (6, "–", "tint2", False)}
+    assert not any(votes["voters"] for _, votes in elements.values())
+
+
+def test_a_log_tells_discarded_applied_committed_and_stored_entries_apart():
+    log = [(1, "b"), (1, "c"), (2, "d")]
+    [row] = last_elements(booted(log=log, discarded=1, last_applied=2, commit_index=3))
+    assert row["commit"] == 3
+    assert row["cells"] == [
+        {"head": 1, "discarded": True},
+        {"head": 2, "text": "b", "term": 1, "colour": "tint1", "applied": True},
+        {"head": 3, "text": "c", "term": 1, "colour": "tint1", "applied": False},
+        {"head": 4, "text": "d", "term": 2, "colour": "tint2", "tentative": True},
+    ]
+
+
+def test_a_log_that_is_all_discarded_does_not_look_empty():
+    [row] = last_elements(booted(log=[], discarded=2, commit_index=2))
+    assert row["cells"] == [{"head": 1, "discarded": True}, {"head": 2, "discarded": True}]
+
+
+@pytest.mark.parametrize(
+    ("log", "commit_index", "index"), [([(1, "a")], -1, 0), ([(0, None), (1, "a")], 0, 1)]
+)
+def test_a_log_has_the_indices_that_its_program_uses(log, commit_index, index):
+    [row] = last_elements(booted(log=log, commit_index=commit_index))
+    assert [cell["head"] for cell in row["cells"] if "tentative" in cell] == [index]
+
+
+def test_multi_paxos_shows_an_accepted_entry_beyond_the_chosen_ones():
+    cluster = Cluster(MultiPaxos, size=3, seed=1)
+    cluster.run(1.0)
+    [leader] = [node for node in cluster.nodes.values() if node.role == "leader"]
+    cluster.client("ann").invoke(leader.id, Put("x", 7))
+    cluster.run(until=lambda cluster: bool(leader.accepted))
+    [row] = last_elements(cluster, leader.id)
+    assert row["cells"] == [{"head": 1, "text": "x=7", "tentative": True}]
