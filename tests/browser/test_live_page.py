@@ -189,6 +189,7 @@ def test_a_fault_in_the_past_asks_for_a_fork(live_page: Page):
         and sent_messages(live_page, "fork")[0]["count"] == 0
     )
     live_page.keyboard.press("l")
+    live_page.click(".lk-node[data-node=n1] .lk-emblem")
     expect(live_page.locator(".lk-inspector .lk-past-notice")).to_have_count(0)
     live_page.click(".lk-danger")
     assert sent_messages(live_page, "fault")[0]["action"] == "crash"

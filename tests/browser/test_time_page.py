@@ -187,6 +187,7 @@ def test_node_fault_forms_send_their_settings(
     live_page: Page, fold: str, fields: dict[str, str], deed: tuple
 ):
     live_page.click(".lk-node[data-node=n2] .lk-emblem")
+    live_page.get_by_role("button", name="More…").click()
     form = live_page.locator(f'[data-fold="{fold}"]')
     expect(form).to_be_hidden()
     live_page.get_by_text("More faults").click()
@@ -200,6 +201,7 @@ def test_node_fault_forms_send_their_settings(
 
 def test_a_link_is_cut_one_way_and_made_lossy(live_page: Page):
     live_page.click(".lk-node[data-node=n2] .lk-emblem")
+    live_page.get_by_role("button", name="More…").click()
     live_page.select_option("[aria-label='A link of n2']", "n2>n4")
     live_page.select_option("[aria-label=Direction]", "there")
     live_page.click(".lk-inspector .lk-danger")
