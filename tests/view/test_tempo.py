@@ -81,12 +81,13 @@ def write(kernel, cluster, value):
 
 @pytest.mark.usefixtures("endless_lease")
 def test_a_write_and_an_election_each_take_about_three_seconds():
-    cluster = Cluster(RaftLog, size=5, seed=1)
+    cluster = Cluster(RaftLog, size=5, seed=2)
     cluster.run(0.5)
     kernel = playing(cluster)
     assert 2 < write(kernel, cluster, 1) < 4
     cluster.crash(leader_of(cluster))
     assert 2 < kernel.wait(lambda: leader_of(cluster)) < 4
+    assert cluster.nodes[leader_of(cluster)].term == 2, "this seed has no split vote"
 
 
 @pytest.mark.usefixtures("endless_lease", "slow")
