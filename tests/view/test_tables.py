@@ -164,7 +164,7 @@ def test_raft_logs_keep_their_no_ops_and_disagree_by_term():
     sixth_cells = [log["cells"][5] for log, _ in elements.values()]
     assert {
         (cell["head"], cell["text"], cell["colour"], "tentative" in cell) for cell in sixth_cells
-    } == {(6, "x=10", "tint1", True), (6, "–", "tint2", False)}
+    } == {(6, "x=10", "tint1", True), (6, "–", "tint3", False)}
     assert not any(votes["voters"] for _, votes in elements.values())
 
 

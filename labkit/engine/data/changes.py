@@ -33,7 +33,7 @@ Form = Literal["own", "plain"]
 
 _ABSENT: Any = object()
 _ALWAYS_EXACT_TYPES = frozenset({str, bool, type(None)})
-_LIST_TYPES = {list: "list", set: "set", frozenset: "set", tuple: "tuple"}
+_LIST_TYPES: dict[type, str] = {list: "list", set: "set", frozenset: "set", tuple: "tuple"}
 
 
 class Abbreviated(dict[str, Any]):

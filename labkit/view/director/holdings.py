@@ -139,12 +139,14 @@ class Holdings:
             return logs  # It needs the whole width, and the rest of the state follows from it.
 
         held = self._narrators.held_names(node)
-        minor = self._narrators.minor_names(node)
+        minor = self._narrators.minor_names(node) | self._narrators.status_names(node)
 
         def is_data(name: str) -> bool:
             return name in held or not (name in minor or program.is_about_machines.get(name))
 
-        stored = [name for name in program.stored if name not in attributes and is_data(name)]
+        # A number of boots, which makes ids unique, is all that many clients have on their disks.
+        disk_keys = [name for name in program.stored if name not in ("boot", "boots")]
+        stored = [name for name in disk_keys if name not in attributes and is_data(name)]
         collections = [name for name in attributes if attributes[name] != "scalar"]
         names = (
             [name for name in collections if is_data(name)]

@@ -104,6 +104,11 @@ class NarratorSet:
         ]
         return [name for name in dict.fromkeys(names) if name]
 
+    def status_names(self, node: str) -> set[str]:
+        """Return the attributes that a node's narrators write beside its name."""
+        carries = [self.call(narrator, narrator.carried, node) for narrator in self.matching(node)]
+        return {carry["of"] for carry in carries if carry and carry["kind"] == "text"}
+
     def minor_names(self, node: str) -> set[str]:
         """Return the attributes of a node that its narrators regard as bookkeeping."""
         return {name for narrator in self.matching(node) for name in narrator.minor}

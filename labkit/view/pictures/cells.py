@@ -23,9 +23,9 @@ def row_shapes(row: Element, room: Room, *, has_heads: bool) -> list[str]:
         for column in range(room["columns"])
     ]
     cells = [row["cells"][position] for position in sorted(row["order"][: len(boxes)])]
-    # The slots lie below the cells, so that an opening needs to draw them only once.
-    slots = "".join(svg.rectangle(box, rx=CELL_RADIUS) for box in boxes)
-    shapes = [svg.tag("g", slots, fill="text", opacity=UNUSED_OPACITY), *map(_cell, cells, boxes)]
+    shapes = list(map(_cell, cells, boxes))
+    if not cells:
+        shapes.append(svg.rectangle(boxes[0], rx=CELL_RADIUS, fill="text", opacity=UNUSED_OPACITY))
 
     if cells and "commit" in row:
         committed_count = row["commit"] + 1 - cells[0]["head"]
@@ -33,8 +33,9 @@ def row_shapes(row: Element, room: Room, *, has_heads: bool) -> list[str]:
             x = left + committed_count * pitch - CELL_GAP / 2
             bar = ((x, top - 2), (x, top + height + 2))
             shapes.append(svg.lines([bar], stroke="text", stroke_width=2))
-    for previous, cell, box in zip([{}, *cells], cells, boxes, strict=False):
-        if "term" in cell and cell["term"] != previous.get("term"):
+    previous_terms = [None, *(cell.get("term") for cell in cells)]
+    for previous_term, cell, box in zip(previous_terms, cells, boxes, strict=False):
+        if "term" in cell and cell["term"] != previous_term:
             shapes.append(_term(cell, box))
     if omitted_count := row["count"] - sum("text" in cell for cell in cells):
         shapes.append(_remark(f"+{omitted_count}", room["note"]))
