@@ -66,7 +66,8 @@ function placeBriefMenu({ inspector: { element: menu }, frame, controls, selecte
   /** @param {Element} parent @param {string} selector */
   const boxesOf = (parent, selector) =>
     [...parent.querySelectorAll(selector)].map((element) => element.getBoundingClientRect());
-  const emblemSelector = `[data-node="${CSS.escape(String(selected.id))}"] .lk-emblem`;
+  const id = CSS.escape(String(selected.id));
+  const emblemSelector = `:is([data-node="${id}"], [data-disc="${id}"]) .lk-emblem`;
   const [emblem = stage] = boxesOf(frame.stage, emblemSelector);
   const linksArea = union([
     emblem,
