@@ -1,7 +1,7 @@
 """Finds the faults of a picture's plan: cards that collide, and links or texts that stray."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import combinations, pairwise
 
 from labkit.view.layout import Plan
@@ -16,17 +16,17 @@ HEIGHT = 340
 ROUNDING = 5
 
 
-def plan_problems(plan: Plan) -> list[str]:
+def plan_problems(plan: Plan, sides: Sequence[Sequence[str]] = ()) -> list[str]:
     """Return a sentence for each fault, at each of the `WIDTHS`."""
     return [
         f"at a width of {width} px, {problem}"
         for width in WIDTHS
-        for problem in _floor_problems(plan, width)
+        for problem in _floor_problems(plan, width, sides)
     ]
 
 
-def _floor_problems(plan: Plan, width: int) -> Iterator[str]:
-    floor = Floor(plan, (width, HEIGHT))
+def _floor_problems(plan: Plan, width: int, sides: Sequence[Sequence[str]]) -> Iterator[str]:
+    floor = Floor(plan, (width, HEIGHT), sides)
     if floor.scale < MIN_SCALE - 0.001:
         yield f"the picture is shrunk to {floor.scale:.0%}"
     picture = Box(0, 0, width / floor.scale, floor.height / floor.scale)
@@ -38,6 +38,12 @@ def _floor_problems(plan: Plan, width: int) -> Iterator[str]:
     for first, second in combinations(floor.seats, 2):
         if _overlap(floor.seats[first], floor.seats[second]):
             yield f"{first} and {second} overlap"
+    for id, disc in floor.discs.items():
+        if not _contains(picture, disc.bounds):
+            yield f"the disc of {id} is outside the picture"
+        others = [*floor.seats.values(), *floor.discs.values()]
+        if any(_overlap(other, disc) for other in others if other is not disc):
+            yield f"the disc of {id} is covered"
 
     cards = {
         id: seat.bounds.grown(-ROUNDING) for id, seat in floor.seats.items() if seat.shape["box"]
@@ -61,7 +67,7 @@ def _holds_its_contents(seat: Seat) -> bool:
         return True
     lines = [Box(x, y - 7, x + width, y + 7) for x, y, width in (shape["name"], shape["status"])]
     rooms = [Box.of(room["box"]) for room in shape["rooms"]]
-    notes = [Box.at(room["note"], 0, 14) for room in shape["rooms"]]
+    notes = [Box.at(room["note"], 0, 14) for room in shape["rooms"] if room["note"]]
     return all(_contains(Box.of(shape["box"]), box) for box in [*lines, *rooms, *notes])
 
 
