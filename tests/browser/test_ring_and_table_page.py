@@ -29,7 +29,7 @@ def parted_page(page: Page, tmp_path) -> Page:
     heartbeats = list(cluster.trace.select("send", node="n3"))[-4:]
     cluster.partition({"n3"})
     cluster.run(0.05)
-    at = min(send.due for send in heartbeats)
+    at = min(send.due for send in heartbeats) - 0.0001
     page.goto(Replay(cluster, at=at).save(tmp_path / "replay.html").as_uri())
     page.wait_for_selector(".lk-disc")
     drawn(page)

@@ -324,6 +324,7 @@ export interface FloorPlan {
   shapes: Shape[];
   cards: Record<string, PlannedCard>;
   ring?: PlannedRing;
+  log_key?: { y: number; texts: Record<string, number>; lines: string; dashes: string };
 }
 
 export interface PlannedRing {

@@ -80,6 +80,7 @@ class Cast:
         demands: For each node or client, by slot.
         tables: For each node, the slot and the id of each table that it has shown.
         buttons: For each node or client, by slot, in a challenge.
+        log_marks: Those of "commit" and "term" that a log has shown.
         pictograms: The names of those that the messages show.
     """
 
@@ -98,6 +99,7 @@ class Cast:
         self.tables: dict[str, set[tuple[str, str]]] = defaultdict(set)
         self._removed_nodes: set[str] = set()
         self.buttons: dict[str, dict[str, Buttons]] = {}
+        self.log_marks: set[str] = set()
         self.pictograms: set[str] = set()
 
     @property
@@ -173,6 +175,8 @@ class Cast:
             if "table" in element and (slot, element["table"]) not in self.tables[id]:
                 self.tables[id].add((slot, element["table"]))
                 self.version += 1
+            if "commit" in element:
+                self._reserve_log_key(element)
             demand = demand_of(element, is_live=self.is_live)
             if demand == demands.get(slot):
                 continue
@@ -180,6 +184,13 @@ class Cast:
             if demand != demands.get(slot):
                 demands[slot] = demand
                 self.version += 1
+
+    def _reserve_log_key(self, log: Element) -> None:
+        has_terms = any("term" in cell for cell in log["cells"])
+        marks = {"commit", "term"} if has_terms else {"commit"}
+        if not marks <= self.log_marks:
+            self.log_marks |= marks
+            self.version += 1
 
     def unshare_heads(self, node: str) -> None:
         """Note that a node leaves the picture, so that the cards below it need their own heads."""

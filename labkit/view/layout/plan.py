@@ -127,6 +127,20 @@ class Ring(TypedDict):
     splits: list[Split]
 
 
+class LogKey(TypedDict):
+    """A line that explains the marks of logs.
+
+    Attributes:
+        texts: The x at which each text begins.
+        lines: With `dashes`, the SVG paths of the marks.
+    """
+
+    y: int
+    texts: dict[str, int]
+    lines: str
+    dashes: str
+
+
 class Floor(TypedDict):
     """One arrangement of all cards.
 
@@ -145,6 +159,7 @@ class Floor(TypedDict):
     shapes: list[Shape]
     cards: dict[str, Card]
     ring: NotRequired[Ring]
+    log_key: NotRequired[LogKey]
 
 
 class Plan(TypedDict):

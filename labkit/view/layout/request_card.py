@@ -33,8 +33,8 @@ def request_room(demand: Demand, top: int, reply_rows: int) -> Room:
         columns=button_columns,
         node_columns=node_columns,
         rows=reply_rows,
-        title=[0, 0],
-        note=[0, 0],
+        title=[],
+        note=[],
         has_key=False,
     )
 

@@ -15,7 +15,17 @@ from labkit.view.layout.cast import Cast
 from labkit.view.layout.circle import Circle
 from labkit.view.layout.columns import MAX_CARD_GAP
 from labkit.view.layout.fitting import Column, cards_with_heads, contents_of, fit_column
-from labkit.view.layout.plan import ISLAND_MARGIN, NAME_SIZE, Card, Floor, Place, Ring, Split
+from labkit.view.layout.log_key import log_key
+from labkit.view.layout.plan import (
+    ISLAND_MARGIN,
+    KEY_HEIGHT,
+    NAME_SIZE,
+    Card,
+    Floor,
+    Place,
+    Ring,
+    Split,
+)
 from labkit.view.layout.seating import Party
 from labkit.view.layout.spaces import MARGIN, SPACES, WIDE, Space, empty_floor, make_card
 from labkit.view.layout.text import text_width
@@ -31,8 +41,8 @@ NAME_PADDING = 4
 
 # The ring takes this share of the width beside the clients, whatever the table holds, so that it
 # stays in its place while a log grows.
-RING_SHARE = 0.39
-MIN_RING_WIDTH = 245  # on shorter links, the label of a message could not move
+RING_SHARE = 0.365
+MIN_RING_WIDTH = 230  # on shorter links, the label of a message could not move
 MAX_CLIENT_WIDTH = 230  # enough for the card "you"
 CLIENTS_CORRIDOR = 24  # in which the links of several clients run together
 MIN_FLOOR_HEIGHT = 300
@@ -79,13 +89,20 @@ def beside_a_table(cast: Cast, space: Space) -> Floor | None:
     if rows is None:
         return None
 
-    heights = [rows.height(ROW_GAPS[0]) + CUT_GAP, clients.height() if clients else 0]
+    table_height = rows.height(ROW_GAPS[0]) + CUT_GAP
+    has_key = bool(cast.log_marks) and table_height + KEY_HEIGHT <= max_height
+    key_height = KEY_HEIGHT if has_key else 0
+    heights = [table_height + key_height, clients.height() if clients else 0]
     height = min(space.height, max(MIN_FLOOR_HEIGHT, max(heights) + 2 * MARGIN))
     floor = empty_floor(bend=None, height=height)
     floor["width"] = space.width
     if clients:
         _seat_clients(floor, clients)
-    table = _Table(cast, floor, rows, table_left)
+    table = _Table(cast, floor, rows, table_left, height - key_height)
+    if has_key:
+        y = height - (key_height + MARGIN) // 2
+        has_terms = "term" in cast.log_marks
+        floor["log_key"] = log_key(table.right - cards.PADDING, y, has_terms=has_terms)
     floor["cards"] |= table.seated(cast.nodes, [])
 
     circle = _circle(cast.nodes, ring_left, ring_width, height)
@@ -152,6 +169,7 @@ class _Table:
     floor: Floor
     rows: Column
     left: int
+    height: int
 
     @property
     def right(self) -> int:
@@ -166,14 +184,13 @@ class _Table:
     def seated(self, upper: Party, lower: Party) -> dict[str, Card]:
         """Return the cards in this order, with a wider gap above the `lower` ones."""
         rows = self.ordered(upper + lower)
-        height = self.floor["height"]
-        spare_height = height - 2 * MARGIN - rows.height(gap=0)
+        spare_height = self.height - 2 * MARGIN - rows.height(gap=0)
         gap = (spare_height - CUT_GAP) // (len(rows.interiors) - 1)
         gap = min(max(gap, ROW_GAPS[0]), ROW_GAPS[1])
         cut_gap = CUT_GAP if lower else 0
 
         seated = {}
-        for id, y in rows.centres(height - cut_gap, gap).items():
+        for id, y in rows.centres(self.height - cut_gap, gap).items():
             shape = cards.shape_of(rows.interiors[id], rows.form, self.right - self.left, facing=-1)
             place = (self.left, y + cut_gap if id in lower else y)
             card = make_card(self.floor, shape, place, drift=0)
@@ -190,7 +207,7 @@ def _split(circle: Circle, table: _Table, sides: list[Party]) -> Split | None:
     """Part the ring and the table, or return None if the table would become too high."""
     islands, cut = circle.parted(min(sides, key=len))
     upper, lower = ([id for id in circle.ids if id in island] for island in islands)
-    if table.ordered(upper + lower).height(ROW_GAPS[0]) + CUT_GAP > table.floor["height"]:
+    if table.ordered(upper + lower).height(ROW_GAPS[0]) + CUT_GAP > table.height:
         return None
     seated = table.seated(upper, lower)
     row_height = cards.card_height(table.rows.interiors[upper[-1]], table.rows.form)

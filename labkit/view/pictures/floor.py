@@ -110,6 +110,7 @@ class Floor:
         stretch = min(max(spare_width - 2 * INSET, 0), floor["stretch"])
         self._left = (spare_width - stretch) / 2
         self._top = (self.height / self.scale - floor["height"]) / 2
+        self.log_key = floor.get("log_key")
         self.ring = floor.get("ring")
         self.split = self.split_for(sides)
         cards = floor["cards"] | (self.split["cards"] if self.split else {})

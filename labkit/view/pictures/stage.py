@@ -78,7 +78,7 @@ class Stage:
             place = f"translate({svg.point(seat.centre)})"
             shapes += svg.tag("g", card + _heading(seat), data_node=id, transform=place)
         shapes += "".join(self._disc(id, seat) for id, seat in floor.discs.items())
-        shapes += messages
+        shapes += _log_key(floor) + messages
 
         paths = {name: self._plan["pictograms"][name] for name in sorted(self._used_pictograms)}
         scaled = svg.tag("g", shapes, transform=f"scale({floor.scale:.3f})")
@@ -309,6 +309,17 @@ def _heading(seat: Seat) -> str:
     top = seat.shape["box"][1] - (HEADS_HEIGHT if seat.has_heads else 0)
     place = (seat.shape["name"][0], top - HEADING_HEIGHT / 2)
     return svg.text(seat.heading, place, size=SMALL_SIZE, bold=True, colour="muted", anchor="start")
+
+
+def _log_key(floor: Floor) -> str:
+    key = floor.log_key
+    if key is None:
+        return ""
+    shapes = svg.tag("path", d=key["lines"], fill="none", stroke="muted")
+    shapes += svg.tag("path", d=key["dashes"], fill="none", stroke="muted", stroke_dasharray="4 3")
+    for words, x in key["texts"].items():
+        shapes += svg.text(words, (x, key["y"]), size=SMALL_SIZE, colour="muted", anchor="start")
+    return svg.moved(shapes, floor.place_at((0, 0)))
 
 
 def _partition(sides: list[list[str]], floor: Floor) -> str:

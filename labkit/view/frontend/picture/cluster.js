@@ -150,6 +150,7 @@ export class Picture {
     }
     const seatsWithHeadings = [...floor.seats.values()].filter(({ heading }) => heading);
     this.layers.headings.replaceChildren(...seatsWithHeadings.map(drawHeading));
+    if (floor.plan.log_key) this.layers.headings.append(drawLogKey(floor));
 
     this.links = new Links(this.trace, floor, (event, link) => {
       if (this._hasJustCut) return;
@@ -484,6 +485,18 @@ function drawHeading({ heading, has_heads, x, bounds, shape }) {
   const top = bounds.top - (has_heads ? HEADING_HEIGHT : 0);
   const place = { x: x + shape.name[0], y: top - HEADING_HEIGHT / 2, dy: "0.35em" };
   return svg("text", { class: "lk-group", ...place }, heading);
+}
+
+/** @param {Floor} floor */
+function drawLogKey({ origin, plan }) {
+  const { y, texts, lines, dashes } = plan.log_key;
+  return svg(
+    "g",
+    { class: "lk-log-key lk-remark", transform: `translate(${origin.x} ${origin.y})` },
+    svg("path", { d: lines }),
+    svg("path", { d: dashes, "stroke-dasharray": "4 2.5" }),
+    Object.entries(texts).map(([text, x]) => svg("text", { x, y, dy: "0.35em" }, text)),
+  );
 }
 
 /**

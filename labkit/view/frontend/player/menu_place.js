@@ -75,7 +75,7 @@ function placeBriefMenu({ inspector: { element: menu }, frame, controls, selecte
   ]);
   const obstacles = [
     linksArea,
-    ...boxesOf(frame.stage, ".lk-sheet, .lk-requests"),
+    ...boxesOf(frame.stage, ".lk-sheet, .lk-disc, .lk-requests"),
     ...boxesOf(controls.faultRow, "button"),
   ];
 
