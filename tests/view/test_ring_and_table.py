@@ -8,6 +8,7 @@ import pytest
 from labkit import Cluster
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Put
+from labkit.protocols.two_phase_commit import Coordinator, Participant, Transact
 from labkit.view import Replay
 from labkit.view.director import Director, Focus, story
 from labkit.view.layout import Cast, make_plan
@@ -108,6 +109,14 @@ def test_a_still_has_a_cut_for_two_separate_sides_and_otherwise_letters(sides, h
     picture = Replay(cluster).opening().svg
     assert ("#scissors" in picture) == has_cut
     assert (">B<" in picture) != has_cut
+
+
+def test_a_participant_is_uncertain_from_its_vote_until_the_decision():
+    cluster = Cluster(nodes={"n1": Coordinator, "n2": Participant}, seed=1)
+    cluster.client("ann").call("n1", Transact("x", "1"))
+    cluster.run(0.1)
+    assert [text for _, text, _ in story(cluster.trace)["watched"]["n2"]] == ["uncertain", None]
+    assert "watched" not in story(cluster.trace, Focus(ring=True))
 
 
 ROUTES = """

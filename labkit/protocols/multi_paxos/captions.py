@@ -65,13 +65,13 @@ class MultiPaxosNarrator(Narrator):
         node = step.node
         if step.kind in ("start", "crash"):
             return None
+        labels = {} if self.run.is_composed else _labels(step)
         _, new_role = self.change(step, "role") or (None, None)
         if new_role == "candidate":
             words: Phrase = ("{} tries to become the leader.", node)
             why = ("It runs phase 1 once for all future commands.",)
-            return [
-                Caption(words, why, nodes=[node], chapter=("{} tries to become the leader", node))
-            ]
+            chapter = ("{} tries to become the leader", node)
+            return [Caption(words, why, nodes=[node], labels=labels, chapter=chapter)]
         if new_role == "leader":
             why = ("It has promises from a majority.",)
             return [
@@ -89,4 +89,18 @@ class MultiPaxosNarrator(Narrator):
             command = entry_words(new_log[-1]) or "a no-op"
             words = ("Command {} is chosen: {}.", len(new_log), command)
             return [Caption(words, nodes=[node], weight=HEADLINE)]
-        return labels_only({})
+        return labels_only(labels)
+
+
+def _labels(step: NarratedStep) -> dict[int, str]:
+    """Label the messages of the two phases that a step sends."""
+    labels = {}
+    for flight in step.sent:
+        match flight.message:
+            case {"$": "Prepare" | "Promise", "n": number}:
+                labels[flight.id] = f"{flight.name.lower()} {number}"
+            case {"$": "Accept", "proposal": {"entry": entry}}:
+                labels[flight.id] = entry_words(entry) or "no-op"
+            case {"$": "Accepted"}:
+                labels[flight.id] = "accepted"
+    return labels

@@ -89,6 +89,14 @@ class TwoPhaseCommitNarrator(Narrator):
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         return [*super().draw(node, state), *_tallies(self._latest_polls.get(node))]
 
+    def status(self, node: str, state: Mapping[str, Any]) -> tuple[str, str | None] | None:
+        if node in self._latest_polls:
+            return "coordinator", "blue"
+        log = self.get(node, "log", state)
+        if isinstance(log, Mapping) and "yes" in log.values():
+            return "uncertain", "amber"
+        return None
+
     def tell(self, step: NarratedStep) -> Iterable[Caption] | None:
         if step.kind == "crash":
             return self._tell_crash(step)

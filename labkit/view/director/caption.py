@@ -335,6 +335,13 @@ class Narrator:
         """Return a node's replicated log, if it has one. The arguments are those of `draw`."""
         return None
 
+    def status(self, node: str, state: Mapping[str, Any]) -> tuple[str, str | None] | None:
+        """Return a text and a colour for a node's card, unless its attributes say enough.
+
+        A picture that an author has composed does not show them.
+        """
+        return None
+
     def carried(self, node: str) -> dict[str, Any] | None:
         """Say which attribute the circle of a node shows.
 

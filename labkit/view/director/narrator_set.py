@@ -109,6 +109,13 @@ class NarratorSet:
         carries = [self.call(narrator, narrator.carried, node) for narrator in self.matching(node)]
         return {carry["of"] for carry in carries if carry and carry["kind"] == "text"}
 
+    def status(self, node: str, state: Mapping[str, Any]) -> tuple[str, str | None] | None:
+        """Return the first text and colour that a narrator has for a node's card."""
+        for narrator in self.matching(node):
+            if status := self.call(narrator, narrator.status, node, state):
+                return status
+        return None
+
     def minor_names(self, node: str) -> set[str]:
         """Return the attributes of a node that its narrators regard as bookkeeping."""
         return {name for narrator in self.matching(node) for name in narrator.minor}

@@ -87,6 +87,7 @@ class Director:
         watch = self._focus.watch
         self._ranking = AttributeRanking(self._run, watch if isinstance(watch, str) else None)
         self._watch_labels = WatchLabels(watch) if callable(watch) else None
+        self._statuses = WatchLabels(self._narrators.status)
         self._carries: dict[str, dict[str, Any]] = {}
         self._drawings = Drawings(
             self._run, self._focus, self._narrators, self._call_focus, self._cast
@@ -157,8 +158,8 @@ class Director:
         self._update_plan(carries)
         if self._plan is not previous_plan or read < self._planned_at or not read:
             update["plan"] = self._plan
-        if self._watch_labels:
-            changes = self._watch_labels.changes
+        if self._watch_labels or self._statuses.longest:
+            changes = (self._watch_labels or self._statuses).changes
             update["watched"] = {node: _rows_from(read, rows) for node, rows in changes.items()}
         update["problems"] = list(self._narrators.problems)
         return update
@@ -187,7 +188,7 @@ class Director:
         focus = self._focus
         cast.read(self._trace, self._events_in_cast)
         self._events_in_cast = len(self._trace)
-        labels = self._watch_labels.longest if self._watch_labels else {}
+        labels = (self._watch_labels or self._statuses).longest
         for node in cast.nodes:
             status = self._ranking.longest_status(node, carries.get(node, {}), labels.get(node))
             cast.reserve_status(node, status)
@@ -226,6 +227,8 @@ class Director:
 
         captions = self._captions(step)
         self._drawings.read(step, state)
+        if step.changed and not self._run.is_composed:
+            self._statuses.read(step, self._run.state.get(step.node, {}))
         if captions and self._focus.start <= step.time <= self._focus.end:
             self._add_captions(step, captions)
 

@@ -48,7 +48,7 @@ export class Film {
   drawings = new Drawings();
   /** The speed at which a `LivePlayer` plays, instead of that of the captions. */
   tempo = new Tempo();
-  /** @type {Story["watched"]} Undefined unless the animation has a `watch` function. */
+  /** @type {Story["watched"]} Undefined unless `watch` or a narrator labels the nodes. */
   watched;
   /** @type {Plan | null} The layout of the picture. It is replaced only if it changes. */
   plan = null;
