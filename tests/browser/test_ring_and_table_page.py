@@ -22,6 +22,7 @@ COUNT_MESSAGES_ON_CUT = """() => {
 def parted_page(page: Page, tmp_path) -> Page:
     """A replay in which the heartbeats of a leader that is cut off are about to be lost."""
     cluster = raft(5)
+    cluster.link(latency=0.01)
     assert cluster.nodes["n3"].role == "leader"
     cluster.run(0.1)
     sent_at = cluster.now

@@ -38,7 +38,7 @@ def _described(parameter: Parameter) -> dict[str, Any]:
 def rehearsed_cast(attempt: Attempt, rehearsal: Rehearsal) -> Cast:
     """Return a cast with room for the buttons of an `attempt`, and for what a `rehearsal` shows."""
     challenge = attempt.challenge
-    cast = Cast()
+    cast = Cast(is_challenge=True)
     for trace in rehearsal.traces:
         Director(trace, challenge.focus, cast=cast).since()
     for trace in rehearsal.longer_traces:

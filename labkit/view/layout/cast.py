@@ -70,6 +70,7 @@ class Cast:
 
     Args:
         is_live: Whether the run may go on, so that its elements need room to spare.
+        is_challenge: Whether the learner makes moves on the cards, which then keep their emblems.
 
     Attributes:
         version: Increases whenever the plan may have changed.
@@ -84,7 +85,8 @@ class Cast:
         pictograms: The names of those that the messages show.
     """
 
-    def __init__(self, *, is_live: bool = False):
+    def __init__(self, *, is_live: bool = False, is_challenge: bool = False):
+        self.is_challenge = is_challenge
         self.is_live = is_live
         self.version = 0
         self.nodes: list[str] = []

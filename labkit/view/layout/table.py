@@ -45,7 +45,7 @@ RING_SHARE = 0.365
 MIN_RING_WIDTH = 230  # on shorter links, the label of a message could not move
 MAX_CLIENT_WIDTH = 230  # enough for the card "you"
 CLIENTS_CORRIDOR = 24  # in which the links of several clients run together
-MIN_FLOOR_HEIGHT = 300
+MIN_FLOOR_HEIGHT = 316  # as much as a live view has without growing
 
 # A name above its status leaves the most width to the elements.
 ROW_FORMS = (Form("beside", 1, radius=0), Form("in line", 1, radius=0))
@@ -61,6 +61,8 @@ MAX_SPLITS = 32  # Each enlarges the plan. Earlier partitions are drawn as outli
 def suits_a_table(cast: Cast) -> bool:
     """Return whether the nodes are a handful of peers. A live run is judged before they talk."""
     nodes = cast.nodes
+    if cast.is_challenge:
+        return False
     if not MIN_PEERS <= len(nodes) <= MAX_PEERS or _disc_radius(nodes) is None:
         return False
     if not (graphs.is_complete(nodes, cast.edges) and seating.are_peers(cast)):

@@ -41,7 +41,7 @@ export function drawSplit({ split, origin, plan }, scissors) {
 export function stoppedAtCut({ flights, groups, isOneWay }, floor) {
   const [start, end] = floor.split.cut.map((place) => floor.pointAt(place));
   return flights.map((flight) => {
-    const mayCross = isOneWay && !groups[0].includes(flight.from);
+    const mayCross = flight.isWaiting || (isOneWay && !groups[0].includes(flight.from));
     if (mayCross || !areSeparated(groups, flight.from, flight.to)) return flight;
     const { points } = floor.route(flight.from, flight.to);
     const [before, beyond] = points.map((point) => Math.abs(cross(start, end, point)));
