@@ -41,11 +41,12 @@ class MultiPaxosNarrator(Narrator):
         "n",
         "leader",
     )
-    holds = "log"
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         entries = self.get(node, "log", state)
-        return [log_records(entries)] if isinstance(entries, list) else []
+        if self.run.has_tables or not isinstance(entries, list):
+            return []
+        return [log_records(entries)]
 
     def log(self, node: str, state: Mapping[str, Any]) -> Log | None:
         """Return the chosen entries, followed by those that the node has only accepted."""

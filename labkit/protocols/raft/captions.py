@@ -96,7 +96,7 @@ class ElectionNarrator(Narrator):
         if node in self._voters:
             return [Tally(self._voters[node], quorum, voter_count)]
         has_won = self._winning_votes.get(node) and self.get(node, "role") == "leader"
-        if has_won and self.run.is_composed:
+        if has_won and not self.run.has_tables:
             return [Tally(self._winning_votes[node], quorum, voter_count)]
         return [Tally([], quorum, voter_count, title="")]  # room for a later candidacy
 
@@ -337,7 +337,6 @@ class LogNarrator(Narrator):
         "copies",
     )
     tells_clients = True
-    holds = "log"
 
     def __init__(self, run: RunState):
         super().__init__(run)
@@ -361,7 +360,7 @@ class LogNarrator(Narrator):
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         log = self.get(node, "log", state)
-        if not isinstance(log, list) or _is_compacted_on_disk(log):
+        if self.run.has_tables or not isinstance(log, list) or _is_compacted_on_disk(log):
             return []
         if node not in self.run.state:
             # A crash erases the commit index, but what was committed stays committed.

@@ -158,7 +158,7 @@ class RunState:
     Attributes:
         nodes: The ids of the cluster's nodes.
         drawn: For each node, the `drawn` attribute of its class.
-        is_composed: Whether an author has composed the picture of this run.
+        has_tables: Whether the cards show tables. Those of a composed picture usually do not.
         time: The virtual time of the latest step.
         started: The nodes that have started at least once.
         state: The public attributes of each running node.
@@ -169,7 +169,7 @@ class RunState:
     def __init__(self, nodes: Iterable[str], drawn: Mapping[str, Mapping[str, Any]]):
         self.nodes = tuple(nodes)
         self.drawn = drawn
-        self.is_composed = False
+        self.has_tables = False
         self.time = 0.0
         self.started: set[str] = set()
         self.state: dict[str, dict[str, Any]] = {}
@@ -319,15 +319,15 @@ class Narrator:
     def draw(self, node: str, state: Mapping[str, Any]) -> Sequence[Element]:
         """Return the elements to draw at a node, such as its votes. This follows each `tell`.
 
-        By default these are records such as "x = 3" for the item `holds`. Unless an author has
-        composed the picture, a table replaces the records of a narrator that has such an item.
+        By default these are records such as "x = 3" for the item `holds`. Return no records if
+        `run.has_tables`, unless they are to replace the tables.
 
         Args:
             node: The id of the node that took the step.
             state: Its public attributes, or, while it is down, the contents of its disk.
         """
         name = self.name(node, self.holds, state) if self.holds else None
-        if name is None:
+        if name is None or self.run.has_tables:
             return []
         return [cell_records({} if state[name] is None else {name: state[name]})]
 

@@ -28,7 +28,7 @@ class Drawings:
     """The elements and tags of a run over time.
 
     Args:
-        run: The state of the cluster.
+        run: The state of the cluster. This sets its `has_tables`.
         focus: Its `draw` and `messages` take precedence over the narrators.
         narrators: They draw the nodes for which the focus has nothing.
         call_focus: Calls a function on behalf of the option that is named first. If that fails,
@@ -37,8 +37,7 @@ class Drawings:
 
     Attributes:
         rows: The changes so far, in the format of `drawing_rows`.
-        has_tables: Whether the cards show what their nodes hold, where nothing else is drawn.
-        holdings: Those tables.
+        holdings: The tables that the cards show where nothing else is drawn.
     """
 
     def __init__(
@@ -56,9 +55,9 @@ class Drawings:
         self._narrators = narrators
         self._call_focus = call_focus
         if focus.show is None:
-            self.has_tables = not focus.is_composed and len(run.nodes) <= MAX_NODES_WITH_TABLES
+            run.has_tables = not focus.is_composed and len(run.nodes) <= MAX_NODES_WITH_TABLES
         else:
-            self.has_tables = len(run.nodes) <= MAX_NAMED_NODES
+            run.has_tables = len(run.nodes) <= MAX_NAMED_NODES
         self.holdings = Holdings(run, focus, narrators)
         self._narrated: dict[str, list[ElementData]] = {}
         self._nodes_with_state: set[str] = set()
@@ -98,7 +97,7 @@ class Drawings:
 
     def read_write(self, node: str, seq: int) -> None:
         """Update the tables after a node's attributes or its disk changed with the event `seq`."""
-        if not self.has_tables or node not in self._run.started or node in self._chosen:
+        if not self._run.has_tables or node not in self._run.started or node in self._chosen:
             return
         has_records = any("items" in element for element in self._narrated.get(node, []))
         is_narrated = self._focus.show is None and (has_records or node in self._nodes_with_state)
@@ -155,8 +154,6 @@ class Drawings:
             taken_kinds = {element["kind"] for element in elements}
             if self._focus.show is not None:
                 taken_kinds |= {"records", "queue"}
-            elif self.has_tables and narrator.holds:
-                taken_kinds.add("records")
             offered = self._narrators.call(narrator, _narrator_elements, narrator, node, state)
             elements += [element for element in offered or () if element["kind"] not in taken_kinds]
         # Votes come and go. If they are last, the other elements stay where they are.

@@ -80,7 +80,6 @@ class Director:
         self._is_as_recorded = is_as_recorded
         self._focus = focus or Focus()
         self._run = RunState(trace.members(ClusterState()), trace.drawn)
-        self._run.is_composed = self._focus.is_composed
         self._narrators = NarratorSet(self._run)
         self._default_narrator = DefaultNarrator(self._run, self._narrators.active)
 
@@ -108,7 +107,7 @@ class Director:
 
     def read(self) -> None:
         """Read the trace's new events."""
-        if self._drawings.has_tables:
+        if self._run.has_tables:
             self._drawings.holdings.list_types = self._trace.list_types()
         for step in self._reader.steps():
             for loss in self._reader.losses.until(step.time):

@@ -14,6 +14,11 @@ UNUSED_OPACITY = "0.05"
 DOWN_OPACITY = "0.5"
 
 
+def in_table_font(shapes: str) -> str:
+    """Set the font of `row_shapes`. An opening has too many cells to repeat it in each."""
+    return svg.tag("g", shapes, font_size=SMALL_SIZE) if shapes else ""
+
+
 def row_shapes(row: Element, room: Room, *, has_heads: bool) -> list[str]:
     """Draw an element of the kind "cells"."""
     left, top, width, height = room["box"]
@@ -56,12 +61,12 @@ def row_shapes(row: Element, room: Room, *, has_heads: bool) -> list[str]:
 
 def _remark(words: str, end: list[int]) -> str:
     x, y = end
-    return svg.text(words, (x, y), size=SMALL_SIZE, colour="muted", anchor="end")
+    return svg.text(words, (x, y), colour="muted", anchor="end")
 
 
 def _words(words: str, box: Box, colour: str | None) -> str:
     words = clipped(words, box.width, SMALL_SIZE, bold=True)
-    return svg.text(words, box.centre, size=SMALL_SIZE, bold=True, colour=colour)
+    return svg.text(words, box.centre, bold=True, colour=colour)
 
 
 def _cell(cell: Element, box: Box) -> str:

@@ -31,7 +31,7 @@ from labkit.view.layout.plan import (
 from labkit.view.layout.text import clipped, text_width
 from labkit.view.layout.you import REQUESTS_SLOT
 from labkit.view.pictures import svg
-from labkit.view.pictures.cells import CELL_RADIUS, row_shapes
+from labkit.view.pictures.cells import CELL_RADIUS, in_table_font, row_shapes
 from labkit.view.pictures.footage import Footage, Track
 from labkit.view.pictures.request_card import request_shapes
 from labkit.view.pictures.shot import Shot, arriving, visible
@@ -105,7 +105,8 @@ class Panel:
             for slot, buttons in self._buttons.items()
             if slot in self._rooms
         ]
-        return self._shot.show(self._track, self._shapes) + "".join(countdowns + buttons)
+        rows = in_table_font(self._shot.show(self._track, self._row_shapes))
+        return rows + self._shot.show(self._track, self._shapes) + "".join(countdowns + buttons)
 
     def emptiness(self) -> Track[bool]:
         """Return when there is nothing to draw."""
@@ -122,12 +123,15 @@ class Panel:
             return request_shapes(self._footage.story.get("offer"), requests, room)
         shapes = []
         for slot, element in by_slot(elements):
-            if slot not in self._rooms or is_blank(element):
-                continue
-            if is_table(slot):
-                shapes += row_shapes(element, self._rooms[slot], has_heads=self._has_heads)
-            else:
+            if slot in self._rooms and not (is_blank(element) or is_table(slot)):
                 shapes += _element_shapes(element, self._rooms[slot])
+        return shapes
+
+    def _row_shapes(self, elements: list[ElementData]) -> list[str]:
+        shapes = []
+        for slot, element in by_slot(elements):
+            if slot in self._rooms and is_table(slot):
+                shapes += row_shapes(element, self._rooms[slot], has_heads=self._has_heads)
         return shapes
 
     def _deadlines(self, slot: str) -> Track[tuple[float, float] | None]:

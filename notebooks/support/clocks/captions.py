@@ -73,7 +73,7 @@ class CausalDeliveryNarrator(Narrator):
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
         entries = self.get(node, "delivered", state)
-        if not isinstance(entries, list):
+        if self.run.has_tables or not isinstance(entries, list):
             return []
         return [log_records([_on_screen(entry) for entry in entries])]
 
