@@ -249,7 +249,9 @@ class LiveView(anywidget.AnyWidget):
         if self._buttons:
             cast = Cast()
             offer = self._buttons.offer(fork, cast)
-            focus = replace(self._focus, outcome=None)
+            focus = self._focus
+            if callable(focus.outcome):  # It needs the cluster, which a story does not have.
+                focus = replace(focus, outcome=focus.outcome(fork))
             replay.document["story"] = story_of(fork.trace, focus, cast) | {"offer": offer}
         return replay
 

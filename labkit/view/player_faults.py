@@ -8,6 +8,7 @@ from labkit.engine.data.kinds import FAULTS, MESSAGE_ACTIONS, Action
 from labkit.engine.faults.faults import Fault
 from labkit.engine.faults.message_faults import in_flight
 from labkit.errors import LabkitError
+from labkit.view.layout.you import is_yours
 
 
 class PlayerFault(NamedTuple):
@@ -43,6 +44,9 @@ def inject_now(cluster: Any, fault: PlayerFault) -> None:
 
 def fork_at(cluster: Any, time: float, count: int) -> Any:
     """Return a fork of a `cluster` after `count` events, at a virtual `time`."""
+    if count == 0:  # The nodes boot in any case, but the reader's first clicks are undone.
+        clicks = (event.seq for event in cluster.trace.select("invoke") if is_yours(event.node))
+        count = next(clicks, 0)
     is_within_instant = 0 < count < cluster.trace.count(time)
     return cluster.fork(at=count - 1 if is_within_instant else time)
 
@@ -51,7 +55,7 @@ def fork_with_fault(cluster: Any, time: float, count: int, fault: PlayerFault) -
     """Return a fork of a `cluster` that has a `fault` after `count` events, at a virtual `time`."""
     # A fault before the first event has no event to be tied to, so it follows the nodes' boot.
     if count in (0, cluster.trace.count(time)):
-        fork = cluster.fork(at=time)
+        fork = fork_at(cluster, time, count)
         inject_now(fork, fault)
         return fork
 

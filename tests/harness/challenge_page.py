@@ -1,6 +1,7 @@
 """Drives a challenge in a notebook as a learner does."""
 
 import json
+from collections.abc import Callable
 from typing import Any
 
 from playwright.sync_api import Locator, Page, expect
@@ -8,6 +9,7 @@ from playwright.sync_api import Locator, Page, expect
 from labkit.course.notebook.challenge_game import Game
 from labkit.course.notebook.challenge_view import ChallengeView
 from labkit.view import assets
+from labkit.view.live import LiveView
 
 # A challenge plays in real time, and its kernel shares the processor with other tests.
 PATIENCE_MILLISECONDS = 60_000
@@ -52,15 +54,20 @@ class ViewWithoutKernel(ChallengeView):
 def show_without_jupyter(page: Page, game: Game) -> "ChallengePage":
     """Show a challenge on an empty page, with this process as its kernel."""
     view = ViewWithoutKernel(game)
+    mount(page, view, view.ask)
+    return ChallengePage(page)
+
+
+def mount(page: Page, view: LiveView, ask: Callable[[Any], list[Any]]) -> None:
+    """Show a `view` on an empty page. `ask` returns its replies to a request."""
 
     def answer(request: str) -> str:
-        return json.dumps(view.ask(json.loads(request)))
+        return json.dumps(ask(json.loads(request)))
 
     page.expose_function("answer", answer)
     page.set_content(_PAGE)
     values = {name: getattr(view, name) for name in ("header", "speed", "views", "_css")}
     page.evaluate(_MOUNT, {"script": assets.script("widget.js"), "values": values})
-    return ChallengePage(page)
 
 
 class ChallengePage:

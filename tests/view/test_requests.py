@@ -32,7 +32,8 @@ def numbered(click: int) -> list[Message]:
 
 
 def view_of(cluster: Cluster) -> LiveView:
-    return LiveView(cluster, Mock(), speed=None, buttons=RequestButtons(numbered, cluster))
+    stopped_loop = Mock(time=lambda: 0.0)
+    return LiveView(cluster, stopped_loop, speed=None, buttons=RequestButtons(numbered, cluster))
 
 
 def click(view: LiveView, to: str, index: int, **details) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -226,6 +227,13 @@ class Cast:
         if demand != previous:
             self.demands[YOU][REQUESTS_SLOT] = demand
             self.version += 1
+
+    def without_request_room(self) -> Cast:
+        """Return a cast in which the card "you" holds nothing."""
+        cast = copy.copy(self)
+        if self.has_requests:
+            cast.demands = defaultdict(dict, self.demands | {YOU: {}})
+        return cast
 
     def reserve_pictogram(self, name: str) -> None:
         """Include a message's pictogram in the plan."""

@@ -24,6 +24,8 @@ MAX_SILENT_NODES = 9  # among more, no links are drawn until somebody speaks
 MAX_LINKS = 70  # a denser mesh is drawn without its links
 
 MAX_CLIENT_CARDS = 12  # more would leave the nodes no room for what they hold
+# On a narrower floor the buttons of the card "you" would do the same, so they go below the picture.
+MIN_WIDTH_FOR_REQUESTS = 600
 
 
 def make_plan(
@@ -85,6 +87,8 @@ def _floor(
     cast: Cast, groups: Groups, space: Space, *, columns: Sequence[str], is_ring: bool
 ) -> Floor:
     """Return the most detailed floor for which there is room."""
+    if space.width < MIN_WIDTH_FOR_REQUESTS:
+        cast = cast.without_request_room()
     ring_order = graphs.ring_order(cast.nodes, cast.edges)
     has_topology = ring_order is None and not graphs.is_complete(cast.nodes, cast.edges)
     holds_something = any(cast.demands[id] for id in cast.ids)

@@ -76,6 +76,7 @@ export class RequestCard {
   _send(index) {
     const player = this._player;
     const to = this.askedNode;
+    if (this._clicks.length) this._keepUp();
     const { total } = this._listAfter(player.inPast() ? player.count : Infinity);
     // Until the kernel has answered the previous click, the button's values are out of date.
     const previousNumber = this._clicks.at(-1)?.number ?? total;
@@ -90,6 +91,12 @@ export class RequestCard {
     this._drawList();
   }
 
+  /** Move the cursor past the requests just sent. A click before them would replace them. */
+  _keepUp() {
+    const player = this._player;
+    if (player.inPast() && !player.session.isForking) player.goNow();
+  }
+
   /** Play when a click has been carried out, and forget it once it is shown or has failed. */
   _followClicks() {
     const player = this._player;
@@ -99,9 +106,11 @@ export class RequestCard {
     const sentCount = this._listAfter(player.trace.length).total;
     if (this._wantsToPlay && sentCount >= this._clicks.at(-1).number) {
       this._wantsToPlay = false;
+      this._keepUp();
       if (!player.isOver) player.play();
     }
-    const shownCount = player.inPast() ? sentCount : this._listAfter(player.count).total;
+    const hasRewound = player.inPast() && !this._wantsToPlay;
+    const shownCount = hasRewound ? sentCount : this._listAfter(player.count).total;
     this._clicks = this._clicks.filter(({ number }) => number > shownCount);
   }
 
