@@ -226,7 +226,7 @@ class Director:
 
         captions = self._captions(step)
         self._drawings.read(step, state)
-        if step.changed and not self._run.is_composed:
+        if step.changed and not self._focus.is_composed:
             self._statuses.read(step, self._run.state.get(step.node, {}))
         if captions and self._focus.start <= step.time <= self._focus.end:
             self._add_captions(step, captions)
