@@ -27,9 +27,9 @@ def report_on(store: str) -> Any:
 
 
 @pytest.mark.parametrize(("cell", "name"), [("raft", "servers"), ("paxos", "paxos")])
-def test_a_replicated_log_opens_with_one_leader(cell: str, name: str) -> None:
+def test_a_replicated_log_opens_with_the_first_node_leading(cell: str, name: str) -> None:
     nodes = run(SOURCES[cell])[name].nodes.values()
-    assert [node.role for node in nodes].count("leader") == 1
+    assert [node.id for node in nodes if node.role == "leader"] == ["n1"]
 
 
 @pytest.mark.parametrize("cell", ["commit", "quorums"])
@@ -42,8 +42,7 @@ def test_the_slider_loses_copies_but_no_requests() -> None:
     client = names["cluster"].client("ann")
     client.call("n1", names["Put"]("x", 1))
 
-    slider, _ = names["set_loss"].widget.children
-    slider.value = 1.0
+    names["loss"].value = 1.0
     client.call("n1", names["Put"]("x", 2))
     names["cluster"].run(1.0)
 
@@ -58,5 +57,5 @@ def test_explore_finds_the_stale_read_and_the_suggested_edit_removes_it() -> Non
     indentation = " " * 8
     store = store.replace("def put", "async def put")
     store = re.sub(r" +self\.broadcast.*\n", textwrap.indent(loop, indentation), store)
-    store = store.replace("\n    @on(Get)", f"{indentation}return Ok()\n\n    @on(Get)")
+    store = store.replace("\n    @on(Get)", f"{indentation}return Done()\n\n    @on(Get)")
     assert report_on(store).counterexample is None

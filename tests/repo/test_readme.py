@@ -20,8 +20,13 @@ def test_the_readmes_program_runs(capsys: pytest.CaptureFixture[str]) -> None:
     names: dict[str, object] = {"__name__": "readme"}
     exec(compile(PROGRAM, "README.md", "exec"), names)
     cluster = names["cluster"]
-    assert cluster.now == 5.0
-    assert cluster.nodes["n1"].rallies > 10
+    client = cluster.client("ann")
+    client.call("n1", names["Put"]("x", 1))
+    cluster.run(1.0)
+    cluster.partition({"n3"})
+    client.call("n1", names["Put"]("x", 2))
+    cluster.run(1.0)
+    assert [client.call(id, names["Get"]("x")).value for id in cluster.ids] == [2, 2, 1]
 
 
 def test_every_make_target_and_command_in_the_readme_exists() -> None:
