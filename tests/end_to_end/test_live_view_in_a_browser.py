@@ -27,7 +27,7 @@ def test_a_crashed_leader_is_followed_by_another_and_the_saved_notebook_holds_th
     leader = page.locator(".lk-node.lk-leader")
     expect(leader).to_have_count(1)
     first = leader.get_attribute("data-node")
-    leader.locator(".lk-emblem").click()
+    leader.click()
     page.click(".lk-inspector .lk-danger")
     expect(page.locator(f".lk-node.lk-leader:not([data-node={first}])")).to_have_count(1)
     expect(page.locator(f".lk-node.lk-down[data-node={first}]")).to_have_count(1)

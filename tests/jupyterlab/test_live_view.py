@@ -26,7 +26,7 @@ def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
       ].map(size => size.map(Math.round).join());
     }"""
     view.locator(".lk-play").click()
-    expect(view.locator(".lk-leader")).to_have_count(1)
+    expect(view.locator(".lk-node.lk-leader")).to_have_count(1)
     assert len(set(view.evaluate(sizes))) == 1
     view.locator(".lk-node").first.click()  # a panel opens beside the picture
     view.evaluate("view => { view.style.setProperty('--lk-frame-height', '531px'); }")

@@ -34,7 +34,7 @@ def test_a_fault_in_the_past_shows_a_copy_until_a_cell_changes_the_cluster(lab):
     leader = view.locator(".lk-node.lk-leader")
     expect(leader).to_have_count(1)
     first = leader.get_attribute("data-node")
-    leader.locator(".lk-emblem").click()
+    leader.click()
     expect(view.locator(".lk-inspector .lk-past-notice")).to_be_visible()
     view.locator(".lk-inspector .lk-danger").click()
     expect(view.locator(".lk-copy-notice")).to_be_visible()
