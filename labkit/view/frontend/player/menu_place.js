@@ -12,8 +12,8 @@ const MENU_GAP = 8;
 const MESSAGE_RADIUS = 14;
 /** Covering what is selected is this many times worse than covering another card. */
 const TARGET_WEIGHT = 10;
-/** A brief menu moves one pixel further from its node to uncover this many square pixels. */
-const DISTANCE_WEIGHT = 45;
+/** A brief menu moves one pixel further from its node to reach this much less into a card. */
+const DISTANCE_WEIGHT = 0.3;
 
 /**
  * Put the inspector beside what is selected, on the side where it covers the least of the cards.
