@@ -76,12 +76,16 @@ def texts(row: dict) -> dict:
         ({"a": ["p", "q"], "b": {"p", "q"}}, {"a": {0: "p", 1: "q"}, "b": {"p": "✓", "q": "✓"}}),
         ({"acks": {"n1"}, "ballot": (1, "n1"), "alive": {"n1": True}}, {}),
         ({"vector": {"n1": 1, "n2": 0}}, {"vector": {"n1": "1", "n2": "0"}}),
+        ({"seenIds": set(), "stats": {"sent": 0}, "chat": []}, {"chat": {}}),
+        ({"seen": set()}, {"seen": {}}),
+        ({"a": {}, "b": {}, "store": {}}, {"a": {}, "store": {}}),
+        ({"resps": [], "n": 0, "val": 18}, {None: {"val": "18"}}),
         ({"helper": Helper()}, {"helper.seen": {"a": "✓"}}),
         ({"a": {"x": {"version": 2, "value": "v"}}}, {"a": {"x": "v"}}),
     ],
 )
 def test_a_card_shows_the_first_two_collections_that_are_not_about_machines(attributes, expected):
-    assert {row["title"]: texts(row) for row in last_elements(booted(**attributes))} == expected
+    assert {row.get("title"): texts(row) for row in last_elements(booted(**attributes))} == expected
 
 
 @pytest.mark.parametrize("program", [Store, DiskStore])
@@ -149,6 +153,23 @@ def test_an_authors_choice_replaces_the_default(options, kinds):
 def test_a_bad_show_lists_the_choices(show):
     with pytest.raises(LabkitError, match="the choices are 'data', 'writes', 'disk'"):
         Replay(diverged(), show=show)
+
+
+def test_a_view_refuses_a_bad_show_before_the_cluster_has_run():
+    with pytest.raises(LabkitError, match="the choices are 'data', 'writes', 'disk'"):
+        Cluster(Store, size=2).view(show=["dta"])
+
+
+def test_records_that_differ_only_in_a_hidden_field_state_their_whole_values():
+    class Versioned(Node):
+        def start(self):
+            self.data = {"x": {"value": "a", "writer": self.id}}
+
+    cluster = Cluster(Versioned, size=2)
+    cluster.run(0.1)
+    [cell] = last_elements(cluster, "n2")[0]["cells"]
+    assert cell["text"] == "a"
+    assert "n2" in cell["whole"]
 
 
 def test_a_still_draws_the_tables_and_describes_them():

@@ -158,6 +158,8 @@ class RunState:
     Attributes:
         nodes: The ids of the cluster's nodes.
         drawn: For each node, the `drawn` attribute of its class.
+        clients: The ids of the clients that have sent something.
+        is_composed: Whether an author has composed the picture of this run.
         has_tables: Whether the cards show tables. Those of a composed picture usually do not.
         time: The virtual time of the latest step.
         started: The nodes that have started at least once.
@@ -166,10 +168,19 @@ class RunState:
         heard: When a node last received a message from another, by (receiver, sender).
     """
 
-    def __init__(self, nodes: Iterable[str], drawn: Mapping[str, Mapping[str, Any]]):
+    def __init__(
+        self,
+        nodes: Iterable[str],
+        drawn: Mapping[str, Mapping[str, Any]],
+        *,
+        is_composed: bool = False,
+        has_tables: bool = False,
+    ):
         self.nodes = tuple(nodes)
         self.drawn = drawn
-        self.has_tables = False
+        self.clients: set[str] = set()
+        self.is_composed = is_composed
+        self.has_tables = has_tables
         self.time = 0.0
         self.started: set[str] = set()
         self.state: dict[str, dict[str, Any]] = {}

@@ -353,7 +353,7 @@ def _describe_cell(cell: dict[str, Any]) -> str:
         remarks.append(f"term {cell['term']}")
     if "tentative" in cell:
         remarks.append("not committed")
-    text = f"{cell['head']}: {cell['text']}"
+    text = f"{cell['head']}: {cell.get('whole', cell['text'])}"
     return f"{text} ({', '.join(remarks)})" if remarks else text
 
 

@@ -18,8 +18,6 @@ from labkit.view.director.holdings import Holdings
 from labkit.view.director.narrator_set import NarratorSet
 from labkit.view.layout.cast import MAX_NAMED_NODES, Cast
 
-# The cards of a larger cluster have no room for tables. Their colours say more.
-MAX_NODES_WITH_TABLES = 12
 # These steps can change what a node holds without assigning an attribute.
 _UNSETTLING_KINDS = ("start", "crash", "damage", "remove")
 
@@ -28,16 +26,16 @@ class Drawings:
     """The elements and tags of a run over time.
 
     Args:
-        run: The state of the cluster. This sets its `has_tables`.
+        run: The state of the cluster.
         focus: Its `draw` and `messages` take precedence over the narrators.
         narrators: They draw the nodes for which the focus has nothing.
         call_focus: Calls a function on behalf of the option that is named first. If that fails,
             it reports the error and returns None.
         cast: It reserves room for all that is drawn.
+        holdings: The tables that the cards show where nothing else is drawn.
 
     Attributes:
         rows: The changes so far, in the format of `drawing_rows`.
-        holdings: The tables that the cards show where nothing else is drawn.
     """
 
     def __init__(
@@ -47,6 +45,8 @@ class Drawings:
         narrators: NarratorSet,
         call_focus: Callable[..., Any],
         cast: Cast,
+        *,
+        holdings: Holdings,
     ):
         self._cast = cast
         self.rows: list[Row] = []
@@ -54,11 +54,7 @@ class Drawings:
         self._focus = focus
         self._narrators = narrators
         self._call_focus = call_focus
-        if focus.show is None:
-            run.has_tables = not focus.is_composed and len(run.nodes) <= MAX_NODES_WITH_TABLES
-        else:
-            run.has_tables = len(run.nodes) <= MAX_NAMED_NODES
-        self.holdings = Holdings(run, focus, narrators)
+        self._holdings = holdings
         self._narrated: dict[str, list[ElementData]] = {}
         self._nodes_with_state: set[str] = set()
         self._current: dict[str, list[ElementData]] = {}
@@ -88,7 +84,6 @@ class Drawings:
 
         if node not in self._chosen:
             self._narrated[node] = self._ask_narrators(node)
-        self.holdings.machines.update((node, step.sender or node))
         if step.kind == "remove":
             self._cast.unshare_heads(node)
         if step.changed or step.kind in _UNSETTLING_KINDS:
@@ -101,15 +96,15 @@ class Drawings:
             return
         has_records = any("items" in element for element in self._narrated.get(node, []))
         is_narrated = self._focus.show is None and (has_records or node in self._nodes_with_state)
-        if is_narrated and not self.holdings.names(node):
+        if is_narrated and not self._holdings.names(node):
             return
-        for replica in sorted(self.holdings.read(node)):
+        for replica in sorted(self._holdings.read(node)):
             self._draw(replica, seq)
 
     def _draw(self, node: str, seq: int) -> None:
         elements = self._chosen.get(node)
         if elements is None:
-            elements = self.holdings.rows(node) + self._narrated.get(node, [])
+            elements = self._holdings.rows(node) + self._narrated.get(node, [])
         previous = self._current.get(node, [])
         if elements == previous:
             return

@@ -1,26 +1,38 @@
 """Chooses what the card of a node shows if no author has drawn it.
 
 The rule: the first two dicts, lists or sets that the node assigns, except those about other
-machines. If it has none, its disk. A rule that prefers what has been seen on several nodes picks
-hardly better, and its tables come and go.
+machines and those named like bookkeeping. If it has none: a scalar that is named like a value, its
+disk, or else its bookkeeping. A rule that prefers what has been seen on several nodes picks hardly
+better, and its tables come and go.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from labkit.view.director.attribute_names import purpose_of
 from labkit.view.director.caption import RunState
 from labkit.view.director.drawing_rows import ElementData
 from labkit.view.director.elements import Log
 from labkit.view.director.focus import DISK, Focus
 from labkit.view.director.narrator_set import NarratorSet
 from labkit.view.director.tables import Holding, Structure, Table
+from labkit.view.layout.cast import MAX_NAMED_NODES
 from labkit.view.layout.seating import groups_by_name
 from labkit.view.parts import with_inner_collections
 
 DEFAULT_TABLE_COUNT = 2
+# The cards of a larger cluster have no room for tables. Their colours say more.
+MAX_NODES_WITH_TABLES = 12
+
+
+def has_tables(focus: Focus, node_count: int) -> bool:
+    """Return whether the cards of a picture show tables."""
+    if focus.show is None:
+        return not focus.is_composed and node_count <= MAX_NODES_WITH_TABLES
+    return node_count <= MAX_NAMED_NODES
 
 
 @dataclass
@@ -42,16 +54,16 @@ class _Program:
 
 
 class Holdings:
-    """The tables of a run.
+    """The tables of a run. `list_types` is that method of its trace."""
 
-    Attributes:
-        machines: The ids of the nodes and clients so far. The caller updates this.
-        list_types: The result of `Trace.list_types`. The caller updates this.
-    """
-
-    def __init__(self, run: RunState, focus: Focus, narrators: NarratorSet):
-        self.machines = set(run.nodes)
-        self.list_types: Mapping[str, str] = {}
+    def __init__(
+        self,
+        run: RunState,
+        focus: Focus,
+        narrators: NarratorSet,
+        list_types: Callable[[], Mapping[str, str]],
+    ):
+        self._list_types = list_types
         self._run = run
         self._show = focus.show
         self._narrators = narrators
@@ -114,14 +126,16 @@ class Holdings:
         if name == drawn.get("log"):
             return "log"
         part = drawn.get("part")
-        list_type = self.list_types.get(f"{part}.{name}") or self.list_types.get(name)
+        list_types = self._list_types()
+        list_type = list_types.get(f"{part}.{name}") or list_types.get(name)
         if list_type == "set":
             return "set"
         # A tuple is one value, such as a ballot, unless it begins empty and so is meant to grow.
         return "scalar" if list_type == "tuple" and value else "list"
 
     def _is_about_machines(self, node: str, collection: Any) -> bool:
-        if not all(isinstance(key, str) and key in self.machines for key in collection):
+        machines = self._run.clients.union(self._run.nodes, self._run.started)
+        if not all(isinstance(key, str) and key in machines for key in collection):
             return False
         if not isinstance(collection, dict) or node not in collection:
             return True
@@ -141,21 +155,27 @@ class Holdings:
         held = self._narrators.held_names(node)
         minor = self._narrators.minor_names(node) | self._narrators.status_names(node)
 
-        def is_data(name: str) -> bool:
+        def is_eligible(name: str) -> bool:
             return name in held or not (name in minor or program.is_about_machines.get(name))
 
-        # A number of boots, which makes ids unique, is all that many clients have on their disks.
-        disk_keys = [name for name in program.stored if name not in ("boot", "boots")]
-        stored = [name for name in disk_keys if name not in attributes and is_data(name)]
-        collections = [name for name in attributes if attributes[name] != "scalar"]
+        def is_data(name: str) -> bool:
+            return name in held or purpose_of(name) != "bookkeeping"
+
+        eligible = list(filter(is_eligible, attributes))
+        collections = [name for name in eligible if attributes[name] != "scalar"]
+        disk_keys = [name for name in program.stored if name not in attributes]
+        stored = [name for name in disk_keys if is_eligible(name) and is_data(name)]
+        values = [name for name in eligible if purpose_of(name) == "value"]
+        versions = [name for name in eligible if purpose_of(name) == "version"]
         names = (
-            [name for name in collections if is_data(name)]
+            list(filter(is_data, collections))
             or [name for name in stored if program.stored[name] != "scalar"]
             or held
-            or ([DISK] if stored else [])
+            or (values + versions if values else [])
+            or ([DISK] if stored else collections)
         )
-        preferred = sorted(names, key=lambda name: name not in held)[:DEFAULT_TABLE_COUNT]
-        return [name for name in names if name in preferred]
+        ranked = sorted(names, key=lambda name: (name not in held, purpose_of(name) != "data"))
+        return [name for name in names if name in ranked[:DEFAULT_TABLE_COUNT]]
 
     # --- What a node holds in them
 

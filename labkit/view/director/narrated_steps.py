@@ -192,6 +192,8 @@ class NarratedSteps:
 
     def _narrate_event(self, event: Event, responses: list[Step | Event]) -> NarratedStep | None:
         node: Any = event.node  # None for a fault of the network
+        if event.kind in ("send", "invoke"):
+            self._run.clients.add(node)
         if event.kind == "send":
             return self._complete(_bare_step(event.time, "own", node), None, [event, *responses])
         if event.kind == "deliver":

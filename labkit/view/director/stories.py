@@ -32,6 +32,7 @@ from labkit.view.director.default_captions import (
 )
 from labkit.view.director.drawings import Drawings
 from labkit.view.director.focus import Focus
+from labkit.view.director.holdings import Holdings, has_tables
 from labkit.view.director.narrated_steps import NarratedSteps
 from labkit.view.director.narrator_set import NarratorSet, Result
 from labkit.view.director.pacing import Occasion, Pacing
@@ -79,7 +80,13 @@ class Director:
         self._planned_at = 0  # the length of the trace when the plan last changed
         self._is_as_recorded = is_as_recorded
         self._focus = focus or Focus()
-        self._run = RunState(trace.members(ClusterState()), trace.drawn)
+        nodes = trace.members(ClusterState())
+        self._run = RunState(
+            nodes,
+            trace.drawn,
+            is_composed=self._focus.is_composed,
+            has_tables=has_tables(self._focus, len(nodes)),
+        )
         self._narrators = NarratorSet(self._run)
         self._default_narrator = DefaultNarrator(self._run, self._narrators.active)
 
@@ -88,8 +95,14 @@ class Director:
         self._watch_labels = WatchLabels(watch) if callable(watch) else None
         self._statuses = WatchLabels(self._narrators.status)
         self._carries: dict[str, dict[str, Any]] = {}
+        self._holdings = Holdings(self._run, self._focus, self._narrators, trace.list_types)
         self._drawings = Drawings(
-            self._run, self._focus, self._narrators, self._call_focus, self._cast
+            self._run,
+            self._focus,
+            self._narrators,
+            self._call_focus,
+            self._cast,
+            holdings=self._holdings,
         )
         self._your_requests = YourRequests(self._run)
         self._expects_reply: dict[str, bool] = {}  # by client, for its latest request
@@ -107,8 +120,6 @@ class Director:
 
     def read(self) -> None:
         """Read the trace's new events."""
-        if self._run.has_tables:
-            self._drawings.holdings.list_types = self._trace.list_types()
         for step in self._reader.steps():
             for loss in self._reader.losses.until(step.time):
                 self._read_step(loss)
@@ -307,7 +318,7 @@ class Director:
         narrators = self._narrators.matching(node)
         if self._focus.watch in self._run.state.get(node, {}):
             return self._ranking.carried(node)
-        tables = self._drawings.holdings.names(node)
+        tables = self._holdings.names(node)
         for narrator in narrators:
             carry = self._narrators.call(narrator, narrator.carried, node)
             if carry and carry["of"] not in tables:

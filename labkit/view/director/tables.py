@@ -12,7 +12,8 @@ Such an element is one node's row of a table. It has these fields:
 
 A cell has its column's "head", and a "text" if the node holds something there. It may have a
 "colour" and a "term", and be a "gap", "tentative" or "discarded". "applied" is true for an entry
-that has been applied, and false for one that is committed but has not.
+that has been applied, and false for one that is committed but has not. Where records disagree,
+each has its "whole" value too, since they may differ in a field that the text leaves out.
 """
 
 from __future__ import annotations
@@ -25,12 +26,14 @@ from typing import Any, Literal
 from labkit.view.director.colours import TINTS
 from labkit.view.director.drawing_rows import ElementData
 from labkit.view.director.elements import Item, Log
+from labkit.view.director.templates import short
 from labkit.view.director.value_items import cell_text, entry_text, term_of
 from labkit.view.layout.plan import MAX_TABLE_COLUMNS
 
 Structure = Literal["dict", "set", "list", "log", "scalar"]
 Cell = dict[str, Any]
 
+MAX_WHOLE_LENGTH = 200
 MEMBER_SIGN = "✓"
 _ABSENT = object()
 
@@ -168,6 +171,10 @@ class Table:
         head = {"head": self._head(key, versions)}
         tints = self._tints(key, versions)
         cells = [head | self._cell(*version) for version in zip(versions, tints, strict=True)]
+        if len(versions) > 1:
+            for cell, value in zip(cells, versions, strict=True):
+                if isinstance(value, list | dict) and "term" not in cell:
+                    cell["whole"] = short(value, MAX_WHOLE_LENGTH)
 
         # In a log, a dashed outline means that an entry is not committed.
         is_gap = self._structure != "log" and key in self._places

@@ -19,7 +19,7 @@ MAX_CELLS = 12
 MAX_CELL_LENGTH = 32
 
 # The first of these fields stands for its whole record.
-_MAIN_FIELDS = ("value", "val", "text", "body", "payload")
+_MAIN_FIELDS = ("value", "val", "text", "body", "content", "payload", "data", "balance", "amount")
 # These fields identify an entry or a request, but do not say what it asks for.
 _BOOKKEEPING_FIELDS = frozenset({"term", "index", "serial", "id", "client", "request", "seq"})
 

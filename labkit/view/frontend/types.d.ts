@@ -254,6 +254,7 @@ export interface DrawnItem extends Tag {
 /** What one node holds in one column of a table. */
 export interface DrawnCell {
   head: string | number;
+  whole?: string;
   text?: string;
   colour?: string;
   term?: number;

@@ -76,7 +76,7 @@ function isWritten(cell, row, previous) {
 }
 
 /** @param {DrawnCell} cell */
-function describeCell({ head, text, term, tentative, applied, discarded }) {
+function describeCell({ head, text, whole = text, term, tentative, applied, discarded }) {
   if (text === undefined) return `${head}: ${discarded ? "discarded" : "missing"}`;
   const remarks = joinPresent(", ", [
     term !== undefined && `term ${term}`,
@@ -84,7 +84,7 @@ function describeCell({ head, text, term, tentative, applied, discarded }) {
     applied && "applied",
     applied === false && "committed, but not applied",
   ]);
-  return remarks ? `${head}: ${text} (${remarks})` : `${head}: ${text}`;
+  return remarks ? `${head}: ${whole} (${remarks})` : `${head}: ${whole}`;
 }
 
 /**
