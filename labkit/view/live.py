@@ -649,6 +649,7 @@ def show_live(
 
     if not cluster.started:
         cluster.run(0)
+        Focus(show=view_focus.show).check(cluster.trace)  # Only now do the nodes have attributes.
     loop = main_loop()
     if loop is None:
         print(repr(Replay(cluster.trace, at=float(cluster.now if at is None else at))))

@@ -448,7 +448,7 @@ class Trace(Displayable):
         Args:
             path: If it ends in .html, the file is a standalone page that plays the run. Otherwise
                 it holds the header and then one JSON array for each event (docs/trace.md).
-            **page: Options of `labkit.view.Replay`, as in `trace.save("run.html", views=["table"])`.
+            **page: Options of `labkit.view.Replay`, such as `views=["table"]`.
 
         Raises:
             LabkitError: There are options, but the file is not a page.

@@ -156,7 +156,9 @@ class Holdings:
         minor = self._narrators.minor_names(node) | self._narrators.status_names(node)
 
         def is_eligible(name: str) -> bool:
-            return name in held or not (name in minor or program.is_about_machines.get(name))
+            # A bank's accounts are data, although their keys may be the names of its clients.
+            is_about_machines = program.is_about_machines.get(name) and purpose_of(name) != "data"
+            return name in held or not (name in minor or is_about_machines)
 
         def is_data(name: str) -> bool:
             return name in held or purpose_of(name) != "bookkeeping"
