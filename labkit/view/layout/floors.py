@@ -40,7 +40,8 @@ def make_plan(
     """Lay out a picture. The options are those of `Focus`, whose `pictograms` are the `emblems`."""
     floors: list[Floor] = []
     has_table = not (is_composed or groups or columns or is_ring) and suits_a_table(cast)
-    for space in TABLE_SPACES if has_table else SPACES:
+    spaces = TABLE_SPACES if has_table else SPACES
+    for space in spaces:
         floor = beside_a_table(cast, space) if has_table else None
         floor = floor or _floor(cast, groups, space, columns=columns, is_ring=is_ring)
         # A renderer would never choose a floor that is no narrower than the one before.

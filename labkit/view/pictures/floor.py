@@ -85,6 +85,17 @@ class Route:
         return f"M{'L'.join(pieces)}"
 
 
+class Line(Route):
+    """A straight route, whose path takes half as many bytes."""
+
+    def __init__(self, start: Place, end: Place):
+        super().__init__((start, start, end, end))
+
+    @property
+    def path(self) -> str:
+        return f"M{point(self.points[0])}L{point(self.points[-1])}"
+
+
 class Floor:
     """The floor of a plan that suits a room, whose height it may exceed.
 
@@ -154,7 +165,7 @@ class Floor:
         start = self.discs.get(source, self.seats[source])
         end = self.discs.get(target, self.seats[target])
         if source in self.discs and target in self.discs:
-            return _chord(start, end, between(start.centre, end.centre, 0.5))
+            return Line(start.rim(end.centre), end.rim(start.centre))
         if (bend := self._plan["bend"]) is not None:
             centre_x = math.fsum(seat.centre[0] for seat in self.seats.values()) / len(self.seats)
             centre = (centre_x, self.height / self.scale / 2)
@@ -182,8 +193,7 @@ class Floor:
         assert self.ring is not None
         first, second, *_ = sorted(self.discs.values(), key=lambda seat: seat.centre[0])
         if disc in (first, second):
-            end = disc.rim(client.port)
-            return Route(_bent(client.port, between(client.port, end, 0.5), end))
+            return Line(client.port, disc.rim(client.port))
         y = (first.centre[1] + second.centre[1]) / 2
         gate = (first.bounds.left, y)
         turn = (self.place_at(self.ring["centre"])[0], y)
