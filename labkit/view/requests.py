@@ -49,6 +49,7 @@ class RequestButtons:
         """
         buttons: list[dict[str, Any]] = [
             {
+                "name": type(message).__name__,
                 "text": request_text(plain(message)),
                 "title": repr(message),
                 "nodes": self._receivers(type(message), cluster),

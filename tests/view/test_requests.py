@@ -108,11 +108,8 @@ def test_bad_requests_get_an_error_that_lists_the_choices(requests, problem):
 @pytest.mark.parametrize(
     ("template", "sentence"),
     [
-        ("{} holds the lock.", "You hold the lock."),
-        ("{} is next.", "You are next."),
-        ("{}'s write is lost.", "Your write is lost."),
-        ("Get x from {} is lost.", "Get x from you is lost."),
-        ("It stores 1 in sessions[{}].", "It stores 1 in sessions[you-12]."),
+        ("{} holds the lock.", "Your client holds the lock."),
+        ("Get x from {} is lost.", "Get x from your client is lost."),
     ],
 )
 def test_captions_address_the_reader(template, sentence):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Mapping
 from dataclasses import replace
 from typing import Any
@@ -10,17 +9,14 @@ from typing import Any
 from labkit.engine.data.values import plain
 from labkit.view.director.caption import Caption, NarratedStep, RunState
 from labkit.view.director.drawing_rows import ElementData, Row, differences
-from labkit.view.director.templates import Phrase, say, short, write_operator
-from labkit.view.layout.you import POOL_CLIENT, YOU
+from labkit.view.director.templates import Phrase, short, write_operator
+from labkit.view.layout.you import YOU, card_of, is_yours
 
 MAX_LISTED_REQUESTS = 6  # no card has room for more
 MAX_ERROR_LENGTH = 60  # about two lines of the card
+# Unlike "you", this fits the verbs of a sentence that was written for any client.
+YOUR_CLIENT = "your client"
 _SERIAL_FIELDS = ("serial", "number", "seq", "request_id")
-
-# A client that is a key, as in sessions[you-2], keeps its id.
-_MENTION = re.compile(rf"(?<![\w\[]){POOL_CLIENT.pattern}('s)?")
-_SUBJECT_AND_VERB = re.compile(rf"^{POOL_CLIENT.pattern} (\w+)")
-_IRREGULAR_VERBS = {"is": "are", "was": "were", "has": "have"}
 
 
 class YourRequests:
@@ -34,6 +30,7 @@ class YourRequests:
         self._run = run
         self._items: list[dict[str, str]] = []
         self._latest_indexes: dict[str, int] = {}  # of the items, by client
+        self._latest_requests: dict[str, Mapping[str, Any]] = {}  # by client
         self._elements: list[ElementData] = []
 
     def read(self, step: NarratedStep) -> Row | None:
@@ -41,11 +38,12 @@ class YourRequests:
         if step.kind == "invoke":
             to, request = step.data
             self._latest_indexes[step.node] = len(self._items)
+            self._latest_requests[step.node] = plain(request)
             self._items.append(_item(to, request_text(plain(request)), "waiting", "waiting"))
         elif step.kind == "ok" and step.node in self._latest_indexes:
             index = self._latest_indexes[step.node]
             item = self._items[index]
-            reply = reply_text(plain(step.data), self._run.nodes)
+            reply = reply_text(plain(step.data), self._latest_requests[step.node], self._run.nodes)
             self._items[index] = _item(item["to"], item["request"], reply, "answered")
         else:
             return None
@@ -111,19 +109,23 @@ def _telling_fields(message: Mapping[str, Any]) -> dict[str, Any]:
     return {field: fields[field] for field in fields if field not in _SERIAL_FIELDS} or fields
 
 
-def reply_text(reply: Mapping[str, Any], nodes: Collection[str]) -> str:
+def reply_text(reply: Mapping[str, Any], request: Mapping[str, Any], nodes: Collection[str]) -> str:
     """Describe a reply in a few words. A value that would be unclear alone has its field's name.
 
     Example:
-        >>> reply_text({"$": "Value", "value": 7}, ["n1"])
+        >>> reply_text({"$": "Value", "value": 7}, {"$": "Get"}, ["n1"])
         'Value 7'
-        >>> reply_text({"$": "Refused", "leader": "n1"}, ["n1"])
+        >>> reply_text({"$": "Refused", "leader": "n1"}, {"$": "Get"}, ["n1"])
         'Refused, leader n1'
+        >>> reply_text({"$": "Ok", "value": None}, {"$": "Put", "value": 7}, ["n1"])
+        'Ok'
     """
     name: str = reply["$"]
     if name == "Error" and reply.get("text"):
         return f"Error: {short(reply['text'], MAX_ERROR_LENGTH)}"
     fields = _telling_fields(reply)
+    if "value" in request and fields.get("value") is None:
+        fields.pop("value", None)  # Writes share this class with reads, and leave it empty.
     if fields in ({"result": True}, {"ok": True}) and name in ("Done", "Ok"):
         return name
     if len(fields) == 1:
@@ -135,35 +137,25 @@ def reply_text(reply: Mapping[str, Any], nodes: Collection[str]) -> str:
 
 
 def addressed(caption: Caption) -> Caption:
-    """Return a caption that says "you" wherever the given one names a client of the pool."""
-    words = _addressed_phrase(caption.words)
+    """Return a caption that says "your client" wherever the given one names one of the pool."""
     return replace(
         caption,
-        words=words,
+        words=_addressed_phrase(caption.words),
         why=_addressed_phrase(caption.why),
         chapter=_addressed_phrase(caption.chapter),
         title=_addressed_phrase(caption.title),
-        nodes=[POOL_CLIENT.sub(YOU, node) for node in caption.nodes],
-        key=caption.key or caption.words[0],
-        many=caption.many if words is caption.words else "",
+        nodes=[card_of(node) for node in caption.nodes],
     )
 
 
 def _addressed_phrase(phrase: Phrase) -> Phrase:
-    sentence = say(phrase)
-    if not _MENTION.search(sentence):
-        return phrase
-    begins_with_you = _MENTION.match(sentence)
-    sentence = _SUBJECT_AND_VERB.sub(lambda match: f"you {_second_person(match[1])}", sentence)
-    sentence = _MENTION.sub(lambda match: "your" if match[1] else "you", sentence)
-    return "{}", (sentence[0].upper() + sentence[1:] if begins_with_you else sentence)
+    parts = _addressed_value(phrase)
+    if parts[1:2] == [YOUR_CLIENT] and parts[0].startswith("{}"):
+        parts[1] = YOUR_CLIENT.capitalize()
+    return tuple(parts)
 
 
-def _second_person(verb: str) -> str:
-    if verb in _IRREGULAR_VERBS:
-        return _IRREGULAR_VERBS[verb]
-    if verb.endswith("ies"):
-        return verb.removesuffix("ies") + "y"
-    if verb.endswith(("sses", "shes", "ches", "xes", "oes")):
-        return verb.removesuffix("es")
-    return verb.removesuffix("s")
+def _addressed_value(value: Any) -> Any:
+    if isinstance(value, list | tuple):
+        return [_addressed_value(item) for item in value]
+    return YOUR_CLIENT if isinstance(value, str) and is_yours(value) else value

@@ -173,8 +173,8 @@ export interface Story {
 export interface RequestOffer {
   /** The nodes that handle at least one of the requests. */
   nodes: string[];
-  /** Each request in a few words and in full, and the nodes that handle it. */
-  buttons: { text: string; title: string; nodes: string[] }[];
+  /** Each request's class, its short and its full text, and the nodes that handle it. */
+  buttons: { name: string; text: string; title: string; nodes: string[] }[];
 }
 
 /** A request on the card "you". Its `text` says all of this in one line. */

@@ -9,14 +9,14 @@ from __future__ import annotations
 import re
 
 YOU = "you"
-POOL_CLIENT = re.compile(rf"{YOU}-\d+")
+_POOL_CLIENT = re.compile(rf"{YOU}-\d+")
 # The card has a single room, for the nodes' names, the buttons and the latest requests.
 REQUESTS_SLOT = "moves requests"
 
 
 def is_yours(id: str | None) -> bool:
     """Return whether an id is that of a client in the reader's pool."""
-    return id is not None and POOL_CLIENT.fullmatch(id) is not None
+    return id is not None and _POOL_CLIENT.fullmatch(id) is not None
 
 
 def card_of(id: str) -> str:

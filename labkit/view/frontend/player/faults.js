@@ -198,7 +198,14 @@ function faultButtons(player, target, args, isUseful = () => true) {
     .filter(({ controls }) => controls.some((control) => player.offers(control, args[0])))
     .map(({ action, text, tooltip, style }) => {
       const title = tooltip.replaceAll("{node}", args[0]);
-      return button({ text, title, kind: style, onclick: () => player.fault(action, args) });
+      const element = button({
+        text,
+        title,
+        kind: style,
+        onclick: () => player.fault(action, args),
+      });
+      element.dataset.action = action;
+      return element;
     });
 }
 

@@ -15,6 +15,9 @@ const TARGET_WEIGHT = 10;
 /** A brief menu moves one pixel further from its node to reach this much less into a card. */
 const DISTANCE_WEIGHT = 0.3;
 
+/** @type {WeakMap<object, boolean>} Whether a selection was made on a row, and not on its disc. */
+const isRowClick = new WeakMap();
+
 /**
  * Put the inspector beside what is selected, on the side where it covers the least of the cards.
  * @param {Player} player
@@ -28,7 +31,6 @@ export function placeMenu(player) {
   }
   const target = boxOfSelection(player) ?? stage;
   const { width, height } = menu.getBoundingClientRect();
-  const zoom = zoomOf(player.frame.stage);
 
   // Nodes stand around the middle, which messages cross. This side therefore hides the fewest.
   const isOnLeft = target.left + target.right < stage.left + stage.right;
@@ -48,8 +50,7 @@ export function placeMenu(player) {
   const cost = (place) =>
     cards.reduce((sum, card) => sum + overlap(place, card), TARGET_WEIGHT * overlap(place, target));
   const { left, top } = places.reduce((best, place) => (cost(place) < cost(best) ? place : best));
-  menu.style.left = `${(left - stage.left) / zoom}px`;
-  menu.style.top = `${(top - stage.top) / zoom}px`;
+  moveMenu(menu, player.frame.stage, left, top);
 }
 
 /**
@@ -68,6 +69,16 @@ function placeBriefMenu({ inspector: { element: menu }, frame, controls, selecte
     [...parent.querySelectorAll(selector)].map((element) => element.getBoundingClientRect());
   const id = CSS.escape(String(selected.id));
   const emblemSelector = `:is([data-node="${id}"], [data-disc="${id}"]) .lk-emblem`;
+  const rowSelector = `[data-node="${id}"]:not(:has(.lk-emblem))`;
+  if (!isRowClick.has(selected)) {
+    isRowClick.set(selected, !frame.stage.querySelector(`[data-disc="${id}"]:hover`));
+  }
+  const [row] = isRowClick.get(selected) ? boxesOf(frame.stage, `${rowSelector} > .lk-sheet`) : [];
+  if (row) {
+    moveMenu(menu, frame.stage, Math.min(row.left, stage.right - width), row.top - height);
+    return;
+  }
+
   const [emblem = stage] = boxesOf(frame.stage, emblemSelector);
   const linksArea = union([
     emblem,
@@ -94,9 +105,20 @@ function placeBriefMenu({ inspector: { element: menu }, frame, controls, selecte
     stage.bottom,
   ];
   const top = tops.reduce((best, other) => (cost(other) < cost(best) ? other : best));
-  const zoom = zoomOf(frame.stage);
-  menu.style.left = `${(left - stage.left) / zoom}px`;
-  menu.style.top = `${(top - stage.top) / zoom}px`;
+  moveMenu(menu, frame.stage, left, top);
+}
+
+/**
+ * @param {HTMLElement} menu
+ * @param {HTMLElement} stage
+ * @param {number} left With `top`, a place on the screen.
+ * @param {number} top
+ */
+function moveMenu(menu, stage, left, top) {
+  const origin = stage.getBoundingClientRect();
+  const zoom = zoomOf(stage);
+  menu.style.left = `${(left - origin.left) / zoom}px`;
+  menu.style.top = `${(top - origin.top) / zoom}px`;
 }
 
 /**

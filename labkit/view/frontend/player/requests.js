@@ -80,8 +80,8 @@ export class RequestCard {
     const { total } = this._listAfter(player.inPast() ? player.count : Infinity);
     // Until the kernel has answered the previous click, the button's values are out of date.
     const previousNumber = this._clicks.at(-1)?.number ?? total;
-    const { text } = player.film.offer.buttons[index];
-    const request = previousNumber > total ? `${text.split(" ")[0]} …` : text;
+    const { name, text } = player.film.offer.buttons[index];
+    const request = previousNumber > total ? `${name} …` : text;
     const number = previousNumber + 1;
     this._clicks.push({ number, to, request, reply: "sending", state: "waiting" });
     this._wantsToPlay = true;
