@@ -15,16 +15,19 @@ from labkit.view.live import LiveView
 PATIENCE_MILLISECONDS = 60_000
 
 # Renders the widget with a model whose kernel is the function `answer`, which returns the replies.
+# `deliver` hands the widget further messages.
 _MOUNT = """async ({script, values}) => {
   const widget = await import(URL.createObjectURL(new Blob([script], {type: "text/javascript"})));
   const listeners = new Set();
+  window.deliver = (json) => {
+    for (const reply of JSON.parse(json)) [...listeners].forEach((listener) => listener(reply));
+  };
   const model = {
     get: (name) => values[name],
     on: (event, listener) => event === "msg:custom" && listeners.add(listener),
     off: (_, listener) => listeners.delete(listener),
     async send(request) {
-      const replies = JSON.parse(await window.answer(JSON.stringify(request)));
-      for (const reply of replies) [...listeners].forEach((listener) => listener(reply));
+      window.deliver(await window.answer(JSON.stringify(request)));
     },
   };
   widget.default.render({model, el: document.querySelector(".labkit-widget")});

@@ -26,10 +26,10 @@ class Timer:
 class Kernel:
     """Stands in for the event loop of a kernel that has one view."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, **options):
         self.now = 0.0
         self.timers = []
-        self.view = FakeView(cluster, self, speed=None)
+        self.view = FakeView(cluster, self, speed=None, **options)
 
     def time(self):
         return self.now
