@@ -58,7 +58,7 @@ class SceneNode:
         """How it is drawn: "leader", "candidate", "member", "down" or "new"."""
         if not self.up:
             return "down" if self.crash_reason else "new"
-        if self.role in LEADER_ROLES:
+        if self.role and self.role.lower() in LEADER_ROLES:
             return "leader"
         if self.role and self.role.lower() in CANDIDATE_ROLES:
             return "candidate"

@@ -72,6 +72,11 @@ def test_nobody_moves_in_a_live_view_when_the_nodes_talk_and_their_logs_grow(siz
     assert places() == at_boot
 
 
+def test_three_live_nodes_keep_the_link_that_they_have_not_used():
+    update = Director(raft(3).trace, cast=Cast(is_live=True)).since()
+    assert len(update["plan"]["links"]) == 3
+
+
 @pytest.mark.parametrize("size", range(4, 10))
 def test_a_cut_passes_between_any_two_sides_and_their_rows_stand_together(size):
     cluster = raft(size)

@@ -18,7 +18,7 @@ from labkit.view.layout.spaces import (
     SPACES,
     Space,
 )
-from labkit.view.layout.table import TABLE_SPACES, beside_a_table, suits_a_table
+from labkit.view.layout.table import MIN_PEERS, TABLE_SPACES, beside_a_table, suits_a_table
 
 MAX_SILENT_NODES = 9  # among more, no links are drawn until somebody speaks
 MAX_LINKS = 70  # a denser mesh is drawn without its links
@@ -54,9 +54,13 @@ def make_plan(
     names = {pictograms.SERVER, *pictograms.BY_LOOK.values(), *emblem_by_id.values()}
     if has_table:
         names.add(pictograms.CUT)
+    links = _links(cast) | cast.cut_links
+    if cast.is_live and not is_composed and cast.edges is None and len(cast.nodes) < MIN_PEERS:
+        # A link that has carried nothing yet must not vanish. A ring always shows its mesh.
+        links |= set(combinations(sorted(cast.nodes), 2))
     return Plan(
         floors=floors,
-        links=[list(link) for link in sorted(_links(cast) | cast.cut_links)],
+        links=[list(link) for link in sorted(links)],
         clients=list(cast.clients),
         has_requests=cast.has_requests,
         emblems=emblem_by_id,

@@ -10,6 +10,7 @@ from itertools import pairwise
 from labkit.view.layout import Place, Plan
 from labkit.view.layout.circle import offset_from_line
 from labkit.view.layout.plan import MAX_SCALE, MIN_SCALE, Shape, Split
+from labkit.view.layout.you import REQUESTS_SLOT
 from labkit.view.pictures.svg import Box, between, point
 
 Size = tuple[float, float]
@@ -110,9 +111,11 @@ class Floor:
         fitting = (floor for floor in plan["floors"] if floor["width"] * MIN_SCALE <= width)
         floor = self._plan = next(fitting, plan["floors"][-1])
         self.height = max(height, floor["height"] * min(MIN_SCALE, width / floor["width"]))
+        # A ring and its table fill their floor, so they shrink a little to keep off the sides.
+        plain_scale = MIN_SCALE if "ring" in floor else 1
         # A floor is enlarged only once its corridors have half of their stretch.
         scale_for_width = max(
-            min(1, width / floor["width"]),
+            min(plain_scale, width / floor["width"]),
             width / (floor["width"] + floor["stretch"] / 2 + 2 * INSET),
         )
         self.scale = min(MAX_SCALE, scale_for_width, self.height / floor["height"])
@@ -182,8 +185,9 @@ class Floor:
         origin = start.port if start.facing > 0 else (start.bounds.right, start.centre[1])
         if end.column == start.column + 1:
             return Route(_wave(origin, end.port))
-        middle_column = self._bounds_in(1)
-        assert middle_column is not None
+        middle_seat = self._first_seat_of(1)
+        assert middle_seat is not None
+        middle_column = middle_seat.bounds
         y = self._top + self._plan["lane"]
         entry = (middle_column.left - LINK_CLEARANCE, y)
         return Route(_wave(origin, entry), _wave((middle_column.right, y), end.port))
@@ -203,15 +207,20 @@ class Floor:
         x, start_y = start.port
         _, end_y = end.port
         wall = self._left
-        if opposite := self._bounds_in(start.column + start.facing):
-            wall = opposite.left if start.facing > 0 else opposite.right
-        depth = min(MIN_BOW + BOW_PER_PIXEL * abs(end_y - start_y), abs(wall - x))
+        span = abs(end_y - start_y)
+        share = 1.0
+        if opposite := self._first_seat_of(start.column + start.facing):
+            wall = opposite.bounds.left if start.facing > 0 else opposite.bounds.right
+            # The card "you" has only one link, and a bow near it would seem to be another.
+            if any(room["slot"] == REQUESTS_SLOT for room in opposite.shape["rooms"]):
+                share = math.sqrt(span / self._plan["height"])
+        depth = min(MIN_BOW + BOW_PER_PIXEL * span, share * abs(wall - x))
         outer_x = x + start.facing * depth
         return Route((start.port, (outer_x, start_y), (outer_x, end_y), end.port))
 
-    def _bounds_in(self, column: int) -> Box | None:
+    def _first_seat_of(self, column: int) -> Seat | None:
         seats = [*self.discs.values(), *self.seats.values()]
-        return next((seat.bounds for seat in seats if seat.column == column), None)
+        return next((seat for seat in seats if seat.column == column), None)
 
 
 def _chord(start: Seat, end: Seat, control: Place) -> Route:

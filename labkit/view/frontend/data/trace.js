@@ -26,7 +26,7 @@ const LEADER_ROLES = new Set(["leader", "primary", "coordinator", "master"]);
  * @param {string | null} role
  */
 export function isLeaderRole(role) {
-  return LEADER_ROLES.has(role);
+  return typeof role === "string" && LEADER_ROLES.has(role.toLowerCase());
 }
 
 /**

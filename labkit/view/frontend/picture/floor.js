@@ -6,6 +6,7 @@ import { boxAround } from "../base/boxes.js";
 import { direction, formatPoint } from "../base/geometry.js";
 import { clamp } from "../base/numbers.js";
 import { haveSameSides } from "../data/partition.js";
+import { REQUESTS_SLOT } from "../data/you.js";
 
 /** @import { Berth, Box, FloorPlan, PlannedCard, Point, Shape } from "../types.d.ts" */
 
@@ -43,9 +44,11 @@ export class Floor {
     /** The height in CSS pixels that it needs for its texts to be large enough. */
     this.minHeight = Math.ceil(plan.height * Math.min(MIN_SCALE, room.width / plan.width));
     const height = Math.max(1, room.height);
+    // A ring and its table fill their floor, so they shrink a little to keep off the sides.
+    const plainScale = plan.ring ? MIN_SCALE : 1;
     // A floor is enlarged only once its corridors have half of their stretch.
     const scaleForWidth = Math.max(
-      Math.min(1, room.width / plan.width),
+      Math.min(plainScale, room.width / plan.width),
       room.width / (plan.width + plan.stretch / 2 + 2 * INSET),
     );
     /** CSS pixels for each of the floor's own, in which all other lengths are given. */
@@ -186,13 +189,15 @@ export class Floor {
   _bow(from, to) {
     const start = port(from);
     const end = port(to);
-    const opposite = this._firstSeatOf(from.column + from.facing)?.bounds;
+    const oppositeSeat = this._firstSeatOf(from.column + from.facing);
+    const opposite = oppositeSeat?.bounds;
     const wall = (from.facing > 0 ? opposite?.left : opposite?.right) ?? this.origin.x;
+    const span = Math.abs(to.y - from.y);
+    // The card "you" has only one link, and a bow that came near it would seem to be another.
+    const facesYou = oppositeSeat?.shape.rooms.some(({ slot }) => slot === REQUESTS_SLOT);
+    const share = facesYou ? Math.sqrt(span / this.plan.height) : 1;
     // The curve reaches three quarters of this depth.
-    const depth = Math.min(
-      MIN_BOW + BOW_PER_PIXEL * Math.abs(to.y - from.y),
-      Math.abs(wall - start.x),
-    );
+    const depth = Math.min(MIN_BOW + BOW_PER_PIXEL * span, share * Math.abs(wall - start.x));
     const x = start.x + from.facing * depth;
     return curve(start, { x, y: start.y }, { x, y: end.y }, end);
   }
