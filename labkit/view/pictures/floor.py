@@ -111,8 +111,10 @@ class Floor:
         fitting = (floor for floor in plan["floors"] if floor["width"] * MIN_SCALE <= width)
         floor = self._plan = next(fitting, plan["floors"][-1])
         self.height = max(height, floor["height"] * min(MIN_SCALE, width / floor["width"]))
-        # A ring and its table fill their floor, so they shrink a little to keep off the sides.
-        plain_scale = MIN_SCALE if "ring" in floor else 1
+        # A table fills its floor, which therefore shrinks a little to keep off the sides.
+        plain_scale = 1.0
+        if "ring" in floor or any(card["has_heads"] for card in floor["cards"].values()):
+            plain_scale = min(max(width / (floor["width"] + 2 * INSET), MIN_SCALE), 1)
         # A floor is enlarged only once its corridors have half of their stretch.
         scale_for_width = max(
             min(plain_scale, width / floor["width"]),

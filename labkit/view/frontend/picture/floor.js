@@ -44,8 +44,9 @@ export class Floor {
     /** The height in CSS pixels that it needs for its texts to be large enough. */
     this.minHeight = Math.ceil(plan.height * Math.min(MIN_SCALE, room.width / plan.width));
     const height = Math.max(1, room.height);
-    // A ring and its table fill their floor, so they shrink a little to keep off the sides.
-    const plainScale = plan.ring ? MIN_SCALE : 1;
+    // A table fills its floor, which therefore shrinks a little to keep off the sides.
+    const hasTable = plan.ring || Object.values(plan.cards).some((card) => card.has_heads);
+    const plainScale = hasTable ? clamp(room.width / (plan.width + 2 * INSET), MIN_SCALE, 1) : 1;
     // A floor is enlarged only once its corridors have half of their stretch.
     const scaleForWidth = Math.max(
       Math.min(plainScale, room.width / plan.width),
