@@ -326,7 +326,7 @@ export class Picture {
 
   /** @param {string | undefined} askedNode */
   _drawYourLink(askedNode) {
-    if (!askedNode) return;
+    if (!this._plan.has_requests) return;
     setAttribute(this.yourLink, "d", this.floor.route(YOU, askedNode)?.path ?? "");
     if (!this.yourLink.isConnected) this.layers.links.append(this.yourLink);
   }

@@ -87,6 +87,7 @@ function placeBriefMenu({ inspector: { element: menu }, frame, controls, selecte
   const obstacles = [
     linksArea,
     ...boxesOf(frame.stage, ".lk-sheet, .lk-disc, .lk-requests"),
+    ...boxesOf(frame.stage.parentElement, ".lk-requests button"),
     ...boxesOf(controls.faultRow, "button"),
   ];
 

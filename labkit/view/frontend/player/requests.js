@@ -122,9 +122,13 @@ export class RequestCard {
 
   /** @param {string[]} ids */
   _drawNodes(ids) {
-    if (!ids.includes(this.askedNode)) {
-      [this.askedNode] = ids;
-      if (ids.length) this._player.refresh(); // The picture has yet to draw the link.
+    const { port, count } = this._player;
+    const chosenNode = ids.includes(this.askedNode) ? this.askedNode : ids[0];
+    // A recording shows the choice that was made for its latest request.
+    const askedNode = port ? chosenNode : this._listAfter(count).items.at(-1)?.to ?? chosenNode;
+    if (askedNode !== this.askedNode) {
+      this.askedNode = askedNode;
+      this._player.refresh(); // The picture has yet to draw the link.
     }
     if (String(ids) !== this._nodesKey) {
       this._nodesKey = String(ids);
