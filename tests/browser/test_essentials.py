@@ -35,7 +35,7 @@ def test_play_advances_the_cluster_and_shows_the_leader(page: Page):
 
 
 def test_a_click_on_a_node_can_crash_it(live_page: Page):
-    live_page.click(".lk-node[data-node=n2] .lk-emblem")
+    live_page.click(".lk-node[data-node=n2] .lk-name")
     live_page.evaluate("() => { view.model.answering = false; }")
     live_page.click(".lk-danger")
     expect(live_page.locator(".lk-node[data-node=n2]")).to_have_class(re.compile("lk-pending"))

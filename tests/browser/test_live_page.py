@@ -181,7 +181,7 @@ def test_a_partition_can_be_chosen_with_the_keyboard(live_page: Page):
 def test_a_fault_in_the_past_asks_for_a_fork(live_page: Page):
     live_page.focus(".lk-timeline")
     live_page.keyboard.press("Home")
-    live_page.click(".lk-node[data-node=n1] .lk-emblem")
+    live_page.click(".lk-node[data-node=n1] .lk-name")
     expect(live_page.locator(".lk-inspector small").first).to_contain_text("replaces the future")
     live_page.click(".lk-inspector .lk-danger, .lk-inspector .lk-primary")
     assert (
@@ -189,7 +189,7 @@ def test_a_fault_in_the_past_asks_for_a_fork(live_page: Page):
         and sent_messages(live_page, "fork")[0]["count"] == 0
     )
     live_page.keyboard.press("l")
-    live_page.click(".lk-node[data-node=n1] .lk-emblem")
+    live_page.click(".lk-node[data-node=n1] .lk-name")
     expect(live_page.locator(".lk-inspector .lk-past-notice")).to_have_count(0)
     live_page.click(".lk-danger")
     assert sent_messages(live_page, "fault")[0]["action"] == "crash"
@@ -304,7 +304,7 @@ def test_stepping_past_the_end_advances_the_cluster(live_page: Page):
 
 
 def test_a_fault_that_changes_nothing_does_not_stay_pending(live_page: Page):
-    live_page.click(".lk-node[data-node=n2] .lk-emblem")
+    live_page.click(".lk-node[data-node=n2] .lk-name")
     live_page.click(".lk-danger")
     expect(live_page.locator(".lk-pending")).to_have_count(0)
 
@@ -396,7 +396,7 @@ def test_a_partition_in_the_past_leaves_out_a_node_that_joins_later(page: Page, 
     document = changing_run().trace.document()
     open_widget(page, document, known=document["now"], openAt=0.4, stay=True)
     expect(page.locator(".lk-clock")).to_contain_text("0.400")
-    node = page.locator(".lk-node[data-node=n1] .lk-emblem")
+    node = page.locator(":is([data-node=n1], [data-disc=n1]) .lk-emblem")
     if way == "cut off":
         node.click()
         page.get_by_role("button", name="Cut off").click()

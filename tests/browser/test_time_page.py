@@ -94,7 +94,7 @@ def forked(page: Page) -> Page:
     open_widget(page, known=0.85, openAt=0.85, fork=forked_from(count))
     go_to_start(page)
     page.keyboard.press("n")
-    page.click(".lk-node[data-node=n1] .lk-emblem")
+    page.click(".lk-node[data-node=n1] .lk-name")
     page.click(".lk-inspector .lk-danger")
     expect(page.locator(".lk-copy-notice")).to_contain_text("a copy of your cluster")
     return page
@@ -111,7 +111,7 @@ def test_a_fork_replaces_the_run_and_shares_its_earlier_events(forked: Page):
 def test_a_fork_keeps_the_keys_and_takes_faults_at_its_end(forked: Page):
     forked.keyboard.press("End")
     expect(forked.locator(".lk-play")).to_have_attribute("aria-label", "Continue")
-    forked.click(".lk-node[data-node=n2] .lk-emblem")
+    forked.click(".lk-node[data-node=n2] .lk-name")
     forked.click(".lk-inspector .lk-danger")
     assert sent_messages(forked, "fault")[-1]["run"] == 1
 
@@ -166,7 +166,7 @@ def test_a_fault_that_is_injected_while_a_fork_is_on_its_way_goes_to_the_fork(pa
 def test_a_failed_fork_shows_its_error(live_page: Page):
     go_to_start(live_page)
     live_page.keyboard.press("n")
-    live_page.click(".lk-node[data-node=n1] .lk-emblem")
+    live_page.click(".lk-node[data-node=n1] .lk-name")
     live_page.click(".lk-inspector .lk-danger")
     expect(live_page.locator(".lk-alert")).to_have_text("this run cannot be forked")
 
@@ -186,7 +186,7 @@ FORMS = [
 def test_node_fault_forms_send_their_settings(
     live_page: Page, fold: str, fields: dict[str, str], deed: tuple
 ):
-    live_page.click(".lk-node[data-node=n2] .lk-emblem")
+    live_page.click(".lk-node[data-node=n2] .lk-name")
     live_page.get_by_role("button", name="More…").click()
     form = live_page.locator(f'[data-fold="{fold}"]')
     expect(form).to_be_hidden()
@@ -200,7 +200,7 @@ def test_node_fault_forms_send_their_settings(
 
 
 def test_a_link_is_cut_one_way_and_made_lossy(live_page: Page):
-    live_page.click(".lk-node[data-node=n2] .lk-emblem")
+    live_page.click(".lk-node[data-node=n2] .lk-name")
     live_page.get_by_role("button", name="More…").click()
     live_page.select_option("[aria-label='A link of n2']", "n2>n4")
     live_page.select_option("[aria-label=Direction]", "there")

@@ -105,7 +105,7 @@ def test_a_widget_wakes_a_quiet_run_and_the_paused_picture_is_the_notebooks_clus
     button.click()
     expect(play).to_have_attribute("aria-label", "Pause")
 
-    view.locator(".lk-node[data-node=n2] .lk-emblem").click()
+    view.locator(".lk-node[data-node=n2] .lk-name").click()
     view.locator(".lk-inspector .lk-danger").click()
     expect(view.locator(".lk-words")).to_have_text("n2 crashes.")
     play.click()

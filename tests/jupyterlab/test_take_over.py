@@ -52,7 +52,7 @@ def test_a_replay_is_taken_over_in_place_while_its_kernel_lives(lab):
     expect(violation).to_be_hidden()
     panel.get_by_role("button", name="n2 receives Sold() from n1").click()
     expect(panel).to_contain_text("after 1 change of yours")
-    page.locator(".labkit-live .lk-node[data-node=n3] .lk-emblem").click()
+    page.locator(".labkit-live .lk-node[data-node=n3] .lk-name").click()
     page.click(".labkit-live .lk-inspector .lk-danger")
     expect(panel).to_contain_text("after 2 changes of yours")
 
