@@ -519,6 +519,9 @@ class LiveView(anywidget.AnyWidget):
         if start < math.inf:
             if phrases := self._focus.outcome_of(cluster):
                 return {"from": start, "phrases": phrases, "source": "focus"}
+            if self._buttons:
+                phrases = [["The cluster is waiting for a request."]]
+                return {"from": start, "phrases": phrases, "source": "silence"}
             if phrases := self._current_director().summary():
                 return {"from": start, "phrases": phrases, "source": "summary"}
             return {"from": start, "phrases": [["Nothing else happens."]], "source": "silence"}

@@ -91,7 +91,7 @@ def test_a_write_and_an_election_each_take_about_three_seconds():
 
 
 @pytest.mark.usefixtures("endless_lease", "slow")
-def test_every_request_is_captioned_and_no_timer_of_a_protocol_is():
+def test_every_request_is_captioned_and_no_bookkeeping_of_a_protocol_is():
     cluster = Cluster(RaftLog, size=3, seed=1)
     cluster.run(0.5)
     kernel = playing(cluster)
@@ -103,6 +103,7 @@ def test_every_request_is_captioned_and_no_timer_of_a_protocol_is():
     text = " ".join(say(caption["words"]) for caption in captions)
     assert text.count("ann asks") == 6
     assert "timer" not in text
+    assert "receives Append" not in text
 
 
 class Beat(Message):

@@ -433,8 +433,8 @@ class Director:
 
     def _default_captions(self, step: NarratedStep) -> list[Caption]:
         # While the picture moves on, a protocol's bookkeeping would crowd out its own captions.
-        is_plain_timer = step.kind == "timer" and not step.notes
-        if self.tempo and is_plain_timer and self._follows_protocol(step.node):
+        is_bookkeeping = step.kind in ("timer", "deliver", "own") and not step.notes
+        if self.tempo and is_bookkeeping and self._follows_protocol(step.node):
             return []
         return list(self._default_narrator.tell(step))
 

@@ -20,6 +20,8 @@ export class LivePlayer extends Player {
   _isAtPresent = false;
   /** Whether the picture has come to rest because nothing more could happen. */
   _isQuiet = false;
+  /** Until then, the picture stands still only because nobody has started it. */
+  _hasBeenPaused = this.session.run > 0;
   /** @type {Caption | undefined} The weightiest that has come while another was being read. */
   _waitingCaption;
   /** Where the latest caption that playback has passed begins, in virtual seconds. */
@@ -52,6 +54,16 @@ export class LivePlayer extends Player {
     return this.film.outcome?.from ?? Infinity;
   }
 
+  /** Whether a request is the way to go on. Starting again would make the next one a fork. */
+  get _awaitsRequest() {
+    return Boolean(this.film.offer) && this.isOver;
+  }
+
+  /** @override */
+  get nextStep() {
+    return this._awaitsRequest ? null : super.nextStep;
+  }
+
   /** @override */
   inPast() {
     return !this.atNow && !this._isAtPresent;
@@ -79,14 +91,35 @@ export class LivePlayer extends Player {
     this._lease.end();
   }
 
+  /**
+   * Stay at the chosen moment, which would otherwise be gone before the reader could act on it.
+   * @param {number} time
+   * @override
+   */
+  dragTo(time) {
+    this.pause();
+    super.dragTo(time);
+  }
+
+  /**
+   * In a view with requests, any first move starts the run, as a request does.
+   * @param {Parameters<Player["fault"]>} fault
+   * @override
+   */
+  fault(...fault) {
+    super.fault(...fault);
+    if (this.film.offer && !this._hasBeenPaused) this.play();
+  }
+
   /** @override */
   play() {
     if (this.playing) this.drivesCluster = true;
-    else super.play();
+    else if (!this._awaitsRequest) super.play();
   }
 
   /** @override */
   pause() {
+    this._hasBeenPaused = true;
     this._lease.end();
     super.pause();
   }

@@ -12,6 +12,9 @@ import { Trace } from "../data/trace.js";
 /** @import { EventsMessage, KernelMessage, LiveModel, ReplacedMessage } from "../types.d.ts" */
 /** @import { TraceHeader, Value, Values } from "../types.d.ts" */
 
+const COPY_DISCARDED = "A cell or a widget has changed your cluster, so the view shows it again. " +
+  "What you did in the copy is undone.";
+
 export class Session {
   /** The number of the run on screen. */
   run = 0;
@@ -185,7 +188,7 @@ export class Session {
   /** Show the next run from the moment that the kernel has named, and play what is new in it. */
   _showNextRun() {
     const { time, count, shared } = this._next.message;
-    const { selected } = this.player;
+    const { selected, isCopy: wasCopy } = this.player;
     const hadFocus = this.root.contains(focusedElement(this.root));
 
     const player = this._replacePlayer();
@@ -194,6 +197,7 @@ export class Session {
     player.seek(time, count);
     if (!player.atNow) player.catchUp();
     this._finishFork();
+    if (wasCopy && !player.isCopy) player.showAlert(COPY_DISCARDED);
     if (hadFocus) this.root.focus({ preventScroll: true });
   }
 }

@@ -199,6 +199,7 @@ export class CaptionPanel {
     const { film, port, trace } = this.player;
     if (caption) return [formatPhrase(caption.words), formatPhrase(caption.why ?? [])];
     if (!this.player.isNarrated) return [""];
+    if (port && film.offer) return ["Choose a node, and send it a request."];
     if (!film.captions.length) {
       const hint = port ? "Press Continue to run the cluster." : "This trace is empty.";
       // A recording that is taken over at its first frame has skipped the run's beginning.

@@ -100,7 +100,7 @@ export class Player extends Playback {
     this.captionPanel = new CaptionPanel(this);
     /** @type {Inspector} */
     this.inspector = new Inspector(this);
-    this.timeline = new Timeline(trace, (time) => this.seek(time));
+    this.timeline = new Timeline(trace, (time) => this.dragTo(time));
     /** @type {Controls} */
     this.controls = new Controls(this);
     /** @type {RequestCard} */
@@ -349,6 +349,11 @@ export class Player extends Playback {
     // Without the switch, the reader could not turn this off again.
     this.advancesByClick = isOn && this._hasClickSwitch;
     this.refresh();
+  }
+
+  /** @param {number} time Where the reader points on the timeline. */
+  dragTo(time) {
+    this.seek(time);
   }
 
   /** @param {boolean} isInspecting */
