@@ -130,7 +130,10 @@ def test_a_violation_is_captioned_even_if_its_time_was_rounded_down(page: Page, 
     assert "waits" in page.inner_text(".lk-words")
 
 
-def test_a_candidates_votes_are_counted_towards_the_quorum(raft: Page):
+def test_a_candidates_votes_are_counted_towards_the_quorum(raft: Page, tmp_path):
+    raft.goto(Replay(raft_run().trace, ring=True).save(tmp_path / "composed.html").as_uri())
+    raft.wait_for_selector(".lk-words")
+    drawn(raft)
     seek_to(raft, "n4 needs one more vote")
     expect(raft.locator("[data-node=n4] .lk-tally .lk-block:not(.lk-block-open)")).to_have_text(
         ["n2", "n4"]
@@ -144,11 +147,11 @@ def test_a_candidates_votes_are_counted_towards_the_quorum(raft: Page):
 
 def test_log_entries_in_a_card_are_dashed_until_committed(raft: Page):
     seek_to(raft, "n4 appends x = 7 to its log")
-    expect(raft.locator("[data-node=n4] .lk-records .lk-block-open")).to_have_text("x=7")
+    expect(raft.locator("[data-node=n4] .lk-cells .lk-block-open text")).to_have_text("x=7")
     seek_to(raft, "n4, the leader, crashes")
-    expect(raft.locator("[data-node=n1] .lk-records .lk-block:not(.lk-block-open)")).to_have_text(
-        "x=7"
-    )
+    expect(
+        raft.locator("[data-node=n1] .lk-cells .lk-block:not(.lk-block-open) text")
+    ).to_have_text(["–", "x=7"])
 
 
 def test_a_chapter_shows_the_time_of_the_event_that_it_names(raft: Page):

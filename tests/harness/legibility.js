@@ -88,8 +88,8 @@ export function* illegibleTexts(root) {
 export function* strayTexts(root) {
   for (const card of root.querySelectorAll(".lk-card[text-anchor=start]")) {
     const sheet = boxOf(card.querySelector(".lk-sheet"));
-    // The heads of a table stand above its first card.
-    for (const text of card.querySelectorAll("text:not(.lk-side, .lk-heads *)")) {
+    // The heads of a table stand above its first card, and a badge may straddle the edge.
+    for (const text of card.querySelectorAll("text:not(.lk-side, .lk-heads *, .lk-term-badge *)")) {
       if (!text.textContent || !isVisible(text) || contains(sheet, boxOf(text))) continue;
       const sentence = `“${text.textContent}” is outside its card`;
       yield { kind: `${nameOf(text)} is outside its card`, sentence };

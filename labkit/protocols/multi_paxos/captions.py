@@ -53,7 +53,8 @@ class MultiPaxosNarrator(Narrator):
         chosen = self.get(node, "log", state) or []
         accepted = state.get("accepted")
         entries = dict(enumerate(chosen, 1))
-        for proposal in accepted.values() if isinstance(accepted, dict) else ():
+        proposals = accepted.values() if isinstance(accepted, dict) else ()
+        for proposal in proposals:
             match proposal:
                 case {"index": int(index), "entry": entry}:
                     entries.setdefault(index, entry)
