@@ -520,7 +520,7 @@ class LiveView(anywidget.AnyWidget):
             if phrases := self._focus.outcome_of(cluster):
                 return {"from": start, "phrases": phrases, "source": "focus"}
             if self._buttons:
-                phrases = [["The cluster is waiting for a request."]]
+                phrases = [["Nothing else happens until your next move."]]
                 return {"from": start, "phrases": phrases, "source": "silence"}
             if phrases := self._current_director().summary():
                 return {"from": start, "phrases": phrases, "source": "summary"}
