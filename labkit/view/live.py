@@ -117,6 +117,7 @@ class LiveView(anywidget.AnyWidget):
 
         # While a copy is shown: the time that the notebook's cluster had reached before that.
         self._original_time: float | None = None
+        self._original_input_count = 0  # how many of its inputs the view has seen
 
         # These apply to the first player that connects. Unless the caller chose the time, the
         # player plays on from there if the cluster has run further in the meantime.
@@ -329,6 +330,7 @@ class LiveView(anywidget.AnyWidget):
         """Note that a `fork` is about to be shown in place of the notebook's cluster."""
         if self._original_time is None:
             self._original_time = self._cluster.now
+            self._original_input_count = len(self._cluster.inputs)
         return fork
 
     def _change_past(self, request: dict[str, Any]) -> None:
@@ -538,7 +540,7 @@ class LiveView(anywidget.AnyWidget):
         acting_view = _acting_view.get()
         if acting_view is self:
             return
-        if self._original_time is None:
+        if self._original_time is None or self._pass_on_link_settings(original):
             self._record_at_end_of_cell()
             self._notify_soon()
         # Another view that is playing would otherwise take the copy away as soon as it is made.
@@ -547,6 +549,21 @@ class LiveView(anywidget.AnyWidget):
             self._original_time = None
             self._replace_run(original, shared=0, time=time_before_change)
             self._record_at_end_of_cell()
+
+    def _pass_on_link_settings(self, original: Any) -> bool:
+        """Repeat a call of `link` on the copy, so that a slider does not discard what is shown.
+
+        Returns:
+            Whether that call was the change to the notebook's cluster, and the copy took it.
+        """
+        new_inputs = original.inputs[self._original_input_count :]
+        self._original_input_count = len(original.inputs)
+        if [entry.action for entry in new_inputs] != ["fault"]:
+            return False
+        (fault,) = new_inputs[0].args
+        if fault.action != "link":
+            return False
+        return self._try_action(self._cluster.do, fault.at(self._cluster.now)) is None
 
     def _notify_soon(self) -> None:
         """Tell the player that the trace has grown, at most once in an interval."""

@@ -204,6 +204,20 @@ async def test_another_view_that_plays_the_cluster_does_not_take_the_copy_away()
 
 
 @in_a_loop
+async def test_a_slider_for_loss_acts_on_the_copy_and_keeps_it():
+    cluster, view = viewed_cluster()
+    crash_in_the_past(view, "n1", 0.5)
+    cluster.link(loss=0.5)
+    view.answer({"type": "pull", "run": 1})
+    kinds = view.sent[-1]["columns"]["kind"]
+    assert "crash" in kinds
+    assert kinds[-1] == "link"
+
+    cluster.run(0.1)
+    assert view.sent[-1]["is_copy"] is False
+
+
+@in_a_loop
 async def test_the_saved_recording_is_of_the_run_on_screen():
     cluster, view = viewed_cluster()
     handle = FakeDisplay()

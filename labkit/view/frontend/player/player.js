@@ -38,7 +38,7 @@ const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
 const MAX_FRAME_SECONDS = 0.1;
 
 const COPY_NOTICE =
-  "This is a copy of your cluster. When a cell changes the original, the view returns to it.";
+  "You changed the past, so this is a copy of your cluster. Running the original discards it.";
 
 /**
  * @typedef {object} PlayerOptions
