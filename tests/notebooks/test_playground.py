@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 
 from labkit.catalog import cells
+from labkit.protocols.sessions import Put
+from labkit.view.director import transcript
 from tests.harness.suites import COURSE
 
 pytestmark = pytest.mark.usefixtures("slow")
@@ -32,9 +34,47 @@ def test_a_replicated_log_opens_with_the_first_node_leading(cell: str, name: str
     assert [node.id for node in nodes if node.role == "leader"] == ["n1"]
 
 
-@pytest.mark.parametrize("cell", ["commit", "quorums"])
-def test_a_section_needs_no_earlier_cell(cell: str) -> None:
-    run(SOURCES[cell])
+def test_a_caption_tells_that_the_old_leaders_entry_is_overwritten() -> None:
+    servers = run(SOURCES["raft"])["servers"]
+    servers.partition({"n1", "n2"})
+    servers.client("ann").invoke("n1", Put("x", 1))
+    servers.run(1.0)
+    servers.heal()
+    servers.run(0.5)
+    assert "n1 deletes x = 1 from its log." in transcript(servers.trace)
+
+
+def test_a_caption_tells_how_a_paxos_server_catches_up() -> None:
+    paxos = run(SOURCES["paxos"])["paxos"]
+    paxos.crash("n2")
+    paxos.client("ann").call("n1", Put("x", 1))
+    paxos.restart("n2")
+    paxos.run(0.5)
+    assert "n2 catches up to command 1." in transcript(paxos.trace)
+
+
+def test_a_caption_tells_that_the_restarted_coordinator_presumes_an_abort() -> None:
+    names = run(SOURCES["commit"])
+    database = names["database"]
+    database.client("ann").invoke("n1", names["Transact"]("x", "1"))
+    database.run(until=lambda cluster: bool(cluster.nodes["n1"].votes))
+    database.restart("n1")
+    database.run(1.0)
+    assert "n1 has no record of a commit" in transcript(database.trace)
+
+
+def test_a_read_at_a_server_that_is_cut_off_waits_and_then_gets_the_latest_value() -> None:
+    names = run(SOURCES["quorums"])
+    quorums = names["quorums"]
+    quorums.partition({"n3"})
+    quorums.client("ann").call("n1", names["abd"].Write("x", "1"))
+    quorums.client("ann").invoke("n3", names["abd"].Read("x"), timeout=None)
+    quorums.run(1.0)
+    assert list(quorums.history)[-1].outcome == "pending"
+
+    quorums.heal()
+    quorums.run(1.0)
+    assert list(quorums.trace.select("ok"))[-1].data.value == "1"
 
 
 def test_the_slider_loses_copies_but_no_requests() -> None:

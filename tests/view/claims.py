@@ -230,6 +230,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     "{} installs {}'s snapshot.": lambda facts, node, other: (
         "InstallSnapshot" in facts.heard_from(other)
     ),
+    "{} catches up to command {}.": lambda facts, node, count: len(facts.of(node, "log")) == count,
     "Command {} is chosen: {}.": lambda facts, number, said: any(
         len(log) >= number and (said == "a no-op" or holds(log[number - 1], said))
         for log in facts.all("log").values()
@@ -435,6 +436,7 @@ WHYS: dict[str, Callable[..., bool]] = {
         other in facts.state
     ),
     "{} of {} logs contain it, which is a majority.": lambda facts, count, size: count > size / 2,
+    "At least {} of {} logs contain it: a majority.": lambda facts, count, size: count > size / 2,
     "The critical section is empty.": lambda facts: "critical" not in facts.all("phase").values(),
     "No other process is in it.": lambda facts: (
         list(facts.all("phase").values()).count("critical") == 1

@@ -91,6 +91,10 @@ class MultiPaxosNarrator(Narrator):
             command = entry_words(new_log[-1]) or "a no-op"
             words = ("Command {} is chosen: {}.", len(new_log), command)
             return [Caption(words, nodes=[node], weight=HEADLINE)]
+        if new_log and step.message.get("$") == "Chosen":
+            words = ("{} catches up to command {}.", node, len(new_log))
+            source = ("{} has sent it the chosen commands that it lacked.", step.sender)
+            return [Caption(words, source, nodes=[node], weight=HEADLINE)]
         return labels_only(labels)
 
 

@@ -440,11 +440,16 @@ class LogNarrator(Narrator):
 
         if discarded_range := self._counter_increase(step, "discarded"):
             return [self._compaction_caption(step, *discarded_range)]
+        # The message that overwrites an entry often advances the commit index too.
+        old_log, log = (entries or [] for entries in log_change or (None, None))
+        kept_count = common_prefix_length(old_log, log)
+        if kept_count < len(old_log):
+            position = kept_count + self._discarded_count(step.node)
+            command = entry_words(old_log[kept_count]) or "an entry"
+            return [self._deletion_caption(step, position, command)]
         if committed_range := self._counter_increase(step, "commit"):
             return self._tell_commit(step, *committed_range)
-        if log_change:
-            return self._tell_log_change(step, log_change[0] or [], log_change[1])
-        return ()
+        return self._tell_append(step, log[kept_count:])
 
     def _counter_increase(self, step: NarratedStep, item: str) -> tuple[int, int] | None:
         """Return a counter's values before and after a step, if the step increased it."""
@@ -465,21 +470,10 @@ class LogNarrator(Narrator):
         chapter = ("Request: {}", command)
         return [Caption(words, nodes=[step.node, server], labels=labels, chapter=chapter)]
 
-    def _tell_log_change(
-        self, step: NarratedStep, old_log: list[Any], log: list[Any]
-    ) -> Iterable[Caption]:
-        """Caption a node that appends or deletes entries."""
+    def _tell_append(self, step: NarratedStep, entries: list[Any]) -> Iterable[Caption]:
+        """Caption a node that appends entries."""
         node = step.node
-        unchanged_length = common_prefix_length(old_log, log)
-        if unchanged_length < len(old_log):
-            deleted_command = entry_words(old_log[unchanged_length]) or "an entry"
-            return [
-                self._deletion_caption(
-                    step, unchanged_length + self._discarded_count(node), deleted_command
-                )
-            ]
-
-        commands = _describe_commands(log[unchanged_length:])
+        commands = _describe_commands(entries)
         if not commands:
             return ()
         if self.get(node, "role") != "leader":
@@ -496,13 +490,15 @@ class LogNarrator(Narrator):
     def _deletion_caption(self, step: NarratedStep, position: int, command: str) -> Caption:
         """Caption a node that deletes the entry at a position, with all that follow it."""
         node = step.node
-        if position < (self._commit_index(node) or 0):
+        old_commit, _ = self._counter_increase(step, "commit") or (self._commit_index(node), None)
+        if position < (old_commit or 0):
             words = ("{} deletes {}, which was committed!", node, command)
             return Caption(words, nodes=[node], weight=HEADLINE)
         why: Phrase = ()
         if step.sender and self._entry_at(step.sender, position) is not None:
             why = ("The entry conflicts with {}'s log.", step.sender)
-        return Caption(("{} deletes {} from its log.", node, command), why, nodes=[node])
+        words = ("{} deletes {} from its log.", node, command)
+        return Caption(words, why, nodes=[node], weight=HEADLINE)
 
     def _compaction_caption(
         self, step: NarratedStep, old_discarded: int, new_discarded: int
@@ -540,6 +536,8 @@ class LogNarrator(Narrator):
         ]
         if len(holders) < self.majority_for(node):
             why = ("Only {} of {} logs contain it now.", len(holders), len(members))
+        elif any(member not in self.run.state for member in members):  # Its disk may have it too.
+            why = ("At least {} of {} logs contain it: a majority.", len(holders), len(members))
         else:
             why = ("{} of {} logs contain it, which is a majority.", len(holders), len(members))
 

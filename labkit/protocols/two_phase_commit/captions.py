@@ -90,7 +90,7 @@ class TwoPhaseCommitNarrator(Narrator):
         return [*super().draw(node, state), *_tallies(self._latest_polls.get(node))]
 
     def status(self, node: str, state: Mapping[str, Any]) -> tuple[str, str | None] | None:
-        if node in self._latest_polls:
+        if node in self._latest_polls or "unacknowledged" in state:
             return "coordinator", "blue"
         log = self.get(node, "log", state)
         if isinstance(log, Mapping) and "yes" in log.values():
@@ -134,13 +134,19 @@ class TwoPhaseCommitNarrator(Narrator):
             outcome_verb = "commits" if decision == "commit" else "aborts"
             words = ("{} learns that transaction {} {}.", node, transaction, outcome_verb)
             labels = {step.flight.id: str(decision)}
-            return Caption(
-                words,
-                ("{} knew the decision.", step.sender),
-                nodes=[node, step.sender],
-                labels=labels,
-            )
+            source = self._source_of_decision(step.sender, transaction, decision)
+            return Caption(words, source, nodes=[node, step.sender], labels=labels)
         return None
+
+    def _source_of_decision(self, informant: str, transaction: str, decision: Any) -> Phrase:
+        decisions = self.get(informant, "decision")
+        if not isinstance(decisions, Mapping):
+            return ()
+        if transaction in map(str, decisions):
+            return ("{} knew the decision.", informant)
+        if decision == "abort":
+            return ("{} has no record of a commit, so it presumes an abort.", informant)
+        return ()
 
     def _new_decision(self, step: NarratedStep) -> tuple[str, Any] | None:
         """Return a transaction that the node has decided in this step, with the decision."""
@@ -168,6 +174,8 @@ class TwoPhaseCommitNarrator(Narrator):
             return f"{_describe_write(message)}?"
         if "decision" in message:
             return str(message["decision"])
+        if "result" in message:
+            return short(message["result"])
         return "decision?" if message["$"].lower() == "decisionrequest" else "done"
 
     def _client_request_caption(self, step: NarratedStep) -> Caption:
