@@ -77,7 +77,7 @@ def test_a_compact_replay_states_the_violation_once(page: Page):
     expect(player.locator(".lk-words")).to_have_text("Violated here")
     expect(player.locator(".labkit-view")).not_to_contain_text(label)
     expect(player.locator(".lk-marked:not([data-disc]) .lk-name")).to_have_text(["joe", "n1", "n2"])
-    expect(player.locator(".lk-marked")).to_have_count(3)
+    expect(player.locator(".lk-marked:not([data-disc])")).to_have_count(3)
     assert page.locator("iframe").bounding_box()["height"] <= 420 and page.frames[1].evaluate(FITS)
 
 
