@@ -684,7 +684,9 @@ class Cluster(FaultInjection, display.Displayable):
         Args:
             *views: The names of the views, as in `cluster.view("cluster", "table")`. By default
                 labkit chooses them.
-            **options: The options of `labkit.view.show_live`.
+            **options: The options of `labkit.view.show_live`. For example,
+                `requests=[Put("x", 7), Get("x")]` adds buttons that send these messages, and
+                `show=["log"]` chooses the attributes that the nodes' cards show.
         """
         from labkit.view import show_live
 

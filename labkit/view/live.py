@@ -622,6 +622,15 @@ def _story_of_window(story: dict[str, Any], left_out: dict[str, Any]) -> dict[st
     return window
 
 
+def _check_option_names(names: Iterable[str]) -> None:
+    choices = sorted(["at", "layout", "requests", "speed", *vars(Focus())])
+    for name in names:
+        if name not in choices:
+            raise LabkitError(
+                f"a view has no option {name!r}; its options are {', '.join(choices)}"
+            )
+
+
 def show_live(
     cluster: Any,
     *views: str,
@@ -651,12 +660,13 @@ def show_live(
         **focus: The options of `labkit.view.director.Focus`, such as `title`, `watch` and `draw`.
 
     Raises:
-        LabkitError: A view is unknown, the run has not reached the time `at`, or no node handles
-            one of the `requests`.
+        LabkitError: A view or an option is unknown, the run has not reached the time `at`, or no
+            node handles one of the `requests`.
     """
     view_names = chosen(views)
+    _check_option_names(focus)
     view_focus = Focus(**focus)
-    view_focus.check(cluster.trace)
+    replace(view_focus, show=None).check(cluster.trace)
     if at is None:
         at = focus.get("start")
     if at is not None and not 0 <= at <= cluster.now:
@@ -665,11 +675,11 @@ def show_live(
             "choose an earlier time"
         )
 
-    buttons = None if requests is None else RequestButtons(requests, cluster)
-
     if not cluster.started:
         cluster.run(0)
-        Focus(show=view_focus.show).check(cluster.trace)  # Only now do the nodes have attributes.
+    Focus(show=view_focus.show).check(cluster.trace)  # Only now do the nodes have attributes.
+    buttons = None if requests is None else RequestButtons(requests, cluster)
+
     loop = main_loop()
     if loop is None:
         print(repr(Replay(cluster.trace, at=float(cluster.now if at is None else at))))

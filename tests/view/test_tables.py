@@ -88,6 +88,11 @@ def test_a_card_shows_the_first_two_collections_that_are_not_about_machines(attr
     assert {row.get("title"): texts(row) for row in last_elements(booted(**attributes))} == expected
 
 
+def test_a_node_without_collections_shows_its_scalars():
+    rows = last_elements(booted(timeouts=0, role="head", owner="ann", target=18))
+    assert list(map(texts, rows)) == [{"owner": "ann"}, {"target": "18"}]
+
+
 @pytest.mark.parametrize("program", [Store, DiskStore])
 def test_replicas_share_their_columns_and_only_disagreement_has_a_colour(program):
     cluster = diverged(program)
@@ -222,3 +227,12 @@ def test_multi_paxos_shows_an_accepted_entry_beyond_the_chosen_ones():
     cluster.run(until=lambda cluster: bool(leader.accepted))
     [row] = last_elements(cluster, leader.id)
     assert row["cells"] == [{"head": 1, "text": "x=7", "tentative": True}]
+
+
+@pytest.mark.parametrize(
+    ("options", "choice"),
+    [({"show": ["dta"]}, "'data'"), ({"show": "x"}, "'data'"), ({"shows": []}, "requests, ring")],
+)
+def test_a_new_view_with_requests_lists_the_choices_for_a_bad_option(options, choice):
+    with pytest.raises(LabkitError, match=choice):
+        Cluster(Store, size=2).view(requests=[Write("x", 1)], **options)

@@ -181,7 +181,7 @@ def _check_show(show: Any, trace: Trace) -> None:
     for name in show:
         if name not in {*attributes, *disk_keys, DISK}:
             raise LabkitError(
-                f"show={show!r}: no node has a public attribute {name!r}; {choices}. To show "
+                f"show={show!r}: there is nothing to show as {name!r}; {choices}. To show "
                 "another attribute, assign it in `start`, without a leading underscore"
             )
 

@@ -2,8 +2,8 @@
 
 The rule: the first two dicts, lists or sets that the node assigns, except those about other
 machines and those named like bookkeeping. If it has none: a scalar that is named like a value, its
-disk, or else its bookkeeping. A rule that prefers what has been seen on several nodes picks hardly
-better, and its tables come and go.
+disk, or else its other scalars and its bookkeeping. A rule that prefers what has been seen on
+several nodes picks hardly better, and its tables come and go.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from labkit.view.layout.seating import groups_by_name
 from labkit.view.parts import with_inner_collections
 
 DEFAULT_TABLE_COUNT = 2
+TABLE_COUNT_WITH_SCALARS = 3  # a scalar takes only one column
 # The cards of a larger cluster have no room for tables. Their colours say more.
 MAX_NODES_WITH_TABLES = 12
 
@@ -174,10 +175,20 @@ class Holdings:
             or [name for name in stored if program.stored[name] != "scalar"]
             or held
             or (values + versions if values else [])
-            or ([DISK] if stored else collections)
+            or ([DISK] if stored else [])
         )
+        if not names:
+            return self._last_resort(node, list(filter(is_data, eligible)), collections)
         ranked = sorted(names, key=lambda name: (name not in held, purpose_of(name) != "data"))
         return [name for name in names if name in ranked[:DEFAULT_TABLE_COUNT]]
+
+    def _last_resort(self, node: str, scalars: list[str], bookkeeping: list[str]) -> list[str]:
+        """Choose for a node whose state is a few scalars, of which any may be the data."""
+        scalars = [name for name in scalars if name not in ("role", "term")]  # the status has these
+        has_chosen_status = self._run.drawn.get(node) or self._narrators.recognizes(node)
+        if has_chosen_status or len(scalars) <= 1:  # A single one stands beside the name.
+            return bookkeeping[:DEFAULT_TABLE_COUNT]
+        return [*bookkeeping[:1], *scalars][:TABLE_COUNT_WITH_SCALARS]
 
     # --- What a node holds in them
 

@@ -94,6 +94,13 @@ class NarratorSet:
             self._attribute_counts[node] = len(state)
         return self._matches.get(node, [])
 
+    def recognizes(self, node: str) -> bool:
+        """Return whether a narrator recognizes a node by its attributes.
+
+        A narrator without `needs` does not count: it accepts every node, and looks at messages.
+        """
+        return any(narrator.needs for narrator in self.matching(node))
+
     def held_names(self, node: str) -> list[str]:
         """Return the attributes of a running node that its narrators regard as its data."""
         state = self._run.state.get(node, {})

@@ -327,16 +327,9 @@ class Director:
             return self._ranking.scalar(node, {*tables, *self._narrators.minor_names(node)})
         if self._drawings.shows_state_of(node):
             return None
-        if self._follows_protocol(node):
+        if self._narrators.recognizes(node):
             return self._default_narrator.carried(node)
         return self._ranking.carried(node)
-
-    def _follows_protocol(self, node: str) -> bool:
-        """Return whether a narrator recognizes a node by its attributes.
-
-        A narrator without `needs` does not count: it accepts every node, and looks at messages.
-        """
-        return any(narrator.needs for narrator in self._narrators.matching(node))
 
     def _register_message_type(self, message_type: Any, first_flight: SendRecord) -> bool:
         """Show a new class of message to the narrators, and return whether its steps are wanted."""
@@ -403,7 +396,7 @@ class Director:
         """Return the program's own captions for a step, a narrator's, or the default ones."""
         if step.kind == "drop":
             # A protocol's captions already say what a crash or a partition leads to.
-            if step.data not in UNPREDICTABLE_DROPS and self._follows_protocol(step.node):
+            if step.data not in UNPREDICTABLE_DROPS and self._narrators.recognizes(step.node):
                 return []
             return list(self._default_narrator.tell(step))
         if step.kind == "info" and not self._expects_reply.get(step.node, True):
@@ -434,7 +427,7 @@ class Director:
     def _default_captions(self, step: NarratedStep) -> list[Caption]:
         # While the picture moves on, a protocol's bookkeeping would crowd out its own captions.
         is_bookkeeping = step.kind in ("timer", "deliver", "own") and not step.notes
-        if self.tempo and is_bookkeeping and self._follows_protocol(step.node):
+        if self.tempo and is_bookkeeping and self._narrators.recognizes(step.node):
             return []
         return list(self._default_narrator.tell(step))
 
