@@ -79,12 +79,12 @@ def test_a_read_at_a_server_that_is_cut_off_waits_and_then_gets_the_latest_value
 
 def test_the_slider_loses_copies_but_no_requests() -> None:
     names = run(f"{SOURCES['store']}\n{SOURCES['play']}")
-    client = names["cluster"].client("ann")
+    client = names["replicas"].client("ann")
     client.call("n1", names["Put"]("x", 1))
 
     names["loss"].value = 1.0
     client.call("n1", names["Put"]("x", 2))
-    names["cluster"].run(1.0)
+    names["replicas"].run(1.0)
 
     assert [client.call(node, names["Get"]("x")).value for node in ("n1", "n2")] == [2, 1]
 

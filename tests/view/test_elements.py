@@ -146,7 +146,7 @@ def test_a_crash_does_not_make_a_committed_entry_tentative(first_on_disk, tentat
     cluster = Cluster(Follower, size=1)
     cluster.run(0.1)
     cluster.crash("n1")
-    for focus, field in ((Focus(), "cells"), (Focus(ring=True), "items")):
+    for focus, field in ((Focus(), "cells"), (Focus(watch="commit_index"), "items")):
         [log] = elements_after(story(cluster.trace, focus)["drawings"], len(cluster.trace))["n1"]
         assert [item["text"] for item in log[field] if item.get("tentative")] == tentative
 
@@ -231,7 +231,9 @@ def test_an_absurd_queue_length_is_not_drawn():
     cluster = Cluster(Swamped, size=2)
     cluster.run(0.01)
     told = story(cluster.trace)
-    assert list(elements_after(told["drawings"], len(cluster.trace))) == ["n1"]
+    elements = elements_after(told["drawings"], len(cluster.trace))
+    queues = [node for node in elements for element in elements[node] if element["kind"] == "queue"]
+    assert queues == ["n1"]
     assert not told["problems"]
 
 

@@ -43,7 +43,7 @@ def headlines(told) -> list[str]:
 
 
 def test_a_flag_that_changes_colours_the_nodes_rather_than_a_constant_or_a_counter():
-    assert story(village(Counting).trace)["carries"]["n2"] == {
+    assert story(village(Counting).trace, Focus(show=[]))["carries"]["n2"] == {
         "kind": "text",
         "of": "heard",
         "values": [False, True],

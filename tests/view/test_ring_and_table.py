@@ -121,7 +121,7 @@ def test_a_participant_is_uncertain_from_its_vote_until_the_decision():
     cluster.client("ann").call("n1", Transact("x", "1"))
     cluster.run(0.1)
     assert [text for _, text, _ in story(cluster.trace)["watched"]["n2"]] == ["uncertain", None]
-    assert "watched" not in story(cluster.trace, Focus(ring=True))
+    assert "watched" not in story(cluster.trace, Focus(watch="log"))
 
 
 ROUTES = """

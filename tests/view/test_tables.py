@@ -37,6 +37,13 @@ class DiskStore(Node):
         return msg
 
 
+class WriteThroughStore(Store):
+    @on(Write)
+    def write(self, msg, sender):
+        self.disk[msg.key] = msg.value
+        return super().write(msg, sender)
+
+
 @dataclass
 class Helper:
     seen: set[str] = field(default_factory=lambda: {"a"})
@@ -88,9 +95,14 @@ def test_a_card_shows_the_first_two_collections_that_are_not_about_machines(attr
     assert {row.get("title"): texts(row) for row in last_elements(booted(**attributes))} == expected
 
 
+@pytest.mark.parametrize("options", [{"columns": ("ann", "n*")}, {"pictograms": {"n*": "store"}}])
+def test_arranging_the_nodes_keeps_their_tables(options):
+    assert last_elements(diverged(), **options) == last_elements(diverged())
+
+
 def test_a_node_without_collections_shows_its_scalars():
-    rows = last_elements(booted(timeouts=0, role="head", owner="ann", target=18))
-    assert list(map(texts, rows)) == [{"owner": "ann"}, {"target": "18"}]
+    rows = last_elements(booted(timeouts=0, role="head", room="hall", target=18))
+    assert list(map(texts, rows)) == [{"room": "hall"}, {"target": "18"}]
 
 
 @pytest.mark.parametrize("program", [Store, DiskStore])
@@ -109,7 +121,10 @@ def test_replicas_share_their_columns_and_only_disagreement_has_a_colour(program
     ]
 
 
-@pytest.mark.parametrize(("program", "kept"), [(Store, [None] * 3), (DiskStore, ["1", "2", "4"])])
+@pytest.mark.parametrize(
+    ("program", "kept"),
+    [(Store, [None] * 3), (DiskStore, ["1", "2", "4"]), (WriteThroughStore, ["1", "2", "4"])],
+)
 def test_a_crash_leaves_what_is_on_the_disk(program, kept):
     cluster = diverged(program)
     cluster.crash("n1")

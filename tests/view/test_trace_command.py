@@ -51,8 +51,8 @@ def test_bad_input_exits_with_status_3_and_a_usage_error_with_2(saved, tmp_path)
     assert labkit(tmp_path / "gone.json")[0] == 3
     status, said = labkit(saved, "--to", tmp_path / "a.pdf")
     assert status == 3 and "a name that ends in" in said
-    status, said = labkit(saved, "--to", tmp_path / "a.html", "--views", "lgos")
-    assert status == 3 and "Did you mean 'logs'" in said
+    status, said = labkit(saved, "--to", tmp_path / "a.html", "--views", "tabel")
+    assert status == 3 and "Did you mean 'table'" in said
     status, said = labkit(saved, "--events", "--node", "n9")
     assert status == 3 and "no node or client 'n9' in this run; the ids are n1, n2, n3" in said
     status, said = labkit(saved, "--to", tmp_path / "nowhere" / "a.json")

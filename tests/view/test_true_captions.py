@@ -96,3 +96,21 @@ def test_the_caption_of_a_cut_link_names_the_directions_that_are_cut(ends, one_w
     cluster.run(1.0)
     sentences = [say(caption["words"]) for caption in tell(cluster.trace)]
     assert f"{direction}, no message gets through." in sentences
+
+
+@pytest.mark.parametrize("first_index", [0, 1])
+def test_a_commit_is_told_also_if_it_flags_the_entry_or_counts_from_zero(first_index):
+    class Leader(Node):
+        def start(self):
+            self.role = "leader"
+            self.log = [{"term": 1, "command": "a", "committed": False}]
+            self.commit_index = first_index - 1
+            self.after(0.1, self.commit_entry)
+
+        def commit_entry(self):
+            self.log[0]["committed"] = True
+            self.commit_index = first_index
+
+    cluster = Cluster(Leader, size=1)
+    cluster.run(0.2)
+    assert "a is committed." in [say(caption["words"]) for caption in tell(cluster.trace)]

@@ -33,6 +33,8 @@ def file_for_entries(course: Course, chosen: Sequence[Unit | Lab]) -> str:
     plan = _plan_of(course, with_required(course, chosen))
     document = _document_for(course, plan)
     document.pop("summary", None)  # It describes the whole course.
+    if course.playground not in course.include:
+        document.pop("playground", None)
 
     unit_names = {unit.name for unit in plan.units}
     for unit, table in zip(plan.units, document.get("units", []), strict=True):

@@ -318,7 +318,8 @@ class LogNarrator(Narrator):
         "commit": ("commit_index", "commitIndex", "commit", "committed"),
         "role": ("role", "state", "status"),
         "applied": ("last_applied", "lastApplied", "applied"),
-        "discarded": ("discarded",),  # how many entries came before those in the log
+        # How many entries came before those in the log.
+        "discarded": ("discarded", "last_included_index", "lastIncludedIndex"),
         "members": ("members",),  # the voting servers, in programs with membership changes
     }
     needs = ("log", "commit")
@@ -387,7 +388,7 @@ class LogNarrator(Narrator):
         # Some programs count from 0, and some put a placeholder before the entry with index 1.
         has_placeholder = entries and (entries[0] is None or term_of(entries[0]) == 0)
         is_first_boot = node not in self._last_running_logs
-        if committed < 0 or (has_placeholder and is_first_boot):
+        if is_first_boot and (committed < 0 or has_placeholder):
             self._first_index = 0
         applied = self.get(node, "applied", state)
         discarded = discarded or 0
@@ -442,7 +443,7 @@ class LogNarrator(Narrator):
             return [self._compaction_caption(step, *discarded_range)]
         # The message that overwrites an entry often advances the commit index too.
         old_log, log = (entries or [] for entries in log_change or (None, None))
-        kept_count = common_prefix_length(old_log, log)
+        kept_count = _kept_count(old_log, log)
         if kept_count < len(old_log):
             position = kept_count + self._discarded_count(step.node)
             command = entry_words(old_log[kept_count]) or "an entry"
@@ -491,7 +492,7 @@ class LogNarrator(Narrator):
         """Caption a node that deletes the entry at a position, with all that follow it."""
         node = step.node
         old_commit, _ = self._counter_increase(step, "commit") or (self._commit_index(node), None)
-        if position < (old_commit or 0):
+        if position + self._first_index <= (old_commit or 0):
             words = ("{} deletes {}, which was committed!", node, command)
             return Caption(words, nodes=[node], weight=HEADLINE)
         why: Phrase = ()
@@ -521,7 +522,8 @@ class LogNarrator(Narrator):
     ) -> Iterable[Caption]:
         """Caption a commit index that advances. Only the leader's gets a sentence."""
         node = step.node
-        entries = [self._entry_at(node, position) for position in range(old_commit, new_commit)]
+        positions = [index - self._first_index for index in range(old_commit + 1, new_commit + 1)]
+        entries = [self._entry_at(node, position) for position in positions]
         commands = _describe_commands(entries)
         if not commands:
             return ()
@@ -532,7 +534,7 @@ class LogNarrator(Narrator):
         holders = [
             other
             for other in self.run.state
-            if other in members and self._has_entry(other, new_commit - 1, entries[-1])
+            if other in members and self._has_entry(other, positions[-1], entries[-1])
         ]
         if len(holders) < self.majority_for(node):
             why = ("Only {} of {} logs contain it now.", len(holders), len(members))
@@ -549,6 +551,16 @@ class LogNarrator(Narrator):
         to_clients = [flight for flight in step.sent if flight.receiver not in self.run.nodes]
         labels = {flight.id: "done" for flight in to_clients}
         return [Caption(words, why, nodes=holders, weight=HEADLINE, labels=labels, title=title)]
+
+
+def _kept_count(old_log: list[Any], log: list[Any]) -> int:
+    """Return how many entries are still there. A flag such as "committed" may have changed."""
+    count = common_prefix_length(old_log, log)
+    for old, new in zip(old_log[count:], log[count:], strict=False):
+        if (term_of(old), entry_words(old)) != (term_of(new), entry_words(new)):
+            break
+        count += 1
+    return count
 
 
 def _describe_commands(entries: list[Any]) -> list[str]:

@@ -259,6 +259,7 @@ class BankTransferNarrator(Narrator):
 
     names = {"accounts": ("accounts",), "in_doubt": ("in_doubt",)}
     needs = ("accounts", "in_doubt")
+    minor = ("voting", "committed")  # the coordinator's tally shows more than these
     fields = {
         "Prepare": ("transaction", "changes"),
         "Vote": ("transaction", "yes"),

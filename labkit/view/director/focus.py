@@ -89,9 +89,8 @@ class Focus:
 
     @property
     def is_composed(self) -> bool:
-        """Whether an author has composed the picture, so that labkit adds nothing of its own."""
-        has_contents = self.draw or self.watch or self.says or self.messages or self.pictograms
-        return bool(has_contents or self.columns or self.ring)
+        """Whether an author has chosen what to show, and not only where the nodes stand."""
+        return bool(self.draw or self.watch or self.says or self.messages)
 
     @property
     def tells_story(self) -> bool:

@@ -74,6 +74,7 @@ class Holdings:
         self._program_by_node: dict[str, _Program] = {}
         self._tables: dict[tuple[str, Structure, str], Table] = {}
         self._tables_by_node: dict[str, list[Table]] = {}
+        self._last_values: dict[tuple[str, str], Any] = {}  # in memory, by node and attribute
 
     def rows(self, node: str) -> list[ElementData]:
         """Return a node's row of each of its tables."""
@@ -188,7 +189,7 @@ class Holdings:
         has_chosen_status = self._run.drawn.get(node) or self._narrators.recognizes(node)
         if has_chosen_status or len(scalars) <= 1:  # A single one stands beside the name.
             return bookkeeping[:DEFAULT_TABLE_COUNT]
-        return [*bookkeeping[:1], *scalars][:TABLE_COUNT_WITH_SCALARS]
+        return [*scalars, *bookkeeping][:TABLE_COUNT_WITH_SCALARS]
 
     # --- What a node holds in them
 
@@ -218,6 +219,19 @@ class Holdings:
                 return log
         return None
 
+    def _attribute(self, node: str, name: str) -> Any:
+        """Return an attribute or, while its node is down, what the disk has of it."""
+        value = with_inner_collections(self._memory_or_disk(node)).get(name)
+        if node in self._run.state:
+            self._last_values[node, name] = value
+            return value
+        last_value = self._last_values.get((node, name))
+        if value is not None or not isinstance(last_value, dict):
+            return value
+        # A store may write each of its keys to the disk separately.
+        disk = self._memory_or_disk(node)
+        return {key: disk[key] for key in last_value if disk.get(key) is not None} or None
+
     def _holding(self, node: str, name: str, structure: Structure) -> Holding:
         is_down = node not in self._run.state
         if structure == "log" and (log := self._log(node)):
@@ -225,7 +239,7 @@ class Holdings:
 
         disk = self._run.disk.get(node, {})
         if name in self._program_by_node[node].attributes:
-            value = with_inner_collections(self._memory_or_disk(node)).get(name)
+            value = self._attribute(node, name)
         elif name == DISK:
             # A trace records a deleted key as None.
             value = {key: stored for key, stored in disk.items() if stored is not None}

@@ -39,7 +39,8 @@ def make_plan(
 ) -> Plan:
     """Lay out a picture. The options are those of `Focus`, whose `pictograms` are the `emblems`."""
     floors: list[Floor] = []
-    has_table = not (is_composed or groups or columns or is_ring) and suits_a_table(cast)
+    is_arranged = bool(is_composed or groups or columns or is_ring or emblems)
+    has_table = not is_arranged and suits_a_table(cast)
     spaces = TABLE_SPACES if has_table else SPACES
     for space in spaces:
         floor = beside_a_table(cast, space) if has_table else None
@@ -55,7 +56,7 @@ def make_plan(
     if has_table:
         names.add(pictograms.CUT)
     links = _links(cast) | cast.cut_links
-    if cast.is_live and not is_composed and cast.edges is None and len(cast.nodes) < MIN_PEERS:
+    if cast.is_live and not is_arranged and cast.edges is None and len(cast.nodes) < MIN_PEERS:
         # A link that has carried nothing yet must not vanish. A ring always shows its mesh.
         links |= set(combinations(sorted(cast.nodes), 2))
     return Plan(

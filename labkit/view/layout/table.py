@@ -45,7 +45,9 @@ RING_SHARE = 0.365
 MIN_RING_WIDTH = 230  # on shorter links, the label of a message could not move
 MAX_CLIENT_WIDTH = 230  # enough for the card "you"
 CLIENTS_CORRIDOR = 24  # in which the links of several clients run together
-MIN_FLOOR_HEIGHT = 316  # as much as a live view has without growing
+# As much as a live view, and a compact replay, have without growing.
+MIN_LIVE_HEIGHT = 316
+MIN_REPLAY_HEIGHT = 280
 
 # A name above its status leaves the most width to the elements.
 ROW_FORMS = (Form("beside", 1, radius=0), Form("in line", 1, radius=0))
@@ -95,7 +97,8 @@ def beside_a_table(cast: Cast, space: Space) -> Floor | None:
     has_key = bool(cast.log_marks) and table_height + KEY_HEIGHT <= max_height
     key_height = KEY_HEIGHT if has_key else 0
     heights = [table_height + key_height, clients.height() if clients else 0]
-    height = min(space.height, max(MIN_FLOOR_HEIGHT, max(heights) + 2 * MARGIN))
+    min_height = MIN_LIVE_HEIGHT if cast.is_live else MIN_REPLAY_HEIGHT
+    height = min(space.height, max(min_height, max(heights) + 2 * MARGIN))
     floor = empty_floor(bend=None, height=height)
     floor["width"] = space.width
     if clients:
