@@ -217,7 +217,7 @@ CAPTIONS: dict[str, Callable[..., bool]] = {
     ),
     "{} resumes.": lambda facts, node: facts.happened("resume", node),
     "{} is committed.": _committed,
-    "{} entries are committed, up to {}.": lambda facts, _, said: _committed(facts, said),
+    "{} more commands are committed, up to {}.": lambda facts, _, said: _committed(facts, said),
     "The value {} is chosen.": _chosen,
     "The value {} is chosen, but {} was already chosen!": lambda facts, now, before: (
         now != before and _chosen(facts, now)

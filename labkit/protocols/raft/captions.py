@@ -544,7 +544,11 @@ class LogNarrator(Narrator):
             why = ("{} of {} logs contain it, which is a majority.", len(holders), len(members))
 
         if len(commands) > 1:
-            words: Phrase = ("{} entries are committed, up to {}.", len(commands), commands[-1])
+            words: Phrase = (
+                "{} more commands are committed, up to {}.",
+                len(commands),
+                commands[-1],
+            )
         else:
             words = ("{} is committed.", commands[-1])
         title = ("{} is committed", commands[-1])

@@ -87,7 +87,10 @@ class TwoPhaseCommitNarrator(Narrator):
         return names.get(message["$"].lower())
 
     def draw(self, node: str, state: Mapping[str, Any]) -> list[Element]:
-        return [*super().draw(node, state), *_tallies(self._latest_polls.get(node))]
+        poll = self._latest_polls.get(node)
+        if self.run.has_tables and poll not in self._polls.values():
+            poll = None  # The tables show the decision, and old votes would seem to be awaited.
+        return [*super().draw(node, state), *_tallies(poll)]
 
     def status(self, node: str, state: Mapping[str, Any]) -> tuple[str, str | None] | None:
         if node in self._latest_polls or "unacknowledged" in state:

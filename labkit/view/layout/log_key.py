@@ -22,7 +22,7 @@ def log_key(right: int, y: int, *, has_terms: bool) -> LogKey:
 
     radius = MARK_HEIGHT // 2
     top = y - radius
-    x = write("not committed", right) - CELL_WIDTH
+    x = write("not committed here", right) - CELL_WIDTH
     dashes = f"M{x} {top}h{CELL_WIDTH}v{MARK_HEIGHT}H{x}z"
     x = write("commit index", x - ENTRY_GAP)
     lines = f"M{x} {top}v{MARK_HEIGHT}h-1V{top}z"

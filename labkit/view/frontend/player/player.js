@@ -38,7 +38,7 @@ const DEFAULT_MESSAGE_DELAY_SECONDS = 0.1;
 const MAX_FRAME_SECONDS = 0.1;
 
 const COPY_NOTICE =
-  "You changed the past, so this is a copy of your cluster. Running the original discards it.";
+  "You changed the past, so you now play with a copy of your cluster. Cells still see the original.";
 
 /**
  * @typedef {object} PlayerOptions
