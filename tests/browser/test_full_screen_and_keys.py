@@ -57,6 +57,7 @@ def test_a_click_hits_its_message_on_the_full_screen(page: Page):
 
 def test_the_players_keys_work_after_the_focused_button_has_vanished(live_page: Page):
     live_page.locator(".lk-node").first.press("Enter")
+    live_page.get_by_role("button", name="More…").click()
     live_page.locator(".lk-inspector .lk-close").click()
     drawn(live_page)
     live_page.keyboard.press("Home")

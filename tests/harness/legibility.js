@@ -16,6 +16,8 @@ const UNSEEN = ".lk-aloud, .lk-said, title, option";
 const CONTROLS = "button, select, .lk-legend, .lk-picture-legend, .lk-view-legend";
 /** The debugger abbreviates a program's values on purpose, since they can have any length. */
 const ABBREVIATED = ".lk-jump code, .lk-step-row";
+/** These precede the picture for the sake of the keyboard, but a z-index draws them on top. */
+const RAISED = ".lk-requests *";
 /** The lines of these shapes spoil a text even if they are drawn beneath it. */
 const OUTLINES = ".lk-sheet, .lk-emblem, .lk-timer";
 
@@ -53,7 +55,8 @@ const framesByElement = new Map();
  */
 export function* illegibleTexts(root) {
   framesByElement.clear();
-  const orders = new Map([...root.querySelectorAll("*")].map((element, i) => [element, i]));
+  const paintOrder = [...root.querySelectorAll("*"), ...root.querySelectorAll(RAISED)];
+  const orders = new Map(paintOrder.map((element, i) => [element, i]));
   const texts = visibleTexts(root, orders);
   const shapes = visibleShapes(root, orders);
   for (const [index, text] of texts.entries()) {

@@ -27,7 +27,7 @@ class SnapshotNarrator(Narrator):
     }
     needs = ("snapshots",)
     types = {"snapshots": dict}
-    minor = ("channels",)
+    minor = ("channels", "snapshots", "local_states")
     one_way = ("Pay", "Audit")
 
     def __init__(self, run: RunState):

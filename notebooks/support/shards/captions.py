@@ -36,6 +36,7 @@ class ShardControllerNarrator(Narrator):
     names = {"configs": ("configs", "configurations", "history")}
     needs = ("configs",)
     types = {"configs": list | dict}
+    minor = ("configs",)  # too long for a cell, and the servers show their shards
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         configs = self.get(node, "configs", attributes)
