@@ -134,7 +134,9 @@ def test_a_candidates_votes_are_counted_towards_the_quorum(raft: Page, tmp_path)
     seek_to(raft, "n4 needs one more vote")
     expect(raft.locator("[data-disc=n4] .lk-disc-votes")).to_have_text("votes 2/5")
 
-    raft.goto(Replay(raft_run().trace, ring=True, watch="role").save(tmp_path / "composed.html").as_uri())
+    raft.goto(
+        Replay(raft_run().trace, ring=True, watch="role").save(tmp_path / "composed.html").as_uri()
+    )
     raft.wait_for_selector(".lk-words")
     drawn(raft)
     seek_to(raft, "n4 needs one more vote")

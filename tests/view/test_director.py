@@ -310,7 +310,9 @@ def tallies_of(node: str, told: dict) -> list[tuple[list[str], int]]:
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("says", [{}, {"role": "{node} is {role}."}])
 def test_a_candidates_votes_are_counted_up_to_the_quorum_whoever_writes_the_captions(says):
-    assert tallies_of("n4", story(elections(4).trace, Focus(says=says, ring=True)))[:3] == [
+    assert tallies_of(
+        "n4", story(elections(4).trace, Focus(says=says, messages=lambda flight: None))
+    )[:3] == [
         (["n4"], 3),
         (["n2", "n4"], 3),
         (["n2", "n4", "n5"], 3),
@@ -358,9 +360,11 @@ def test_drawings_use_the_attribute_names_of_each_program():
     trace = run("paxos", 1).trace
     [row] = elements_after(story(trace)["drawings"], len(trace))["n2"]
     assert row["cells"] == [{"head": "accepted_value", "text": "apples"}]
-    [records] = elements_after(story(trace, Focus(ring=True))["drawings"], len(trace))["n2"]
+    [records] = elements_after(
+        story(trace, Focus(messages=lambda flight: None))["drawings"], len(trace)
+    )["n2"]
     assert records["items"] == [{"text": "accepted_value = apples"}]
-    gossip = story(run("gossip", 1).trace, Focus(ring=True))["carries"]["n5"]
+    gossip = story(run("gossip", 1).trace, Focus(messages=lambda flight: None))["carries"]["n5"]
     assert gossip == {"kind": "fill", "of": "rumours", "has": "fire"}
     assert story(played(Player).trace)["carries"]["n1"] == {
         "kind": "text",

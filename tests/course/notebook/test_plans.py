@@ -121,7 +121,7 @@ def test_a_course_made_from_a_plan_can_be_handed_out(name: str, tmp_path: Path) 
     assert result.exit_code == 0, result.output
     course = read_course(tmp_path / "new")
     assert timetable(course) == timetable(COURSE.following(plan))
-    numbers = sorted(int(path.name[:2]) for path in course.root.glob("notebooks/*.ipynb"))
+    numbers = sorted(int(path.name[:2]) for path in course.root.glob("notebooks/*-*.ipynb"))
     assert numbers == list(range(len(plan.units) + 1))
 
     result = labkit("release", "--course", course.root, "--handout", tmp_path / "out")
