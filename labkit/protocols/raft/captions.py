@@ -345,6 +345,9 @@ class LogNarrator(Narrator):
         self._committed_entries: dict[str, list[Any]] = {}
         self._last_running_logs: dict[str, Log] = {}
         self._first_index = 1
+        # A program with a placeholder may or may not count it. Captions assume that it does, so
+        # that they never call too many entries committed.
+        self._first_captioned_index = 1
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return (
@@ -390,6 +393,8 @@ class LogNarrator(Narrator):
         is_first_boot = node not in self._last_running_logs
         if is_first_boot and (committed < 0 or has_placeholder):
             self._first_index = 0
+        if is_first_boot and committed < 0:
+            self._first_captioned_index = 0
         applied = self.get(node, "applied", state)
         discarded = discarded or 0
         self._last_running_logs[node] = Log(
@@ -492,7 +497,7 @@ class LogNarrator(Narrator):
         """Caption a node that deletes the entry at a position, with all that follow it."""
         node = step.node
         old_commit, _ = self._counter_increase(step, "commit") or (self._commit_index(node), None)
-        if position + self._first_index <= (old_commit or 0):
+        if position + self._first_captioned_index <= (old_commit or 0):
             words = ("{} deletes {}, which was committed!", node, command)
             return Caption(words, nodes=[node], weight=HEADLINE)
         why: Phrase = ()
@@ -522,7 +527,8 @@ class LogNarrator(Narrator):
     ) -> Iterable[Caption]:
         """Caption a commit index that advances. Only the leader's gets a sentence."""
         node = step.node
-        positions = [index - self._first_index for index in range(old_commit + 1, new_commit + 1)]
+        indices = range(old_commit + 1, new_commit + 1)
+        positions = [index - self._first_captioned_index for index in indices]
         entries = [self._entry_at(node, position) for position in positions]
         commands = _describe_commands(entries)
         if not commands:
