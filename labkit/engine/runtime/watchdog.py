@@ -90,16 +90,16 @@ class Watchdog:
 
         Where there are no threads, a signal handler calls this often.
         """
-        loop = self._loop
-        error = self._detect_endless_step(loop, self._loop_thread_id)
-        if error and loop is not None and loop.current is not None:
+        if error := self._detect_endless_step(self._loop, self._loop_thread_id):
             raise error
 
     def _detect_endless_step(
         self, loop: VirtualLoop | None, thread_id: int
     ) -> type[EndlessLoop] | None:
         """Return the error to raise if the loop is stuck, or else None."""
-        if loop is None:
+        # Only the time in steps counts. In a process with many objects, preparing a run or
+        # collecting garbage can take longer than a step may.
+        if loop is None or loop.current is None:
             self._last_position = None
             return None
 
