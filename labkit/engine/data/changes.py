@@ -30,10 +30,12 @@ from labkit.message import MAX_INT, MIN_INT
 # How rules get the values of a run: as the node's "own" values, or as "plain" JSON data. A lab's
 # rules get plain data, because the grader's referee does not have the program's classes.
 Form = Literal["own", "plain"]
+# What a list in JSON was in Python.
+ListType = Literal["list", "set", "tuple"]
 
 _ABSENT: Any = object()
 _ALWAYS_EXACT_TYPES = frozenset({str, bool, type(None)})
-_LIST_TYPES: dict[type, str] = {list: "list", set: "set", frozenset: "set", tuple: "tuple"}
+_LIST_TYPES: dict[type, ListType] = {list: "list", set: "set", frozenset: "set", tuple: "tuple"}
 
 
 class Abbreviated(dict[str, Any]):
@@ -54,6 +56,16 @@ class Abbreviated(dict[str, Any]):
         self.deleted = deleted
 
 
+class WithListTypes(dict[str, Any]):
+    """JSON data from a sandbox, with what `list_types_in` found in its exact values there."""
+
+    __slots__ = ("list_types",)
+
+    def __init__(self, data: Mapping[str, Any], list_types: Mapping[str, ListType]):
+        dict.__init__(self, data)
+        self.list_types = list_types
+
+
 def abbreviate(values: dict[Any, Any]) -> Abbreviated:
     """Return the data for an event about values that never change, such as those on a disk."""
     return Abbreviated(plain(values), values)
@@ -71,8 +83,10 @@ def read(data: dict[str, Any], form: Form) -> dict[Any, Any]:
     return data.exact
 
 
-def list_types_in(data: dict[str, Any]) -> Iterator[tuple[str, str]]:
+def list_types_in(data: dict[str, Any]) -> Iterator[tuple[str, ListType]]:
     """Yield the name and the type of each list, set and tuple in an event, or in its objects."""
+    if type(data) is WithListTypes:
+        yield from data.list_types.items()
     if type(data) is not Abbreviated:
         return
     for name, value in data.exact.items():

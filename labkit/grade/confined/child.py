@@ -23,6 +23,7 @@ import msgspec
 
 import labkit
 from labkit.engine.data import records
+from labkit.engine.data.changes import list_types_in
 from labkit.engine.data.course_modules import COURSE_PACKAGES
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.values import SCALARS
@@ -311,6 +312,7 @@ class Outbox(Network):
         self._disk_is_full = False
         self._stored_lists: dict[str, list[Any]] = {}  # the last list written to each disk key
         self._wake_count = 0
+        self._typed_attributes: set[str] = set()  # those whose list type has been reported
         # The callback and the argument of each pending wake-up, by its number.
         self._pending_wakes: dict[int, tuple[Callable[[Any], Any], Any]] = {}
         # The number and the due time of each timer's latest wake-up, by the timer's id.
@@ -400,7 +402,16 @@ class Outbox(Network):
 
     def _record_as_effect(self, event: tuple[Any, ...]) -> None:
         _, kind, _, _, id, due, data = event
-        self.effects.append(_EFFECT_OF_TRACE_EVENT[kind](id, due, data))
+        if kind != "state":
+            self.effects.append(_EFFECT_OF_TRACE_EVENT[kind](id, due, data))
+            return
+        new_types = {
+            name: list_type
+            for name, list_type in list_types_in(data)
+            if name not in self._typed_attributes
+        }
+        self._typed_attributes.update(new_types)
+        self.effects.append(wire.State(data, new_types))
 
     def sign(self, process: Any, digest: str) -> str:
         return str(self._ask_referee(digest, None))
@@ -431,7 +442,6 @@ class Outbox(Network):
 
 
 _EFFECT_OF_TRACE_EVENT: dict[str, Callable[[Any, Any, Any], wire.Effect]] = {
-    "state": lambda id, due, data: wire.State(data),
     "set": lambda id, due, data: wire.Set(id, due, data),
     "cancel": lambda id, due, data: wire.Cancel(id),
     "timer": lambda id, due, data: wire.Fired(id, data),

@@ -17,6 +17,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from labkit.engine.data import records
+from labkit.engine.data.changes import ListType
 from labkit.engine.data.tracebacks import MAX_FRAMES, MissingCode, SourceLocation
 from labkit.message import Message
 
@@ -171,9 +172,14 @@ class Wake(_Effect, tag="wake"):
 
 
 class State(_Effect, tag="state"):
-    """Public attributes of the node changed."""
+    """Public attributes of the node changed.
+
+    `list_types` lets a picture tell sets and tuples from lists. It names each attribute only once
+    in a boot, and no rule reads it.
+    """
 
     data: dict[str, Any]
+    list_types: dict[str, ListType]
 
 
 class Set(_Effect, tag="set"):

@@ -18,6 +18,7 @@ from typing import Any
 import msgspec
 
 from labkit.cluster import Cluster
+from labkit.engine.data.changes import WithListTypes
 from labkit.engine.data.kinds import EventKind
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.tracebacks import ErrorDetails, describe_failure
@@ -325,7 +326,8 @@ class RemoteProcess:
 
     def _apply_state(self, effect: wire.State) -> None:
         record = self._network.record if self.gate is None else self.gate.show
-        record((self._network.now, "state", self.id, None, None, None, effect.data))
+        data = WithListTypes(effect.data, effect.list_types) if effect.list_types else effect.data
+        record((self._network.now, "state", self.id, None, None, None, data))
         vars(self.node).update(effect.data)
 
     def _apply_set(self, effect: wire.Set) -> None:

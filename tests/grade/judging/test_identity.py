@@ -176,9 +176,7 @@ def test_a_run_has_the_same_trace_in_sandbox_and_notebook(sandbox_name: str, hom
             far = scenario(builder(child), seed)
             near = scenario(home(EVERYTHING, "Player"), seed)
             kinds |= {event.kind for event in near.trace}
-            # The sandbox reports attributes as JSON, so its trace lacks this hint for pictures.
-            without_hint = {"list_types": None}
-            assert far.trace.document() | without_hint == near.trace.document() | without_hint
+            assert far.trace.document() == near.trace.document()
             assert far.trace.digest() == near.trace.digest()
             assert [op.outcome for op in far.history] == [op.outcome for op in near.history]
     assert kinds >= {
