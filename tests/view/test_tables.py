@@ -234,6 +234,14 @@ def test_a_log_has_the_indices_that_its_program_uses(log, commit_index, index):
     assert [cell["head"] for cell in row["cells"] if "tentative" in cell] == [index]
 
 
+@pytest.mark.parametrize(("next_index", "indices"), [(2, [0, 1]), (3, [1, 2])])
+def test_a_leaders_next_index_shows_whether_its_placeholder_counts(next_index, indices):
+    log = [(0, None), (1, "a")]
+    cluster = booted(log=log, commit_index=0, role="leader", next_index={"n2": next_index})
+    [row] = last_elements(cluster)
+    assert list(texts(row)) == indices
+
+
 def test_multi_paxos_shows_an_accepted_entry_beyond_the_chosen_ones():
     cluster = Cluster(MultiPaxos, size=3, seed=1)
     cluster.run(1.0)

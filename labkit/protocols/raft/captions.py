@@ -318,6 +318,7 @@ class LogNarrator(Narrator):
         "commit": ("commit_index", "commitIndex", "commit", "committed"),
         "role": ("role", "state", "status"),
         "applied": ("last_applied", "lastApplied", "applied"),
+        "next": ("next_index", "nextIndex"),
         # How many entries came before those in the log.
         "discarded": ("discarded", "last_included_index", "lastIncludedIndex"),
         "members": ("members",),  # the voting servers, in programs with membership changes
@@ -345,9 +346,6 @@ class LogNarrator(Narrator):
         self._committed_entries: dict[str, list[Any]] = {}
         self._last_running_logs: dict[str, Log] = {}
         self._first_index = 1
-        # A program with a placeholder may or may not count it. Captions assume that it does, so
-        # that they never call too many entries committed.
-        self._first_captioned_index = 1
 
     def knows(self, node: str, attributes: Mapping[str, Any]) -> bool:
         return (
@@ -388,13 +386,7 @@ class LogNarrator(Narrator):
             return self._stored_log(node, name, entries, discarded)
 
         committed = self._commit_index(node, state) or 0
-        # Some programs count from 0, and some put a placeholder before the entry with index 1.
-        has_placeholder = entries and (entries[0] is None or term_of(entries[0]) == 0)
-        is_first_boot = node not in self._last_running_logs
-        if is_first_boot and (committed < 0 or has_placeholder):
-            self._first_index = 0
-        if is_first_boot and committed < 0:
-            self._first_captioned_index = 0
+        self._learn_first_index(node, state, entries)
         applied = self.get(node, "applied", state)
         discarded = discarded or 0
         self._last_running_logs[node] = Log(
@@ -405,6 +397,24 @@ class LogNarrator(Narrator):
             discarded=discarded,
         )
         return self._last_running_logs[node]
+
+    def _learn_first_index(self, node: str, state: Mapping[str, Any], entries: list[Any]) -> None:
+        """Notice a program that counts from 0, or has a placeholder before the entry with index 1.
+
+        A placeholder has the index 0, unless the program's own indices then lie beyond its log.
+        """
+        committed = self._commit_index(node, state) or 0
+        has_placeholder = entries and (entries[0] is None or term_of(entries[0]) == 0)
+        is_first_boot = not self._last_running_logs
+        if is_first_boot and (committed < 0 or has_placeholder):
+            self._first_index = 0
+        if not has_placeholder or self.get(node, "role", state) != "leader":
+            return
+        next_by_peer = self.get(node, "next", state)
+        next_indices = next_by_peer.values() if isinstance(next_by_peer, dict) else ()
+        entry_count = self._discarded_count(node) + len(entries)
+        if entry_count + 1 in (committed + 1, *next_indices):
+            self._first_index = 1
 
     def _stored_log(self, node: str, name: str, stored: list[Any], discarded: Any) -> Log:
         """Read a log from the disk. What the node knew to be committed stays committed."""
@@ -497,7 +507,7 @@ class LogNarrator(Narrator):
         """Caption a node that deletes the entry at a position, with all that follow it."""
         node = step.node
         old_commit, _ = self._counter_increase(step, "commit") or (self._commit_index(node), None)
-        if position + self._first_captioned_index <= (old_commit or 0):
+        if position + self._first_index <= (old_commit or 0):
             words = ("{} deletes {}, which was committed!", node, command)
             return Caption(words, nodes=[node], weight=HEADLINE)
         why: Phrase = ()
@@ -527,8 +537,7 @@ class LogNarrator(Narrator):
     ) -> Iterable[Caption]:
         """Caption a commit index that advances. Only the leader's gets a sentence."""
         node = step.node
-        indices = range(old_commit + 1, new_commit + 1)
-        positions = [index - self._first_captioned_index for index in indices]
+        positions = [index - self._first_index for index in range(old_commit + 1, new_commit + 1)]
         entries = [self._entry_at(node, position) for position in positions]
         commands = _describe_commands(entries)
         if not commands:
