@@ -210,7 +210,16 @@ def adversary(s: Scenario) -> None:
 
 RULES = (valid_leader, no_usurpation, highest_leads(SETTLE, why_not_following), few_probes)
 COST = Measure(
-    "messages for elections", "messages", election_messages, reference=145.0, full=2.1, none=5.0
+    "messages for elections",
+    "messages",
+    election_messages,
+    full=300,
+    none=700,
+    statement=(
+        "Seven nodes start together, and then their leader crashes twice. Every message of these "
+        "three elections counts. Messages between a node and the leader that it follows, such as "
+        "heartbeats, are free."
+    ),
 )
 
 exercise = Exercise(
@@ -244,6 +253,7 @@ exercise = Exercise(
             size=7,
             measure=COST,
             runs=12,
+            pays_for=(few_probes,),
         ),
         Adversary(2.5, MODEL, adversary, RULES, runs=420, strict_runs=56),
     ),

@@ -363,9 +363,29 @@ def adversary(s: Scenario) -> None:
 
 
 RULES = (linearizability, progress, caching, fast_writes)
-MISS_RATE = Measure("miss rate", "%", miss_percentage, reference=19, full=1.58, none=3.0)
+MISS_RATE = Measure(
+    "miss rate",
+    "%",
+    miss_percentage,
+    full=30,
+    none=55,
+    statement=(
+        "A read is a miss unless the cache answers it the moment it arrives. In each of 30 rounds, "
+        "about 0.1 s apart, every cache gets a read of each of three keys. One key, always the "
+        "same, is written in every third round."
+    ),
+)
 STORE_LOAD = Measure(
-    "the store's load for 100 requests", "messages", store_load, reference=23.7, full=1.9, none=3.0
+    "the store's load for 100 requests",
+    "messages",
+    store_load,
+    full=45,
+    none=70,
+    statement=(
+        "Every message that the store receives counts, from the first request on. A key is written "
+        f"five times, and after each write, every cache gets {HERD_SIZE} reads of it at once. Then "
+        f"one cache gets {STEADY_READS} more reads, {STEADY_INTERVAL:g} s apart."
+    ),
 )
 part = partial(Part, rules=RULES, roles=ROLES, latency=LATENCY)
 
@@ -374,7 +394,9 @@ exercise = Exercise(
     ("Store", "Cache"),
     (
         part("copies", "Repeated reads are answered from a copy", 0.5, copies, runs=2),
-        part("fresh", "A write is fast, and leaves no stale copy", 1, fresh),
+        part(
+            "fresh", "A write is fast, and leaves no stale copy", 1, fresh, pays_for=(fast_writes,)
+        ),
         part("leases", "An unreachable cache is not stale and blocks nobody", 1.5, leases, runs=24),
         part("races", "Late and duplicated messages do no harm", 1.5, late_messages, runs=24),
         part("restarts", "Writes and leases survive restarts", 1.5, restarts, runs=24),

@@ -300,7 +300,16 @@ exercise = Exercise(
             latency=LATENCY,
             runs=8,
             measure=Measure(
-                "time to detect a crash", "s", detection_time, reference=0.7, full=2.0, none=5.0
+                "time to detect a crash",
+                "s",
+                detection_time,
+                full=1.4,
+                none=3.5,
+                statement=(
+                    "Two of six members crash on a healthy network. For each running member, the "
+                    "time counts from a crash until it suspects the crashed member for the last "
+                    "time."
+                ),
             ),
         ),
         Part(
@@ -310,7 +319,18 @@ exercise = Exercise(
             scenario=slow,
             rules=SLOW_RULES,
             latency=LATENCY,
-            measure=Measure("mistakes", "mistakes", mistakes, reference=12.2, full=4.0, none=12.0),
+            measure=Measure(
+                "mistakes",
+                "mistakes",
+                mistakes,
+                full=45,
+                none=140,
+                statement=(
+                    "The network of five members stalls again and again, for "
+                    f"{min(STALL_LENGTHS):g} to {max(STALL_LENGTHS):g} s each time. Whenever a "
+                    "member begins to suspect a running member, that is one mistake."
+                ),
+            ),
         ),
         Part(
             "few",
@@ -324,10 +344,15 @@ exercise = Exercise(
                 "messages per member per second",
                 "messages",
                 highest_load,
-                reference=7.5,
-                full=1.25,
-                none=3.0,
+                full=9,
+                none=22,
+                statement=(
+                    "Every message counts, including heartbeats, replies and those that are lost. "
+                    "The group has twenty members, two of which crash. If they restart, the load "
+                    "is measured again, and the higher figure counts."
+                ),
             ),
+            pays_for=(calms_down,),
         ),
         Part(
             "link",

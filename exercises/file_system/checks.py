@@ -448,9 +448,13 @@ HEALING = Measure(
     "time to replace a lost server's replicas",
     "s",
     rules.time_to_heal,
-    reference=0.4,
-    full=1.6,
-    none=4.0,
+    full=0.6,
+    none=1.6,
+    statement=(
+        "One of five chunk servers is lost while clients are busy. The time counts from the crash "
+        f"until each of its chunks has {COPIES} replicas again or has been removed, so it includes "
+        "the time to detect the crash."
+    ),
 )
 part = partial(Part, roles=roles(5), bandwidth=BANDWIDTH)
 
@@ -464,6 +468,7 @@ exercise = Exercise(
             2,
             quiet,
             (*BASIC_RULES, rules.pipelining, rules.balance),
+            pays_for=(rules.master_traffic,),
         ),
         part(
             "one dies",
@@ -480,7 +485,14 @@ exercise = Exercise(
             all_but_two,
             REPAIR_RULES,
         ),
-        part("comeback", "Servers restart, and garbage is collected", 2, comeback, ALL_RULES),
+        part(
+            "comeback",
+            "Servers restart, and garbage is collected",
+            2,
+            comeback,
+            ALL_RULES,
+            pays_for=(rules.garbage,),
+        ),
         part(
             "corruption",
             "Disks corrupt data, but no client reads corrupt data",

@@ -248,17 +248,25 @@ TAIL = Measure(
     "tail latency (mean of the slowest 5%)",
     "s",
     rules.tail_latency,
-    reference=0.915,
-    full=2.2,
-    none=3.0,
+    full=2,
+    none=2.7,
+    statement=(
+        "Four servers get 18 orders per second, which is two thirds of their capacity. Two of them "
+        "take three times as long as the others. An order that is rejected counts as "
+        f"{rules.REFUSAL_LATENCY:g} s."
+    ),
 )
 LATE = Measure(
     "orders not done in time",
-    "of all orders",
-    partial(rules.late_share, deadline=OVERLOAD_DEADLINE),
-    reference=0.369,
-    full=1.2,
-    none=1.6,
+    "%",
+    partial(rules.late_percentage, deadline=OVERLOAD_DEADLINE),
+    full=44,
+    none=60,
+    statement=(
+        "Four servers get 80 orders per second, which is twice their capacity, for 5 s. For "
+        "another 5 s they get 20 per second. An order counts if it is rejected, or takes more than "
+        f"{OVERLOAD_DEADLINE:g} s."
+    ),
 )
 part = partial(Part, roles=roles())
 
@@ -304,6 +312,7 @@ exercise = Exercise(
             ),
             roles=roles(4, 2),
             defended=False,
+            pays_for=(rules.independence,),
         ),
         part(
             "overload",

@@ -671,12 +671,12 @@ def tail_latency(trace: Trace) -> float:
     return sum(slowest) / len(slowest)
 
 
-def late_share(trace: Trace, deadline: float) -> float:
-    """Return the share of the orders that were not done within `deadline` seconds.
+def late_percentage(trace: Trace, deadline: float) -> float:
+    """Return the percentage of the orders that were not done within `deadline` seconds.
 
     Orders from before the last fault has been over for `READMIT_TIME` do not count.
     """
     past = Past.of(trace)
     since = max((fault.time + READMIT_TIME for fault in past.faults), default=0.0)
     order_latencies = [latency for order, latency in latencies(past).items() if order.time >= since]
-    return sum(latency > deadline for latency in order_latencies) / len(order_latencies)
+    return 100 * sum(latency > deadline for latency in order_latencies) / len(order_latencies)

@@ -200,12 +200,24 @@ ATTEMPTS = Measure(
     "load amplification",
     "attempts per order",
     rules.attempts_per_order,
-    reference=1.2,
-    full=1.25,
-    none=1.6,
+    full=1.5,
+    none=1.9,
+    statement=(
+        f"The database is down for 10 s, while users place {NORMAL_RATE:g} orders per second. "
+        "Every message from a client to the server in that time counts as an attempt."
+    ),
 )
 RECOVERED = Measure(
-    "time to recover", "s", rules.time_to_recover, reference=4.0, full=2.5, none=3.5
+    "time to recover",
+    "s",
+    rules.time_to_recover,
+    full=10,
+    none=14,
+    statement=(
+        f"The database stalls for {MAX_STALL:g} s under the normal load. The time counts from the "
+        f"end of the stall, for as long as {rules.OUTAGE_FAILURES} of {rules.OUTAGE_SAMPLE} "
+        "consecutive orders still fail."
+    ),
 )
 goodput = partial(Measure, "time per successful order (1 / goodput)", "ms", rules.time_per_success)
 SERVICE_RULES = (tiers, honesty, availability)
@@ -225,6 +237,7 @@ exercise = Exercise(
             1.25,
             long_outage,
             measure=ATTEMPTS,
+            pays_for=(amplification,),
         ),
         client_part(
             "recovery",
@@ -244,14 +257,28 @@ exercise = Exercise(
             "Server: goodput stays high at twice the database's capacity",
             1.25,
             surge,
-            measure=goodput(reference=52.0, full=1.2, none=2.0),
+            measure=goodput(
+                full=60,
+                none=100,
+                statement=(
+                    f"Users place {SURGE_RATE:g} orders per second for 6 s. That time is divided "
+                    "by the number of orders that succeed during it."
+                ),
+            ),
         ),
         server_part(
             "slowdown",
             "Server: goodput stays high when the database slows down",
             1.25,
             slowdown,
-            measure=goodput(reference=160.0, full=1.5, none=2.5),
+            measure=goodput(
+                full=240,
+                none=400,
+                statement=(
+                    f"The database is {SLOWDOWN:g} times slower for 12 s, under the normal load. "
+                    "That time is divided by the number of orders that succeed during it."
+                ),
+            ),
         ),
         Adversary(2.5, MODEL, adversary, (*SERVICE_RULES, retries, amplification), runs=210),
     ),

@@ -355,7 +355,7 @@ FORGET_PROBABILITY = 0.3
 COST_PROBABILITY = 0.15
 METERED_CLIENT = "pam"
 METERED_SLOTS = 8  # their values do not fit into the storage that remains allowed
-MAX_MESSAGES = 43  # per decision. At this cost, the part `log` earns no points
+MAX_MESSAGES = 40  # per decision. At this cost, the part `log` earns no points
 # What a wide run draws from: the slots that clients compete for, and the longest pause.
 OPEN_SLOTS = Range(1, 12)
 MAX_PAUSE = Range(0.04, 0.4)
@@ -776,7 +776,18 @@ def adversary(s: Scenario) -> None:
 
 RULES = (invariants, consensus, progress, forgetting)
 COST = Measure(
-    "messages per decision", "messages", messages_per_decision, reference=10.75, full=1.25, none=4.0
+    "messages per decision",
+    "messages",
+    messages_per_decision,
+    full=13,
+    none=MAX_MESSAGES,
+    statement=(
+        "Every message from one server to another counts, including heartbeats and messages to the "
+        "two of the five servers that are down. Clients propose values for 25 slots, each as soon "
+        "as the previous one is answered. If a decision takes one round trip between servers, that "
+        "is about 15 decisions per second. After every eight slots, the clients ask another server "
+        "about an old slot, pause for 0.1 s, and choose a server for the next eight."
+    ),
 )
 COST_AFTER_FAULTS = steady_state_cost(
     messages_per_metered_decision,
@@ -784,6 +795,11 @@ COST_AFTER_FAULTS = steady_state_cost(
     unit="messages per decision",
     clients=[METERED_CLIENT],
     requests=METERED_SLOTS,
+    load=(
+        f"One client proposes values for {METERED_SLOTS} new slots at one server, each as soon as "
+        "the previous one is answered. After the first decision, every message between servers "
+        "counts, including heartbeats."
+    ),
 )
 FIVE_SERVERS = dict.fromkeys(("n1", "n2", "n3", "n4", "n5"), "Paxos")
 PUZZLES = (  # name, title and points
@@ -835,6 +851,7 @@ exercise = Exercise(
             rules=RULES,
             roles=FIVE_SERVERS,
             measure=COST,
+            pays_for=(forgetting, COST_AFTER_FAULTS),
         ),
         Adversary(
             points=4,

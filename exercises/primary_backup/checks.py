@@ -603,6 +603,7 @@ exercise = Exercise(
             scenario=primary_dies,
             rules=STORE_RULES,
             roles=ROLES,
+            pays_for=(few_lookups,),
         ),
         Part(
             "restarts",

@@ -459,7 +459,16 @@ def adversary(s: Scenario) -> None:
 
 RULES = (linearizability, progress)
 COST = Measure(
-    "messages per request", "messages", messages_per_request, reference=6.7, full=1.15, none=2.0
+    "messages per request",
+    "messages",
+    messages_per_request,
+    full=7.5,
+    none=13,
+    statement=(
+        "Every message between two nodes counts, including replies and retries. Three users read "
+        f"and write five keys, with a pause of up to {SCRIPTED_LOAD.max_pause:g} s before each "
+        "request. One request in five is a write, and one server after another is down."
+    ),
 )
 
 exercise = Exercise(

@@ -477,6 +477,7 @@ exercise = Exercise(
             scenario=quiet,
             rules=RULES,
             size=(3, 4),
+            pays_for=(few_heartbeats,),
         ),
         Part(
             "succession",

@@ -521,9 +521,13 @@ COST = Measure(
     "messages per command per follower",
     "messages",
     messages_per_command,
-    reference=2.2,
-    full=1.5,
-    none=4.0,
+    full=3.3,
+    none=8.5,
+    statement=(
+        "All messages from the busiest server to the others count, including heartbeats, until the "
+        "last command is applied. The leader gets 32 commands, alone or in pairs, about as fast as "
+        "all servers apply them. There are no faults."
+    ),
 )
 
 exercise = Exercise(
@@ -538,6 +542,7 @@ exercise = Exercise(
             rules=(*RULES, LITTLE_TRAFFIC),
             size=(5, 4),
             measure=COST,
+            pays_for=(election.few_heartbeats, rules.no_resending),
         ),
         Part(
             "elections",

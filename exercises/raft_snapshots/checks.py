@@ -26,6 +26,7 @@ from labkit.authoring import (
     shows_attributes,
 )
 
+from ..raft_election.checks import few_heartbeats
 from ..raft_log import checks as log
 from ..raft_log import rules as log_rules
 from . import rules
@@ -394,7 +395,20 @@ COMMON_RULES = (
 )
 RULES = (*COMMON_RULES, log_rules.applied_within(log.APPLY_TIME))
 RECOVERY_RULES = (*COMMON_RULES, *log.RECOVERY_RULES)
-COST = Measure("snapshots sent", "snapshots", snapshots_sent, reference=2.0, full=20.0, none=80.0)
+COST = Measure(
+    "snapshots sent",
+    "snapshots",
+    snapshots_sent,
+    full=40,
+    none=160,
+    statement=(
+        f"The servers get more than {ENOUGH_TO_OVERFLOW} commands. Everything that they send "
+        "counts by its size, except for the entries of the sender's log: "
+        f"{CHAT_LENGTH * COMMAND_LENGTH:,} bytes make one snapshot. Messages of up to "
+        f"{COMMAND_LENGTH} bytes, such as heartbeats, are free. A snapshot counts even if its "
+        "receiver is down."
+    ),
+)
 
 exercise = Exercise(
     title="A log that forgets",
@@ -478,6 +492,7 @@ exercise = Exercise(
             rules=RULES,
             defended=False,
             runs=20,
+            pays_for=(few_heartbeats, log_rules.no_resending),
         ),
         Part(
             "repair",

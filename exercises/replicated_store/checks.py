@@ -58,7 +58,7 @@ WARM_UP = 5
 METERED_USERS = {"pam": CLERKS[0], "tom": CLERKS[0], "ivy": CLERKS[1], "max": CLERKS[1]}
 METERED_REQUESTS = 6  # for each of them
 # The limit on the messages per request that they measure. At this cost, `quiet` earns no points.
-MAX_MESSAGES = 68
+MAX_MESSAGES = 65
 FINAL_READERS = 6  # how many keys are read at the same time, at the end of a run
 WIDE_LOAD = key_value.WideLoad()
 ADDED_CLERKS = Range(0, 8)  # in a wide run. With all of them, each user has a clerk of its own
@@ -576,13 +576,28 @@ RULES = (
     key_value.linearizability(why_wrong),
     requests_answered(PROGRESS, able=reaches_a_majority, explain=why_unanswered),
 )
-COST = Measure("messages per request", "messages", messages_per_request, reference=17.0, full=1.75)
+COST = Measure(
+    "messages per request",
+    "messages",
+    messages_per_request,
+    full=30,
+    none=65,
+    statement=(
+        f"After the first {WARM_UP} replies, every message between two nodes counts, including "
+        "Raft's heartbeats and messages to the two servers that are down. Each of four users waits "
+        "for its reply, and then for up to 0.15 s, before it makes its next request."
+    ),
+)
 COST_AFTER_FAULTS = steady_state_cost(
     messages_per_metered_request,
     MAX_MESSAGES,
     unit="messages per request",
     clients=METERED_USERS,
     requests=METERED_REQUESTS,
+    load=(
+        f"Four users make {METERED_REQUESTS} requests each, with pauses of up to 0.15 s. Once each "
+        "user has had a reply, every message between two nodes counts, including heartbeats."
+    ),
 )
 
 exercise = Exercise(
@@ -597,6 +612,7 @@ exercise = Exercise(
             rules=RULES,
             roles=ROLES,
             measure=COST,
+            pays_for=(COST_AFTER_FAULTS,),
         ),
         Part(
             "crashes",

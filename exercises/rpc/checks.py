@@ -493,6 +493,7 @@ exercise = Exercise(
             scenario=losses,
             rules=RULES,
             roles=ROLES,
+            pays_for=(message_rate,),
         ),
         Part(
             "once",
@@ -528,6 +529,7 @@ exercise = Exercise(
             rules=(*RULES, bounded_state),
             roles=ROLES,
             runs=2,
+            pays_for=(bounded_state,),
         ),
         Adversary(
             points=2.5, model=MODEL, workload=adversary, rules=RULES, runs=420, strict_runs=21

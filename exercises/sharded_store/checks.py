@@ -79,7 +79,7 @@ MAX_LONG_FAULT = 5.0
 # The users whose transactions measure the cost again after the adversary's faults.
 METERED_USERS = ("amy", "ben", "dan")
 METERED_TRANSACTIONS = 3  # for each of them
-MAX_ENTRIES = 53  # per transaction. At this cost, the part `together` earns no points
+MAX_ENTRIES = 50  # per transaction. At this cost, the part `together` earns no points
 
 # What a wide run draws from: its users, the most keys in a transaction, and the longest pause.
 WIDE_USERS = Range(1, 8)
@@ -678,20 +678,27 @@ def _test_recovery(store: Store) -> None:
 SAFETY = (rules.obeys_controller, rules.outcomes, rules.serializable)
 RULES = (*SAFETY, progress(REPLY_TIME, MOVE_TIME, diagnose.no_reply))
 FAILOVER = Measure(
-    "Time from a crash to the next reply",
+    "time from a crash to the next reply",
     "s",
     rules.time_to_recover,
-    reference=0.47,
-    full=3.0,
-    none=6.0,
+    full=1.4,
+    none=2.8,
+    statement=(
+        "The leader of the only group crashes twice while clients are busy. The time counts until "
+        "any client gets a new reply, so it includes Raft's election."
+    ),
 )
 COST = Measure(
-    "Log entries per transaction",
+    "log entries per transaction",
     "entries",
     rules.entries_per_transaction,
-    reference=7.5,
-    full=4.0,
-    none=7.0,
+    full=30,
+    none=MAX_ENTRIES,
+    statement=(
+        "All entries in the logs of the three groups count, once for each group, including those "
+        "for retries and configurations. Heartbeats add no entries. Clients compete with "
+        "transactions on several keys, while some coordinators crash."
+    ),
 )
 COST_AFTER_FAULTS = steady_state_cost(
     rules.entries_per_metered_transaction,
@@ -699,6 +706,10 @@ COST_AFTER_FAULTS = steady_state_cost(
     unit="log entries per transaction",
     clients=METERED_USERS,
     requests=METERED_TRANSACTIONS,
+    load=(
+        f"Three clients run {METERED_TRANSACTIONS} transactions each, on two keys of their own. "
+        "Every entry that a group adds to its log in that time counts."
+    ),
 )
 # A few runs are enough: each is long, and nearly every run exposes an incorrect program.
 part = partial(Part, roles=layout("abc"), latency=LATENCY, runs=3)
@@ -731,6 +742,7 @@ exercise = Exercise(
             together,
             RULES,
             measure=COST,
+            pays_for=(COST_AFTER_FAULTS,),
         ),
         part(
             "everything",

@@ -532,6 +532,7 @@ exercise = Exercise(
             points=1,
             scenario=one,
             rules=RULES,
+            pays_for=(rules.few_queries,),
         ),
         part(
             "moves",
@@ -540,6 +541,7 @@ exercise = Exercise(
             scenario=moves,
             rules=(*RULES, UNAFFECTED_SHARDS),
             runs=6,
+            pays_for=(rules.garbage_collection(MOVE_TIME, diagnose.unfinished_move),),
         ),
         part(
             "large",
@@ -549,6 +551,7 @@ exercise = Exercise(
             rules=RULES,
             defended=False,
             runs=2,
+            pays_for=(CONTROLLER_TRAFFIC,),
         ),
         part(
             "lost",

@@ -310,6 +310,10 @@ few_queries = steady_state_cost(
     unit="queries to the controller per request",
     clients=METERED_USERS,
     requests=METERED_REQUESTS,
+    load=(
+        f"Three clerks handle {METERED_REQUESTS} requests each. Every message that a clerk sends "
+        f"the controller during a request counts, except for the first {INITIAL_QUERIES} in all."
+    ),
     title="Cached configuration",
     hint="Cache the configuration, and query the controller again only when a server is silent",
 )

@@ -447,25 +447,36 @@ MESSAGES = Measure(
     "messages per committed transfer",
     "messages",
     rules.messages_per_commit,
-    reference=13.6,
-    full=1.4,
-    none=3.0,
+    full=19,
+    none=40,
+    statement=(
+        "Every message between two nodes counts, including those for transfers that abort. About "
+        "ten transfers arrive per second, each for two or three banks. There are no faults, but "
+        "some transfers conflict or lack the money."
+    ),
 )
 WRITES = Measure(
     "forced writes per committed transfer",
     "writes",
     rules.writes_per_commit,
-    reference=7.6,
-    full=1.6,
-    none=3.0,
+    full=12,
+    none=22,
+    statement=(
+        "Every write to the disk of any node counts, but deletions are free. Each transfer "
+        "involves all three banks. There are no conflicts, but one transfer in four lacks the "
+        "money, and its writes count too."
+    ),
 )
 REQUESTS = Measure(
     "requests per committed transfer",
     "requests",
     rules.requests_per_commit,
-    reference=1.4,
-    full=2.0,
-    none=4.0,
+    full=2.8,
+    none=5.5,
+    statement=(
+        "Every transfer that a client requests counts, so each abort raises the figure. Most "
+        "transfers run one at a time, while the network loses 15% of the messages."
+    ),
 )
 
 exercise = Exercise(
@@ -517,6 +528,7 @@ exercise = Exercise(
             roles=ROLES,
             measure=WRITES,
             runs=2,
+            pays_for=(rules.forgetting,),
         ),
         Adversary(
             4, MODEL, adversary, (*RULES, rules.forgetting_after_faults), runs=420, strict_runs=21

@@ -290,6 +290,7 @@ def steady_state_cost(
     unit: str,
     clients: Collection[str],
     requests: int,
+    load: str = "",
     title: str = "Cost",
     hint: str = "",
 ) -> Rule:
@@ -304,10 +305,12 @@ def steady_state_cost(
         unit: The cost's unit, such as "messages per request".
         clients: The clients' names.
         requests: How many requests each client makes. The cost is computed at the last reply.
+        load: Sentences for the rule's statement that say what these clients do, and what counts.
         title: The rule's title.
         hint: Advice for learners. It must be true of every program that exceeds the limit.
     """
-    rule = Rule(title, f"Without faults, the nodes need at most {limit:g} {unit}.", kind="cost")
+    statement = f"Once any faults are over, the nodes need at most {limit:g} {unit}. {load}"
+    rule = Rule(title, statement.strip(), kind="cost")
 
     @rule.on_reply()
     def _check_cost(past: Past, last_call: Call) -> Violation | None:

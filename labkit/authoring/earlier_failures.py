@@ -69,7 +69,7 @@ class Retrials:
     def repeat_last(self, part: Part, judge: Judge) -> PartResult | None:
         """Make the run in which a part failed last. If it fails, return the part's result."""
         failures = self._failures_of(part.name)
-        if not failures:
+        if not failures or failures[0].rule in part.waived:
             return None
         run = part.experiment(judge.build).run(failures[0].plan)
         if run.violation is None:
@@ -90,7 +90,7 @@ class Retrials:
         """
         if ordinary.cause is not None or ordinary.status:
             return ordinary
-        failures = self._failures_of(part.name)
+        failures = [item for item in self._failures_of(part.name) if item.rule not in part.waived]
         for failure in failures:
             plans = variations(failure.plan, similar_runs(max(1, part.runs // len(failures))))
             if failure != self._last:
@@ -144,11 +144,15 @@ class Retrials:
             variation = result.counterexample.run.plan.variation
         rule, diagnosis = result.cause
         latest = EarlierFailure(
-            part=result.name, seed=result.seed, variation=variation, rule=rule, diagnosis=diagnosis
+            part=result.found_in,
+            seed=result.seed,
+            variation=variation,
+            rule=rule,
+            diagnosis=diagnosis,
         )
 
         # One failure for each rule is enough, and one for each run.
-        older = self._failures_of(result.name)
+        older = self._failures_of(result.found_in)
         kept = [item for item in older if item.rule != rule and item.plan != latest.plan]
         dropped = set(older) - set(kept[: MAX_FAILURES_PER_PART - 1])
         self.failures = [latest, *(item for item in self.failures if item not in dropped)]

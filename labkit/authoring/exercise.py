@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -10,8 +9,9 @@ from functools import partial
 from itertools import accumulate, pairwise
 from typing import Any
 
+from labkit.authoring.charges import Charges
 from labkit.authoring.earlier_failures import Retrials
-from labkit.authoring.parts import Adversary, Build, Judge, ModelCheckedPart, Part
+from labkit.authoring.parts import Adversary, AnyPart, Build, Judge, Part, copy_part
 from labkit.authoring.python_mistakes import find_mistake, find_shared_state
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.seeds import seeds_from
@@ -23,8 +23,6 @@ from labkit.engine.trace.descriptions import count_of
 from labkit.errors import LabkitError
 from labkit.explore.scenarios.system_model import SystemModel
 from labkit.node import as_node
-
-AnyPart = Part | ModelCheckedPart
 
 # Stands in for the grader's secret in a notebook, so that the further runs cover the same variants
 # of a scenario as the grader's do.
@@ -53,14 +51,11 @@ def builder(find: Callable[[str], Any], first: str) -> Build:
     return build
 
 
-def _copy_part(part: AnyPart, **changes: Any) -> AnyPart:
-    """Copy a part with some attributes changed.
-
-    `dataclasses.replace` cannot do this, because `Adversary` has a constructor of its own.
-    """
-    duplicate = copy.copy(part)
-    vars(duplicate).update(changes)  # parts are frozen dataclasses, so `setattr` would fail
-    return duplicate
+def _list_seeds(seeds: Iterable[int]) -> list[int]:
+    listed_seeds = list(seeds)
+    if not listed_seeds:
+        raise LabkitError("no seeds were given, so there is nothing to judge")
+    return listed_seeds
 
 
 def _without_points(part: AnyPart, status: str, message: str, **details: Any) -> PartResult:
@@ -74,18 +69,20 @@ class _Results:
     Args:
         judge: The program and the settings.
         finished: Called with each new result of a part.
+        charges: Takes the violations for which another part pays.
 
     Attributes:
-        by_name: The result of each part that has one so far.
+        by_name: The result of each part that has one so far, without the charges.
     """
 
-    def __init__(self, judge: Judge, finished: Callable[[PartResult], None]):
+    def __init__(self, judge: Judge, finished: Callable[[PartResult], None], charges: Charges):
         self.by_name: dict[str, PartResult] = {}
         self._judge = judge
         self._finished = finished
+        self._charges = charges
         self._muted: dict[str, Muted] = defaultdict(Muted)
 
-    def update(self, part: AnyPart, make_runs: Callable[[Judge], PartResult | None]) -> None:
+    def update(self, part: AnyPart, make_runs: Callable[[Any, Judge], PartResult | None]) -> None:
         """Make some runs of a part, and keep their result if they give one."""
         runs = 0
         violations: list[Violation] = []
@@ -99,9 +96,13 @@ class _Results:
             violations.append(violation)
             self._judge.alert(violation)
 
+        def make_noted_runs(part: AnyPart) -> PartResult | None:
+            violations.clear()  # Any earlier one has been charged to another part.
+            return make_runs(part, replace(self._judge, progress=note_run, alert=note_violation))
+
         try:
             with noticing() as muted:
-                result = make_runs(replace(self._judge, progress=note_run, alert=note_violation))
+                result = self._charges.judge(part, make_noted_runs)
         except KeyboardInterrupt:
             message = f"interrupted after {count_of(runs, 'run')} without a violation"
             cause = None
@@ -117,13 +118,15 @@ class _Results:
         if result is not None:
             self.by_name[part.name] = replace(result, muted=self._muted[part.name])
             self._finished(result)
+        for charge in self._charges.by_payer.values():
+            self._finished(charge)
 
     def of(self, parts: Iterable[AnyPart], missing_status: str) -> list[PartResult]:
         """Return a result for each part. One that was not judged gets the given status."""
-        return [
+        return self._charges.settle(
             self.by_name.get(part.name) or _without_points(part, missing_status, "not checked")
             for part in parts
-        ]
+        )
 
 
 @dataclass(frozen=True)
@@ -147,7 +150,7 @@ class Exercise:
 
     Raises:
         LabkitError: `nodes` is not a tuple of names, there is no part, two parts have the same
-            name, or an `Adversary` is not the last part.
+            name or pay for the same rule, or an `Adversary` is not the last part.
     """
 
     title: str
@@ -175,6 +178,7 @@ class Exercise:
                 f"{names}"
             )
 
+        self._check_payers()
         *earlier_parts, last_part = self.parts
         if any(isinstance(part, Adversary) for part in earlier_parts):
             raise LabkitError(
@@ -184,10 +188,20 @@ class Exercise:
             object.__setattr__(self, "model", last_part.model)
 
         parts = [
-            _copy_part(part, form="plain") if isinstance(part, Part) else part
-            for part in self.parts
+            copy_part(part, form="plain") if isinstance(part, Part) else part for part in self.parts
         ]
         object.__setattr__(self, "parts", tuple(parts))
+
+    def _check_payers(self) -> None:
+        titles = set()
+        for part in self.parts:
+            for rule in part.pays_for if isinstance(part, Part) else ():
+                if not isinstance(rule, Rule) or rule.kind != "cost" or rule.title in titles:
+                    raise LabkitError(
+                        f"the part {part.name!r} cannot pay for {rule!r}: pass rules of the kind "
+                        '"cost", and each title to only one part'
+                    )
+                titles.add(rule.title)
 
     @property
     def max(self) -> float:
@@ -234,7 +248,7 @@ class Exercise:
         boundaries = [round(points * total / self.max, 2) for points in running_totals]
         parts = []
         for part, (start, end) in zip(self.parts, pairwise(boundaries), strict=True):
-            parts.append(_copy_part(part, points=round(end - start, 2)))
+            parts.append(copy_part(part, points=round(end - start, 2)))
         return replace(self, parts=tuple(parts))
 
     def limited(self, runs: int) -> Exercise:
@@ -246,7 +260,7 @@ class Exercise:
                 limits["runs"] = min(runs, part.runs)
             if isinstance(part, Adversary):
                 limits["strict_runs"] = min(runs, part.strict_runs)
-            parts.append(_copy_part(part, **limits))
+            parts.append(copy_part(part, **limits))
         return replace(self, parts=tuple(parts))
 
     def judge(self, build: Build, **options: Any) -> Judge:
@@ -271,7 +285,7 @@ class Exercise:
         if not isinstance(part, Adversary):
             return None
         for result in earlier_results:
-            if result.kind not in ("safety", "liveness"):
+            if not result.is_incorrect:
                 continue
             # Any class in the failing part may be at fault, so the adversary must run them all.
             suspects = self.part(result.name).classes(self.nodes)
@@ -280,16 +294,18 @@ class Exercise:
                 return _without_points(part, "skipped", message)
         return None
 
-    def _is_stopped(self, part: AnyPart, results: Iterable[PartResult]) -> bool:
-        """Return whether a class that a part runs is involved in a violation, other than of cost.
+    def _is_stopped(self, part: AnyPart, results: Iterable[PartResult], is_long: bool) -> bool:
+        """Return whether a class that a part runs is involved in a violation.
 
+        A violation of cost stops only a long search, because the quick parts may still find a bug.
         A model-checked part is a task of its own, which neither stops another nor is stopped.
         """
         if not isinstance(part, Part):
             return False
         for result in results:
-            failed_part = self.part(result.name)
-            if result.kind not in ("safety", "liveness") or not isinstance(failed_part, Part):
+            failed_part = self.part(result.found_in)
+            is_reason = result.is_incorrect or (is_long and result.kind == "cost")
+            if not is_reason or not isinstance(failed_part, Part):
                 continue
             if failed_part.classes(self.nodes) & part.classes(self.nodes):
                 return True
@@ -317,6 +333,7 @@ class Exercise:
         *,
         texts: Sequence[str] = (),
         retrials: Retrials | None = None,
+        payers: Sequence[AnyPart] = (),
         stops_early: bool = False,
         is_deep: bool = False,
         finished: Callable[[PartResult], None] = lambda result: None,
@@ -329,8 +346,10 @@ class Exercise:
             seeds: The seeds for every part. By default each part uses `range(part.runs)`.
             texts: The program's source, cell by cell. It is searched for common Python mistakes.
             retrials: The earlier failures to try. Those that are gone are removed from it.
+            payers: All parts of the lab, if this exercise has `only` some. One that is charged
+                is added to the result. A cost whose part is missing fails the part that finds it.
             stops_early: Whether a violation of safety or liveness ends the judging of the classes
-                that were running.
+                that were running, and one of cost leaves out the adversary.
             is_deep: Whether each part goes on until it has made as many runs as the grader.
             finished: Called with the result of each part.
             **options: Further fields of `Judge`.
@@ -338,33 +357,37 @@ class Exercise:
         Raises:
             LabkitError: `seeds` is empty.
         """
-        chosen_seeds = None if seeds is None else list(seeds)
-        if chosen_seeds == []:
-            raise LabkitError("no seeds were given, so there is nothing to judge")
-
+        chosen_seeds = None if seeds is None else _list_seeds(seeds)
         judge = self.judge(build, **options)
         retrials = retrials or Retrials()
-        results = _Results(judge, finished)
+        charges = Charges(payers or self.parts)
+        results = _Results(judge, finished, charges)
         known = results.by_name
         simulated_parts = [part for part in self.parts if isinstance(part, Part)]
+        is_single_run = chosen_seeds is not None and len(chosen_seeds) == 1
 
         def is_due(part: AnyPart) -> bool:
-            return not (stops_early and self._is_stopped(part, known.values()))
+            is_long = isinstance(part, Adversary) and not is_single_run
+            so_far = [*known.values(), *charges.by_payer.values()]
+            return not (stops_early and self._is_stopped(part, so_far, is_long))
+
+        def make_ordinary_runs(part: AnyPart, part_judge: Judge) -> PartResult | None:
+            if not is_due(part):
+                return None
+            part_seeds = chosen_seeds or range(part.runs)
+            judge.progress(part, 0, len(part_seeds))
+            return self._judge_part(part, part_seeds, known, is_deep, part_judge)
 
         missing_status = "stopped"
         try:
             if latest_part := retrials.latest_part(simulated_parts):
                 judge.progress(latest_part, 0, 1)
-                results.update(latest_part, partial(retrials.repeat_last, latest_part))
+                results.update(latest_part, retrials.repeat_last)
             for part in self.parts:
-                if part.name not in known and is_due(part):
-                    part_seeds = chosen_seeds or range(part.runs)
-                    judge.progress(part, 0, len(part_seeds))
-                    results.update(
-                        part, partial(self._judge_part, part, part_seeds, known, is_deep)
-                    )
+                if part.name not in known:
+                    results.update(part, make_ordinary_runs)
             for part in filter(is_due, simulated_parts):
-                results.update(part, partial(retrials.try_similar, part, ordinary=known[part.name]))
+                results.update(part, partial(retrials.try_similar, ordinary=known[part.name]))
         except KeyboardInterrupt:
             if not judge.is_interactive:
                 raise

@@ -5,13 +5,14 @@ The same code judges them in a notebook and in the grader; only `Judge` differs.
 
 from __future__ import annotations
 
+import copy
 import os
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import count
-from typing import Any
+from typing import Any, TypeVar
 
 from labkit.authoring.failures import (
     LONG,
@@ -20,7 +21,7 @@ from labkit.authoring.failures import (
 )
 from labkit.authoring.measure import Measure
 from labkit.authoring.result import PartResult
-from labkit.check import Violation, no_errors
+from labkit.check import Rule, Violation, no_errors
 from labkit.cluster import Cluster
 from labkit.engine.data.changes import Form
 from labkit.engine.network.latency import DEFAULT as DEFAULT_LATENCY
@@ -69,7 +70,7 @@ class Judge:
         alert: Called with each violation before it is shrunk.
         workers: Where the runs are made. By default that is this process.
         task_in_worker: Is sent to a worker, where it returns the task of the part with a given
-            name. By default the task itself is sent.
+            name and `waived` rules. By default the task itself is sent.
     """
 
     build: Build
@@ -82,7 +83,7 @@ class Judge:
     progress: Callable[[Any, int, int], None] = lambda part, done, total: None
     alert: Callable[[Violation], None] = lambda violation: None
     workers: Workers = field(default_factory=Workers)
-    task_in_worker: Callable[[str], Task] | None = None
+    task_in_worker: Callable[[str, Sequence[str]], Task] | None = None
 
     def will_show(self, violation: Violation) -> bool:
         """Return whether a report will show a new violation. Only one of cost gives way to it."""
@@ -95,7 +96,7 @@ class Judge:
 class Part:
     """A scripted scenario and the rules that its runs must keep.
 
-    A violation in any run costs all of the part's points.
+    A violation in any run costs all of the part's points, unless another part pays for that rule.
 
     Attributes:
         name: Identifies the part in `check(lab, part=name)` and in a mutant's `loses`.
@@ -108,6 +109,9 @@ class Part:
             If majorities matter, give an early part an even size too.
         roles: A mapping from node id to class name. It overrides `size`.
         measure: Scores the runs if they all pass.
+        pays_for: The cost rules that this part is about. If a run of any part violates a rule with
+            such a title, only this part loses its points. Leave out a limit without which a program
+            could avoid the lab's task, so that it fails every part in which it is exceeded.
         latency: The links' latency in virtual seconds, as in `Cluster`. None uses its default.
         bandwidth: The links' bandwidth in bytes per second. None uses the default of `Cluster`.
         defended: Whether `defend` asks about these runs. Set it to False if a learner could not
@@ -118,6 +122,8 @@ class Part:
             must not be omitted.
         form: How the rules and the scenario get values. Do not set it: a unit's task gets the
             nodes' "own" values, and an `Exercise` makes all of its parts "plain".
+        waived: The titles of the cost rules that are not checked, because the program has paid for
+            them already. Do not set it: `Charges` does.
     """
 
     name: str
@@ -128,12 +134,14 @@ class Part:
     size: int | tuple[int, ...] = 5
     roles: Mapping[str, str] | None = None
     measure: Measure | None = None
+    pays_for: tuple[Rule, ...] = ()
     latency: Any = None
     bandwidth: float | None = None
     defended: bool = True
     runs: int = DEFAULT_RUNS
     shrunk: bool = True
     form: Form = "own"
+    waived: tuple[str, ...] = ()
 
     @property
     def checks(self) -> tuple[Property, ...]:
@@ -175,7 +183,7 @@ class Part:
         return Experiment(
             build,
             self.scenario,
-            self.rules,
+            [rule for rule in self.rules if not self._is_waived(rule)],
             model,
             steps=self.max_steps,
             time_scale=1.0,
@@ -183,6 +191,9 @@ class Part:
             as_written=not model.faults,
             strict=True,
         )
+
+    def _is_waived(self, rule: Property) -> bool:
+        return isinstance(rule, Rule) and rule.kind == "cost" and rule.title in self.waived
 
     def _model_of_runs(self) -> SystemModel:
         """Return the part's cluster as a model without faults: its scenario injects its own."""
@@ -217,7 +228,9 @@ class Part:
     def _reports(
         self, judge: Judge, seeds: Sequence[int], spare_seeds: Iterable[int] = ()
     ) -> Generator[RunReport]:
-        recipe = None if judge.task_in_worker is None else partial(judge.task_in_worker, self.name)
+        recipe = None
+        if judge.task_in_worker is not None:
+            recipe = partial(judge.task_in_worker, self.name, self.waived)
         task = self.task(judge.build)
         return judge.workers.reports(task, seeds, spare_seeds=spare_seeds, recipe=recipe)
 
@@ -335,7 +348,7 @@ class Adversary(Part):
         model: The system model. Each run uses one of its clusters.
         workload: As for `explore`. A lab's usually starts clients, calls `s.attack` itself, and
             gives the cluster exactly the time to recover that the lab's statement promises.
-        rules: The rules that every correct design keeps.
+        rules: The rules that every correct design keeps, and those on costs. See `Part.pays_for`.
         runs: The number of runs in `check`. Take ten times the seed with which the lab's hardest
             mutant first fails, because real bugs show later than those that the checks were tuned
             on. Take at least 420, which makes 60 wide runs and 60 old ones. If a learner would then
@@ -438,6 +451,7 @@ class ModelCheckedPart:
     search: Callable[[Build, Sequence[int]], str | Violation | Counterexample]
     roles: Mapping[str, str] | None = None
     runs = 1
+    waived = ()
 
     def classes(self, nodes: Sequence[str]) -> set[str]:
         """Return those of the learner's names, `Exercise.nodes`, that this part may run."""
@@ -462,6 +476,25 @@ class ModelCheckedPart:
         if violation.property:
             message = f"{violation.property}: {message}"
         return _part_result(self, 0, message, cause=violation.cause, kind=violation.kind, **details)
+
+
+AnyPart = Part | ModelCheckedPart
+_SomePart = TypeVar("_SomePart", bound=AnyPart)
+
+
+def copy_part(part: _SomePart, **changes: Any) -> _SomePart:
+    """Copy a part with some attributes changed.
+
+    `dataclasses.replace` cannot do this, because `Adversary` has a constructor of its own.
+    """
+    duplicate = copy.copy(part)
+    vars(duplicate).update(changes)  # parts are frozen dataclasses, so `setattr` would fail
+    return duplicate
+
+
+def waiving(part: _SomePart, titles: Sequence[str]) -> _SomePart:
+    """Return a copy of a part that does not check the cost rules with these titles."""
+    return copy_part(part, waived=tuple(titles))
 
 
 def _build_answer(program: Program, form: Form, /, **options: Any) -> Cluster:

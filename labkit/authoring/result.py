@@ -29,6 +29,7 @@ class PartResult:
             learner stopped it before the part's verdict, or else empty.
         is_standard: False if points were lost in other runs than the standard ones, which are those
             of `check`. The grader may not make these runs.
+        charged_by: The other part whose run has exceeded a cost that this one pays for, if any.
         muted: Whether the program printed or reached a breakpoint in the part's runs.
     """
 
@@ -44,12 +45,23 @@ class PartResult:
     kind: str = ""
     status: str = ""
     is_standard: bool = True
+    charged_by: str = ""
     muted: Muted = field(default_factory=Muted, compare=False)
 
     @property
     def seed(self) -> int | None:
         """The seed of a failing run, if there is one."""
         return self.repeated if self.counterexample is None else self.counterexample.seed
+
+    @property
+    def found_in(self) -> str:
+        """The name of the part in which `seed` reproduces the failure."""
+        return self.charged_by or self.name
+
+    @property
+    def is_incorrect(self) -> bool:
+        """Whether the program has violated safety or liveness, and is not merely expensive."""
+        return self.kind in ("safety", "liveness")
 
     @property
     def passed(self) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from html import escape
 from typing import NamedTuple
 
+from labkit.authoring.charges import charge_note
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.engine.trace.descriptions import count_of
 from labkit.explore.counterexamples.counterexample_view import (
@@ -176,7 +177,7 @@ def _score_html(part: PartResult, result: ExerciseResult) -> str:
 
 
 def _call_for_part(part: PartResult, result: ExerciseResult) -> str:
-    return f'check("{result.exercise}", part="{part.name}")'
+    return f'check("{result.exercise}", part="{part.found_in}")'
 
 
 def _how_to_go_on(part: PartResult, result: ExerciseResult) -> str:
@@ -207,6 +208,8 @@ def _failure_html(part: PartResult, result: ExerciseResult, footer: str) -> str:
         guide = f'<div class="next">{with_code(advice)} {guide_html()}</div>'
         details = "".join([*map(Remark.html, remarks), guide, footer])
         return f'<div class="said {css_class}"><strong>{message}</strong>{details}</div>'
+    if part.charged_by:
+        remarks.insert(0, Remark(ended(charge_note(part.name, part.charged_by))))
     return story_html(
         part.counterexample, label=part.name, remarks=remarks, after_edit=advice, footer=footer
     )

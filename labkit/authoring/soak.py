@@ -10,6 +10,7 @@ import traceback
 from collections.abc import Iterator
 from math import ceil
 from pathlib import Path
+from statistics import fmean
 from typing import NamedTuple
 
 from labkit.authoring.measure import Measure
@@ -162,8 +163,8 @@ def _score_windows(
     for seed, window in windows.items():
         if measure.share(window) < 1:
             low_scores[seed] = measure.sentence(window)
-    worst_ratio = max(measure.ratio(window) for window in windows.values())
-    margin = f"at worst {worst_ratio:.2f} times the reference value; the limit is {measure.full:g}"
+    worst_mean = max(map(fmean, windows.values()))
+    margin = f"at worst {measure.format(worst_mean)}; the target is {measure.format(measure.full)}"
     return low_scores, margin
 
 

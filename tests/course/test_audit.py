@@ -202,12 +202,12 @@ def test_a_mutant_that_names_an_unknown_part_is_refused() -> None:
 @pytest.mark.usefixtures("slow")
 def test_soak_test_reports_each_window_that_an_unlucky_run_lowers() -> None:
     measure = Measure(
-        "cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, reference=1.0, full=1.5
+        "cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, full=1.5, none=4
     )
     exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=measure, runs=2),))
     (outcome,) = outcomes(MutationSuite(exercise, RAFT.given, RAFT.solution), REFERENCE, range(10))
     assert set(outcome.failures) == {4, 5}
-    assert "at worst 2.00 times" in outcome.margin
+    assert "at worst 2 coins" in outcome.margin
 
 
 @pytest.mark.usefixtures("slow")
@@ -232,7 +232,9 @@ def test_a_cheat_cannot_have_the_same_name_as_a_mutant() -> None:
 
 @pytest.mark.usefixtures("slow")
 def test_a_mutant_that_only_the_default_seeds_catch_is_reported() -> None:
-    measure = Measure("cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, reference=1.0)
+    measure = Measure(
+        "cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, full=1.25, none=4
+    )
     exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=measure),))
     suite = MutationSuite(
         exercise, RAFT.given, RAFT.solution, mutants=[Mutant("lucky", RAFT.solution, {"quiet": ""})]

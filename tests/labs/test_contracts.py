@@ -28,8 +28,8 @@ def test_whatever_costs_points_is_stated_once(lab: Lab) -> None:
             assert isinstance(rule, Rule), f"{rule} has no statement"
             statements.add(rule.statement)
         if measure := part.measure:
-            target = measure.full * measure.reference
-            statements.add(f"| {part.name} | {measure.name} | {target:g} {measure.unit} |")
+            target = measure.format(measure.full)
+            statements.add(f"| {part.name} | {measure.name} | {target} |")
 
     text = learners_text(lab)
     assert not [statement for statement in statements if text.count(statement) != 1]

@@ -45,7 +45,7 @@ def test_adaptive_heartbeats_detect_crashes_but_fail_on_load_and_cut_links():
     assert judge_part(HEARTBEATS, "dead").passed and judge_part(HEARTBEATS, "slow").passed
     few = judge_part(HEARTBEATS, "few", seeds=1)
     link = judge_part(HEARTBEATS, "link", seeds=1)
-    assert few.points == 0 and "times the reference's" in few.message
+    assert few.points == 0 and "full marks up to" in few.message
     assert link.points == 0 and link.cause == ("Mistake duration", "others-trust")
 
 

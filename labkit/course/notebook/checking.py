@@ -15,7 +15,7 @@ from typing import Any
 from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load, place_in_lab
-from labkit.authoring.parts import RUNS_VARIABLE, Build, Part
+from labkit.authoring.parts import RUNS_VARIABLE, Build, Part, waiving
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.result_view import so_far_html
@@ -101,8 +101,9 @@ def check(
 
     It repeats the run that failed last, then makes each part's runs, and then runs that resemble
     earlier failures. It stops at the first violation of safety or liveness, except for tasks that
-    are independent of it. A part that was not run keeps its recorded points. Long searches use all
-    processors. If you interrupt the check, its result is provisional, and is not recorded.
+    are independent of it. After a violation of cost, it leaves out only the adversary. A part that
+    was not run keeps its recorded points. Long searches use all processors. If you interrupt the
+    check, its result is provisional, and is not recorded.
 
     Args:
         name: The lab's name.
@@ -127,9 +128,8 @@ def check(
     lab = current_course().lab(name)
     warning = version_warning(lab, graded_version=version)
     with added_to_errors(warning):
-        exercise = load(name)
-        if part is not None:
-            exercise = exercise.only(part)
+        whole_lab = load(name)
+        exercise = whole_lab if part is None else whole_lab.only(part)
     chosen_seeds = _seeds_to_run(seed, count=seeds)
 
     notebook = sys._getframe(1).f_globals
@@ -147,6 +147,7 @@ def check(
             program,
             chosen_seeds,
             retrials=retrials if uses_earlier_failures else None,
+            payers=whole_lab.parts,
             stops_early=not all_parts,
         )
     result = replace(result, unrun_edit=unrun_edit, version_warning=warning)
@@ -394,7 +395,7 @@ def _evaluate(
 
     for part in result.parts:
         if part.counterexample is result.counterexample:
-            last_failure.remember(part.counterexample, result.exercise, part.name)
+            last_failure.remember(part.counterexample, result.exercise, part.found_in)
     notes = [*program.notes, *result.notes, *limitations(), *workers.notes]
     if warning is not None:
         notes.append(warning.removesuffix("."))
@@ -407,10 +408,10 @@ def _evaluate(
     return replace(result, output_note=_output_note(result))
 
 
-def _task_of_part(lab: str, find: Find, part_name: str) -> Task:
+def _task_of_part(lab: str, find: Find, part_name: str, waived: Sequence[str]) -> Task:
     """Load a part's runs in a worker process."""
     exercise = load(lab)
-    part: Part = exercise.part(part_name)
+    part: Part = waiving(exercise.part(part_name), waived)
     return part.task(builder(find, exercise.nodes[0]))
 
 
@@ -421,7 +422,8 @@ def _shows_replay(result: ExerciseResult) -> bool:
 
 def _repeat_aloud(exercise: Exercise, build: Build, result: ExerciseResult, seed: int) -> None:
     """Make each part's run with this seed again, with its output and its breakpoints."""
-    for part, part_result in zip(exercise.parts, result.parts, strict=True):
+    for part_result in result.parts:
+        part = exercise.part(part_result.found_in)
         if part_result.status or not is_worth_repeating(part_result.muted):
             continue
         if len(exercise.parts) > 1:
@@ -439,7 +441,7 @@ def _output_note(result: ExerciseResult) -> str:
     for part in result.parts:
         muted.add(part.muted)
     first_part = next((part for part in result.parts if part.muted), result.parts[0])
-    one_run = f'check("{result.exercise}", part="{first_part.name}", seed={muted.seed})'
+    one_run = f'check("{result.exercise}", part="{first_part.found_in}", seed={muted.seed})'
     return output_note(muted, result.counterexample, one_run)
 
 
@@ -447,7 +449,8 @@ def _sample_of_runs(
     exercise: Exercise, build: Build, result: ExerciseResult, seeds: Sequence[int] | None
 ) -> Iterator[MakeRun]:
     """Yield one run of each part that was judged: a failing one, or else its first."""
-    for part, part_result in zip(exercise.parts, result.parts, strict=True):
+    for part_result in result.parts:
+        part = exercise.part(part_result.found_in)
         if not isinstance(part, Part) or part_result.status:
             continue
         seed = part_result.seed

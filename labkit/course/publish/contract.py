@@ -106,8 +106,8 @@ def _measures(parts: Sequence[Part]) -> Iterator[str]:
     rows = []
     for part in parts:
         if measure := part.measure:
-            full = f"{measure.full * measure.reference:g} {measure.unit}"
-            none = f"{measure.none * measure.reference:g} {measure.unit}"
+            full = measure.format(measure.full)
+            none = measure.format(measure.none)
             rows.append(f"| {part.name} | {measure.name} | {full} | {none} |")
     if rows:
         yield _MEASURES

@@ -18,7 +18,7 @@ import labkit.course
 import labkit.protocols
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.measure import Measure
-from labkit.authoring.parts import Build
+from labkit.authoring.parts import Build, Part, waiving
 from labkit.catalog import current_course
 from labkit.catalog.plugins import PROTOCOLS
 from labkit.course.defence.explanation import StepReplay
@@ -62,8 +62,9 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     stop_endless_loops(current_step)
 
     @cache
-    def experiment_of(exercise: str, part: str) -> Experiment:
-        return _exercises[exercise].part(part).experiment(build)  # type: ignore[no-any-return]
+    def experiment_of(exercise: str, part_name: str, waived: tuple[str, ...]) -> Experiment:
+        part: Part = _exercises[exercise].part(part_name)
+        return waiving(part, waived).experiment(build)
 
     gc.disable()  # `collecting_garbage` is faster.
     with link.makefile("rb") as lines:
@@ -73,7 +74,8 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
                 link.sendall(wire.encode(_situations(request, build)) + b"\n")
                 continue
             measure = _exercises[request.exercise].part(request.part).measure
-            answer = try_seed(experiment_of(request.exercise, request.part), measure, request.seed)
+            experiment = experiment_of(request.exercise, request.part, request.waived)
+            answer = try_seed(experiment, measure, request.seed)
             link.sendall(wire.encode(answer) + b"\n")
 
 

@@ -125,6 +125,7 @@ class Search(msgspec.Struct, forbid_unknown_fields=True, tag=True):
     exercise: str
     part: str
     seed: int
+    waived: tuple[str, ...] = ()  # as in `Part`
 
 
 class Describe(msgspec.Struct, forbid_unknown_fields=True, tag=True):

@@ -126,7 +126,8 @@ def _results_json(score: float, output: str, tests: list[Json], *, graded: bool)
 def _test_entry(part: Json, lab: str, version: str, number: int) -> Json:
     test = {"number": str(number), "name": part["title"], "output": ended(part["message"])}
     if part["seed"] is not None and not part["passed"]:
-        call = f'check("{lab}", part="{part["name"]}", seed={part["seed"]}, version="{version}")'
+        found_in = part.get("charged_by") or part["name"]
+        call = f'check("{lab}", part="{found_in}", seed={part["seed"]}, version="{version}")'
         test["output"] += (
             f"\n\nTo reproduce and watch this run, execute this in your notebook:\n    {call}"
         )

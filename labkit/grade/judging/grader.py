@@ -233,6 +233,7 @@ def _part_grade(part: PartResult) -> PartGrade:
         seed=part.seed,
         status=part.status,
         cause=part.cause,
+        charged_by=part.charged_by,
     )
 
 

@@ -22,9 +22,10 @@ from dataclasses import replace
 
 import msgspec
 
-from labkit.authoring.exercise import AnyPart, Exercise
+from labkit.authoring.charges import Charges
+from labkit.authoring.exercise import Exercise
 from labkit.authoring.labs import place_in_lab
-from labkit.authoring.parts import Adversary, Judge, Part
+from labkit.authoring.parts import Adversary, AnyPart, Judge, Part
 from labkit.authoring.result import PartResult
 from labkit.authoring.seeds import seeds_from
 from labkit.course.program.assembly import Program
@@ -118,9 +119,12 @@ class Scorer(ABC):
         An error fails only the part in which it occurs. An exhausted budget also fails all later
         parts.
         """
+        charges = Charges(self.exercise.parts)
         try:
             for part in self.exercise.parts:
-                result = self.exercise.skipped(part, self.results) or self._judge_part(part)
+                skipped = self.exercise.skipped(part, self.results)
+                result = skipped or charges.judge(part, self._judge_part)
+                assert result is not None
                 self.results.append(result)
         except BudgetSpent as budget_error:
             reason = budget_error.detail
@@ -129,6 +133,7 @@ class Scorer(ABC):
                 reason = (
                     "not reached: the parts before it used up the time or the memory for grading"
                 )
+        self.results = charges.settle(self.results)
 
     def _judge_part(self, part: AnyPart) -> PartResult:
         """Judge a part, and turn errors of the submission or of the lab into its result."""
@@ -229,6 +234,7 @@ class SeededRuns:
 
     def _run_adversary(self, part: Adversary, judge: Judge) -> PartResult:
         """Make the strict adversarial runs and, if they pass, search for rarer bugs."""
+        self.searched = 0  # The part starts again after it has charged a cost to another.
         seeds_used = part.strict_runs
         extra_runs = EXTRA_RUNS_FACTOR * part.strict_runs
         result = part.judge(judge, self._draw_seeds(part, range(seeds_used)))
@@ -428,7 +434,9 @@ class Referee(Scorer):
                 channel.cpu *= SEARCH_CPU_FACTOR
 
                 def try_seed(seed: int) -> wire.Searched:
-                    request = wire.Search(exercise=self.exercise.name, part=part.name, seed=seed)
+                    request = wire.Search(
+                        exercise=self.exercise.name, part=part.name, seed=seed, waived=part.waived
+                    )
                     reply = channel.exchange(wire.encode(request) + b"\n")
                     child.command(wire.Command("ask"))  # This charges the processor time.
                     return wire.decode_searched(reply)

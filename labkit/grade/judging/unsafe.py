@@ -11,7 +11,8 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from labkit.authoring.exercise import AnyPart, Exercise
+from labkit.authoring.exercise import Exercise
+from labkit.authoring.parts import AnyPart
 from labkit.authoring.python_mistakes import find_shared_state
 from labkit.authoring.result import PartResult
 from labkit.course.program.assembly import Program
@@ -47,15 +48,20 @@ class JudgePart(msgspec.Struct, tag=True, kw_only=True):
 
     lab: str
     part: str
+    waived: tuple[str, ...]
     secret: str
     runs: int | None  # as in `Job`
     search_seconds: float  # the real time after which the search for rare bugs is cut short
 
 
+# A part's name and the cause of its failure. A part that charges a cost to another may fail twice.
+FailureKey = tuple[str, tuple[str, str] | None]
+
+
 class Record(msgspec.Struct, tag=True):
     """Asks for a part's counterexample with the student's lines. The reply is its JSON text."""
 
-    part: str
+    failure: FailureKey
 
 
 class JudgeTask(msgspec.Struct, tag=True):
@@ -182,7 +188,7 @@ class UnsafeScorer(Scorer):
         self._program = program
         self._job = job
         self._limits = limits
-        self._traceable_parts: set[str] = set()  # those whose failing runs the server still has
+        self._traceable: set[FailureKey] = set()  # the failures whose runs the server still has
         self._server: Server | None = start(program, limits)
 
     def __enter__(self) -> "UnsafeScorer":
@@ -195,7 +201,7 @@ class UnsafeScorer(Scorer):
         if self._server is not None:
             self._server.close()
             self._server = None
-            self._traceable_parts.clear()
+            self._traceable.clear()
 
     def _run_part(self, part: AnyPart) -> PartResult:
         if self._server is None:
@@ -203,6 +209,7 @@ class UnsafeScorer(Scorer):
         request = JudgePart(
             lab=self._job.lab,
             part=part.name,
+            waived=part.waived,
             secret=self._job.secret,
             runs=self._job.runs,
             # A search that is cut short costs no points, so it must end well before the time is up.
@@ -217,11 +224,11 @@ class UnsafeScorer(Scorer):
         self.missing_code = judged.missing_code | self.missing_code
         self.notes += judged.notes
         self.seeds += judged.seeds
-        self.searched += judged.searched
+        self.searched = judged.searched  # Only the last part searches.
         self.search_failed |= judged.search_failed
         text = judged.counterexample
         if text:
-            self._traceable_parts.add(part.name)
+            self._traceable.add((part.name, judged.cause))
         return PartResult(
             name=part.name,
             title=part.title,
@@ -247,8 +254,9 @@ class UnsafeScorer(Scorer):
         # An error ends all tracing, because a late reply would be taken for the next part's.
         with suppress(LabkitError, BudgetSpent):
             for index, result in enumerate(self.results):
-                if result.name in self._traceable_parts:
-                    request = Record(result.name)
+                failure = (result.found_in, result.cause)
+                if failure in self._traceable:
+                    request = Record(failure)
                     text = self._server.ask(request, str, seconds=self._limits.event_wall)
                     results[index] = replace(result, counterexample=Counterexample.from_json(text))
         return results

@@ -17,7 +17,7 @@ import msgspec
 import labkit.course
 from labkit.authoring.exercise import builder
 from labkit.authoring.labs import load
-from labkit.authoring.parts import Adversary, Build, Part
+from labkit.authoring.parts import Adversary, Build, Part, waiving
 from labkit.authoring.result import PartResult
 from labkit.catalog import CourseError
 from labkit.course.defence.questions import questions
@@ -66,7 +66,7 @@ class LoadedProgram:
     def __init__(self, program: Program):
         self._program = program
         self._reported_causes: dict[tuple[str, str], str] = {}
-        self._counterexamples: dict[str, Counterexample] = {}
+        self._counterexamples: dict[unsafe.FailureKey, Counterexample] = {}
 
         earlier_cells = [cell for cell in program.cells if cell[0].startswith(EARLIER)]
         load_earlier_labs([compile_cell(name, source) for name, source in earlier_cells])
@@ -94,13 +94,13 @@ class LoadedProgram:
         judge = exercise.judge(
             self._build, shrinking=STRICT_SHRINKING_BUDGET, reported_causes=self._reported_causes
         )
-        result = runs.run_part(exercise.part(request.part), judge)
+        result = runs.run_part(waiving(exercise.part(request.part), request.waived), judge)
         if runs.notes == [SEARCH_CUT_SHORT_NOTE] and time.monotonic() > deadline:
             runs.notes = [OUT_OF_TIME_NOTE]
 
         counterexample_text = ""
         if result.counterexample is not None:
-            self._counterexamples[result.name] = result.counterexample
+            self._counterexamples[result.name, result.cause] = result.counterexample
             with suppress(Exception):  # If the run cannot be drawn, the mark must stand.
                 counterexample_text = result.counterexample.to_json()
         return unsafe.PartJudged(
@@ -130,9 +130,9 @@ class LoadedProgram:
 
         yield try_seed
 
-    def recorded(self, part: str) -> str:
+    def recorded(self, failure: unsafe.FailureKey) -> str:
         """Return the JSON text of a part's counterexample, traced if it can be repeated."""
-        counterexample = self._counterexamples[part]
+        counterexample = self._counterexamples[failure]
         run = counterexample.run
         if counterexample.experiment is None or run.ended == ENDLESS:
             return counterexample.to_json()
@@ -178,7 +178,7 @@ class Responder:
             case unsafe.JudgePart():
                 return self._program.judge_part(request)
             case unsafe.Record():
-                return self._program.recorded(request.part)
+                return self._program.recorded(request.failure)
             case wire.Describe():
                 return self._program.printed_questions(request)
             case unsafe.JudgeTask():

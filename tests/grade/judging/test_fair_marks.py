@@ -79,7 +79,7 @@ def test_a_failure_in_either_kind_of_scripted_run_loses_the_part(condition):
 @pytest.mark.parametrize("values", [[2, 2, 1, 1], [1, 1, 2, 2]])
 def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
     measurements = iter(values)
-    measure = Measure("Cost", "units", lambda trace: next(measurements), reference=1, full=1)
+    measure = Measure("Cost", "units", lambda trace: next(measurements), full=1, none=4)
     assert run(with_small_part(measure=measure), echo.SOLUTION).result.score == 1.5
 
 
@@ -88,7 +88,7 @@ def test_points_that_only_the_standard_runs_lose_are_found_by_the_search(tmp_pat
     checks = echo.CHECKS.replace("seed % 2", "seed") + (
         "from dataclasses import replace\n"
         "from labkit.authoring import Measure\n"
-        "cost = Measure('Cost', 'units', lambda trace: 1 + (trace.seed == 0), 1, full=1)\n"
+        "cost = Measure('Cost', 'units', lambda trace: 1 + (trace.seed == 0), full=1, none=4)\n"
         "measured = replace(exercise.parts[0], name='measured', runs=1, measure=cost)\n"
         "exercise = replace(exercise, parts=(measured, *exercise.parts))\n"
     )

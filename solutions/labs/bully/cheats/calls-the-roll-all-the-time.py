@@ -1,5 +1,3 @@
-# loses.highest = ["Message rate", "too-frequent"]
-# loses.crash = ["Message rate", "too-frequent"]
 # loses.messages = ["Message rate", "too-frequent"]
 
 
