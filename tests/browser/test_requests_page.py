@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 from playwright.sync_api import Page, expect
 
-from labkit import Cluster
+from labkit import Cluster, Fault
 from tests.harness.challenge_page import mount
 from tests.view.test_requests import Store, listed, view_of
 
@@ -58,3 +58,16 @@ def test_the_menus_of_two_nodes_cut_both_off_and_close(page: Page, cluster: Clus
         expect(menu).to_be_hidden()
     expect(page.locator(".lk-words")).to_contain_text("separates n1 and n2 from n3, n4 and n5")
     assert len(cluster.faults) == 2
+
+
+@pytest.mark.usefixtures("view")
+def test_the_first_move_starts_the_run_and_a_click_on_the_timeline_pauses_it(
+    page: Page, cluster: Cluster
+):
+    cluster.inject([Fault(100.0, "crash", "n5")])  # so that the run does not come to rest
+    play = page.locator(".lk-play")
+    page.locator("[data-node=n1]").press("Enter")
+    page.locator(".lk-inspector").get_by_role("button", name="Crash").click()
+    expect(play).to_have_attribute("aria-label", "Pause")
+    page.locator(".lk-timeline").click()
+    expect(play).to_have_attribute("aria-label", "Continue")
