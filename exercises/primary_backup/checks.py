@@ -70,6 +70,10 @@ SUSPICION_TIME = 0.6
 # of a view service that promotes a server without the data. MySQL's primary waits for 10 s.
 LONG_OUTAGE = 12.0
 CRASH_SPACING = 0.4  # the least seconds from a restart to the next crash
+UNTIL_DELIVERED = 60.0  # seconds; a copy that is so late stays in flight until it is delivered
+WRONG_REPLY_TIME = 0.6  # seconds in which a clerk sends a request, and retries it
+# Two parts have a short script for one rare schedule, after four runs of their main scenario.
+EVERY_FIFTH_RUN = (False, False, False, False, True)
 
 # The share of the adversary's runs in which the announcements of the first view are lost.
 UNHEARD_VIEW_PROBABILITY = 0.15
@@ -260,6 +264,17 @@ class Script:
         self.s.wait(LONG_OUTAGE)
         self._is_slow = False
 
+    def put(self, clerk: str, value: str) -> None:
+        """Write the key x through a clerk, which thereby learns of the current primary."""
+        self.s.call("zoe", clerk, "Put", key="x", value=value, timeout=REPLY_TIMEOUT)
+
+    def read_during_fault(self, clerk: str) -> None:
+        """Give a server the chance to answer a Get of x wrongly. Then repair, and end the run."""
+        self.users += self.s.spawn(key_value.read_all(self.s, "joe", clerk, ["x"]))
+        self.s.wait(WRONG_REPLY_TIME)
+        self.s.repair()
+        self.read_back(["x"], burst=False)
+
     def lose(self, node: str) -> None:
         """Crash a node for good."""
         self.s.lost.add(node)
@@ -382,8 +397,12 @@ def primary_dies(s: Scenario) -> None:
 def restarts(s: Scenario) -> None:
     """One server after another restarts, while messages are lost and duplicated.
 
-    The links to the view service lose nothing.
+    The links to the view service lose nothing. Every fifth run is `_late_first_view` instead.
     """
+    if s.draw(has_late_first_view=EVERY_FIFTH_RUN):
+        _late_first_view(s)
+        return
+
     script = Script(s)
     script.start_users()
     _restart_into_old_view(s, script)
@@ -406,6 +425,30 @@ def restarts(s: Scenario) -> None:
     _slow_transfer(s, script)
     _replay_old_messages(s, script, in_next_view=s.draw(in_next_view=(True, False)))
     script.finish()
+
+
+def _late_first_view(s: Scenario) -> None:
+    """Restart the first primary, and let a copy of view 1 be the only view that it hears of.
+
+    The other servers join late. So if the view service allows it, view 1 has no backup that could
+    keep its primary from answering.
+    """
+    script = Script(s)
+    _, *late_servers = s.others(among=SERVERS)
+    first_view = s.sends("View", lambda view: view["primary"] == view.receiver)
+    s.isolate(*late_servers)
+    s.wait_until(first_view, SUSPICION_TIME, may_time_out="view 1 may wait for a second server")
+    s.repair()
+    announcement = s.wait_until(first_view, VIEW_TIMEOUT, expecting="a view has a primary")
+    copy = s.duplicate(announcement, UNTIL_DELIVERED)
+
+    script.wait_for_members()
+    script.put("client1", "old")
+    s.cluster.link(SERVICE, one_way=True, clog=True)
+    s.restart(announcement.receiver)
+    if copy is not None:
+        s.deliver(copy)
+    script.read_during_fault("client1")
 
 
 def _restart_into_old_view(s: Scenario, script: Script) -> None:
@@ -489,7 +532,12 @@ def partitions(s: Scenario) -> None:
 
     In half of the runs, the users of that clerk only read, because a write that is stuck can hold
     up the reads that would be stale. In half of each kind, one partition lasts long.
+    Every fifth run is `_backup_again` instead.
     """
+    if s.draw(is_backup_again=EVERY_FIFTH_RUN):
+        _backup_again(s)
+        return
+
     script = Script(s)
     readers, is_long = s.draw(readers=[("joe",), ("bob", "joe")], is_long=(False, True))
     script.start_users(readers)
@@ -513,6 +561,26 @@ def partitions(s: Scenario) -> None:
             s.wait(seconds)
         s.repair()
     script.finish()
+
+
+def _backup_again(s: Scenario) -> None:
+    """Cut a primary off until its backup has succeeded it, restarted, and become a backup again.
+
+    The old primary then reaches a server that has the expected role, but in a later view.
+    """
+    script = Script(s)
+    old_primary, backup = script.wait_for_members()
+    script.put("client2", "old")
+    s.isolate(old_primary, "client2")
+    s.wait_until(lambda: script.is_primary(backup), VIEW_TIMEOUT, expecting="the backup takes over")
+    s.restart(script.wait_for_members()[PRIMARY])
+    script.wait_for_members()
+
+    # With several writes, the backup's sequence numbers are ahead of the old primary's.
+    for value in ("new", "newer", "newest"):
+        script.put("client1", value)
+    s.cluster.partition([old_primary, "client2", backup], s.others(old_primary, "client2"))
+    script.read_during_fault("client2")
 
 
 def _unheard_first_view(s: Scenario) -> None:
@@ -612,6 +680,7 @@ exercise = Exercise(
             scenario=restarts,
             rules=STORE_RULES,
             roles=ROLES,
+            runs=len(EVERY_FIFTH_RUN),
         ),
         Part(
             "apart",
@@ -620,6 +689,7 @@ exercise = Exercise(
             scenario=partitions,
             rules=STORE_RULES,
             roles=ROLES,
+            runs=len(EVERY_FIFTH_RUN),
         ),
         Adversary(
             points=3, model=MODEL, workload=adversary, rules=STORE_RULES, runs=126, strict_runs=7

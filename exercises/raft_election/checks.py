@@ -58,6 +58,12 @@ LONG_OUTAGE = 25.0
 BARE_MAJORITY_PROBABILITY = 0.25
 # How many leaders restart before each attack of an old run, so that every server leads many times.
 OLD_SUCCESSIONS = 5
+# One of the adversary's runs in 11 consists of cold starts. The number is prime, so that they take
+# the place of every other kind of run equally often.
+HAS_COLD_STARTS = (*[False] * 10, True)
+# The cold starts in such a run. Timeouts that are drawn only at boot collide in about one in 100.
+COLD_STARTS = 40
+POWER_CUT = 0.03  # seconds before a cold start, in which all messages in flight are lost
 
 MODEL = SystemModel(
     clusters=(3, 3, 4, 5, 5),
@@ -443,8 +449,28 @@ def echoes(s: Scenario) -> None:
     settle(s)
 
 
+def cold_starts(s: Scenario) -> None:
+    """A bare majority boots at the same instant and elects a leader, again and again.
+
+    Every vote is needed, so two servers that keep standing at the same time block all elections.
+    """
+    s.cluster.start()
+    s.crash_minority()
+    majority = s.running()
+    for _ in range(COLD_STARTS):
+        _wait_for_successor(s, old_leader=None)
+        s.crash(*majority)
+        s.wait(POWER_CUT)
+        s.restart(*majority)
+    settle(s)
+
+
 def adversary(s: Scenario) -> None:
     """Random faults strike, and then a leader must emerge, even from a bare majority."""
+    if s.draw(has_cold_starts=HAS_COLD_STARTS):
+        cold_starts(s)
+        return
+
     for model in attack_models(s, MODEL):
         if is_old(s):
             for _ in range(OLD_SUCCESSIONS):
@@ -503,7 +529,7 @@ exercise = Exercise(
             runs=8,
         ),
         Adversary(
-            points=2.5, model=MODEL, workload=adversary, rules=RULES, runs=420, strict_runs=28
+            points=2.5, model=MODEL, workload=adversary, rules=RULES, runs=462, strict_runs=28
         ),
     ),
 )

@@ -431,9 +431,45 @@ def _read_before_confirmations(s: Scenario, round_number: int) -> None:
     )
 
 
+def reunion(s: Scenario) -> None:
+    """A deposed leader's partition heals at the instant at which it is asked for a value.
+
+    It reaches every server, but must not take their replies as proof that it still leads.
+    """
+    users = Users(s)
+    for round_number in range(2):
+        _read_as_partition_heals(s, round_number)
+    users.finish()
+
+
+def _read_as_partition_heals(s: Scenario, round_number: int) -> None:
+    """Play one round of `reunion`. Its `round_number` makes values unique."""
+    write_clerk, read_clerk = CLERKS
+    s.call(s.idle_client(), read_clerk, "Get", timeout=REPLY_TIMEOUT, key="x")
+    leader = find_leader(s)
+    s.isolate(leader, read_clerk)
+    writes = [_start_append(s, write_clerk, f"w{round_number}{letter} ") for letter in "abc"]
+    s.wait_until(lambda: any(op.outcome == "ok" for op in writes), 2.0, may_time_out=SLOW_CLERK)
+
+    def is_to_leader(message: Envelope) -> bool:
+        return message.sender == read_clerk and message.receiver == leader
+
+    reads = _start_reads(s, read_clerk)
+    request = s.wait_until(s.sends("Request", is_to_leader), 1.0, may_time_out=SLOW_CLERK)
+    s.cluster.heal()
+    if request:
+        s.deliver(request)
+    s.wait_until(
+        lambda: all(op.outcome == "ok" for op in writes + reads),
+        REPLY_TIMEOUT,
+        expecting="all requests are answered after the repair",
+    )
+
+
 def deposed(s: Scenario) -> None:
-    """Run `late_confirmations` with one seed in four, and `apart` with the others."""
-    scenario = s.draw(scenario=(apart, apart, apart, late_confirmations))
+    """Of nine seeds, run `apart` with six, `late_confirmations` with two and `reunion` with one."""
+    usual_scenarios = (apart, apart, apart, late_confirmations)
+    scenario = s.draw(scenario=(*usual_scenarios, *usual_scenarios, reunion))
     scenario(s)
 
 
@@ -629,7 +665,7 @@ exercise = Exercise(
             scenario=deposed,
             rules=RULES,
             roles=ROLES,
-            runs=8,
+            runs=9,
         ),
         Part(
             "successor",

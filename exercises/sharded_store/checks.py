@@ -587,9 +587,38 @@ def lossy_moves(s: Scenario, is_long: bool = False) -> None:
     store.finish(within=RECOVERY_TIME, settled=2 * MOVE_TIME)
 
 
+def reunion(s: Scenario) -> None:
+    """A leader is cut off while its successor writes a key, and returns as it is asked for the key.
+
+    It reaches every server, but must not take their replies as proof that it still leads.
+    """
+    store = Store(s, groups=2, max_keys=3)
+    s.wait(1.0)
+    group = store.owner(0)
+    store.start_client("zoe", store.leader(group), 0)
+    if not store.complete(store.clients, RECOVERY_TIME):
+        return
+
+    old_leader = store.leader(group)
+    s.isolate(old_leader)
+    successor = s.wait_until(
+        lambda: s.leader(old_leader, among=GROUPS[group]), 1.0, may_time_out="votes may be split"
+    )
+    store.start_client("max", successor or "", 0)
+    s.join(store.clients, REPLY_TIME, may_time_out="a partition may hold up a transaction")
+
+    request = s.sends("Transact")
+    store.start_client("kim", old_leader, 0, kind="Get")
+    s.wait(0.0)  # for the client to send its request
+    s.repair()
+    s.deliver(request())
+    store.complete(store.clients, RECOVERY_TIME)
+
+
 def everything(s: Scenario) -> None:
-    """Run `late_decisions` with one seed in four, and `lossy_moves` with the others."""
-    scenarios = [lossy_moves, lossy_moves, partial(lossy_moves, is_long=True), late_decisions]
+    """Of five seeds, run `lossy_moves` with three, and `late_decisions` and `reunion` with one."""
+    long_lossy_moves = partial(lossy_moves, is_long=True)
+    scenarios = [lossy_moves, lossy_moves, long_lossy_moves, late_decisions, reunion]
     scenario = s.draw(scenario=scenarios)
     scenario(s)
 
@@ -750,7 +779,7 @@ exercise = Exercise(
             3,
             everything,
             (*SAFETY, progress(RECOVERY_TIME, 2 * MOVE_TIME, diagnose.no_reply)),
-            runs=4,
+            runs=5,
         ),
         Adversary(
             3.5,

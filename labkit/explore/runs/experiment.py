@@ -45,6 +45,7 @@ from labkit.explore.runs.runaway import (
 from labkit.explore.runs.schedule import Schedule
 from labkit.explore.runs.time_scales import SCALES_PER_RUN, TimeScales, choose_time_scales
 from labkit.explore.runs.workloads import Rehearsal, Workload
+from labkit.explore.scenarios.comebacks import repeats_first_messages
 from labkit.explore.scenarios.expectations import PROPERTY as PROGRESS
 from labkit.explore.scenarios.expectations import UnmetExpectation, cite_last_call
 from labkit.explore.scenarios.nemeses import (
@@ -410,7 +411,10 @@ class Experiment:
         name = "idle" if self.workload is None else name_of(self.workload)
         # A scripted part of a lab has no faults in its model, so `s.attack` must be given one.
         model = None if self.as_written and not self.model.faults else self.model
-        return scenario_class(cluster, name, strategy=self.strategy, model=model, seed=seed)
+        s = scenario_class(cluster, name, strategy=self.strategy, model=model, seed=seed)
+        if repeats_first_messages(s, self.model) and not cluster.scripted:
+            cluster.keep_messages()  # the first ones may arrive long before the attack
+        return s
 
     # --- Making a run
 

@@ -13,7 +13,7 @@ from collections.abc import Generator
 from dataclasses import replace
 
 from labkit.errors import LabkitError
-from labkit.explore.scenarios import chains
+from labkit.explore.scenarios import chains, comebacks
 from labkit.explore.scenarios.nemeses import Crashes, Delays, MessageLoss, Partitions
 from labkit.explore.scenarios.scenario import Activity, Scenario
 from labkit.explore.scenarios.system_model import SystemModel
@@ -76,6 +76,10 @@ def _short_faults(
     rng = s.rng("strategy")  # its own stream, so that the choice does not affect the nemeses
     strategy = _choose_strategy(s.strategy, model, rng)
     end = s.now + seconds
+
+    if comebacks.deposes_leader(s, model):
+        yield from _phase(s, [comebacks.depose_leader(s, model, end)], seconds)
+        return
 
     loss = model.find(MessageLoss)
     allows_fates = loss is not None or model.find(Delays) is not None
@@ -185,6 +189,15 @@ def _faults(
     """Return the activities that inject a strategy's faults until the virtual time `end`."""
     if s.cluster.scripted:
         return []
+    activities = _strategy_faults(s, model, strategy, rng, end)
+    if comebacks.repeats_first_messages(s, model):
+        activities.append(comebacks.repeat_first_messages(s, model, end))
+    return activities
+
+
+def _strategy_faults(
+    s: Scenario, model: SystemModel, strategy: str, rng: random.Random, end: float
+) -> list[Activity]:
     if s.rng("hints").random() < HINTS_SHARE:
         model = model.with_hints(s)
     if strategy == "nemeses":
