@@ -158,7 +158,9 @@ def _ignores_leader(past: Past, step: Step) -> Violation | None:
     request = step.message
     assert request is not None
     # If the sender crashed in the step in which it won, only its message shows that it has led.
-    past.memory.add((request.sender, request["term"]))
+    sending_step = (request.original or request).step
+    if sending_step is None or sending_step.interrupted:
+        past.memory.add((request.sender, request["term"]))
     if step.interrupted or step.after["leader"] is not None:
         return None
     if not any(reply.kind == "Appended" and reply["success"] for reply in step.sent):
@@ -189,8 +191,12 @@ def _names_wrong_leader(past: Past, step: Step) -> Violation | None:
 
     text = f"{node}'s leader is {show(leader)} in term {term}, but that is not this term's leader"
     if "leader" in step.changed:
-        fact = cite_change(step, "leader", f"sets leader to {show(leader)}")
-        return Violation(text, [node], diagnosis="wrong", evidence=[fact])
+        evidence = [cite_change(step, "leader", f"sets leader to {show(leader)}")]
+        message = step.message
+        if message and message.step and not message.step.interrupted:
+            role = message.step.after["role"]
+            evidence.append(cite(message, f"{message.sender} sends {message.kind} as a {role}"))
+        return Violation(text, [node], diagnosis="wrong", evidence=evidence)
     evidence = [
         cite_change(step, "term", f"enters term {term}"),
         past.cite(node, "leader", f"{node} sets leader to {show(leader)}"),
