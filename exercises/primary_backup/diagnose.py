@@ -383,19 +383,19 @@ def _unsafe_reply(
         return None
 
     confirmation = confirmations[-1]
-    if (
-        is_deposed
-        and confirmation.step
-        and confirmation.cause
-        and confirmation.step.after["role"] == "primary"
-    ):
-        hint = (
-            f"{fact} after hearing from {confirmation.sender}, which was already the primary. "
-            "Does it reject an older view?"
-        )
-        text = f"{confirmation.sender}, as the primary, sends {server} {confirmation.kind}"
-        return Cause("old-view-confirmed", hint, [cite(confirmation, text), *evidence])
-    return None
+    if not is_deposed or confirmation.step is None or confirmation.cause is None:
+        return None
+    peer = confirmation.sender
+    peers_view = confirmation.step.after["view"]
+    own_view = reply.step.after["view"]
+    if not isinstance(peers_view, int) or not isinstance(own_view, int) or peers_view <= own_view:
+        return None
+    hint = (
+        f"{fact} after hearing from {peer}, which was already in view {peers_view}. "
+        "Does it reject an older view?"
+    )
+    text = f"{peer}, in view {peers_view}, sends {server} {confirmation.kind}"
+    return Cause("old-view-confirmed", hint, [cite(confirmation, text), *evidence])
 
 
 def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:

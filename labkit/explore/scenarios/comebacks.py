@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
-from itertools import product
+from itertools import pairwise, product
 from typing import NamedTuple
 
 from labkit.check import Envelope
@@ -34,6 +34,8 @@ ELECTION_SHARE = 0.25
 FIRST_FAILOVER_SHARES = (0.3, 0.5)
 SECOND_FAILOVER_SHARES = (0.2, 0.4)
 REQUEST_SHARE = 0.8
+# If a leader's last so many sends were evenly spaced, requests evidently do not make it send.
+STEADY_BEATS = 10
 
 # Only so many restarts of an attack get copies. Each copy is one more fault to shrink.
 MAX_RESTARTS_WITH_COPIES = 6
@@ -95,6 +97,7 @@ def depose_leader(s: Scenario, model: SystemModel, end: float) -> Activity:
     yield attack.left * rng.uniform(*SECOND_FAILOVER_SHARES)
 
     yield from _wait_for_request(attack, leader, roles)
+    yield from _wait_for_beat(s, leader, roles.peers[0])
     _block(attack, links_to_peers, is_blocked=False)
 
 
@@ -168,6 +171,19 @@ def _wait_for_request(attack: Attack, leader: str, roles: _Roles) -> Activity:
     if request is not None:
         arrival = s.cluster.trace[request.seq].due or s.now
         yield max(0.0, arrival - s.now) + INSTANT
+
+
+def _wait_for_beat(s: Scenario, leader: str, peer: str) -> Activity:
+    """If the leader sends to a peer only at a steady beat, wait until just before the next one.
+
+    Such a leader acts on a request only then. It may have checked its role already.
+    """
+    sends = s.cluster.trace.select("send", node=leader)
+    beats = sorted({event.time for event in sends if event.peer == peer})[-STEADY_BEATS:]
+    intervals = [later - earlier for earlier, later in pairwise(beats)]
+    if len(beats) == STEADY_BEATS and max(intervals) - min(intervals) < INSTANT:
+        next_beat = beats[-1] + intervals[-1]
+        yield max(0.0, next_beat - INSTANT - s.now)
 
 
 # --- The first messages of a node's life

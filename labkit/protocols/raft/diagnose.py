@@ -5,12 +5,15 @@ Each public function returns a `Cause`. It has a hint only if the run shows what
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter
+from itertools import pairwise
 
 from labkit.check import (
     Cause,
     Envelope,
+    Evidence,
     Past,
     Step,
     cite,
@@ -28,6 +31,8 @@ HEARTBEAT_WINDOW = 0.1
 # A server may refuse a vote because it has just heard from a leader. So it takes this many
 # refusals without a reason to explain why no leader emerges.
 MIN_REFUSALS = 5
+# So many elections of one candidate are never evenly spaced by chance.
+MIN_REGULAR_ELECTIONS = 5
 
 
 def _cause_of(step: Step) -> str:
@@ -265,7 +270,7 @@ def _explain_failed_elections(
         ]
         return Cause("same-timeouts", hint, facts)
 
-    if cause := _explain_refusals(past, since):
+    if cause := _explain_refusals(past, since) or _explain_fixed_timeouts(requests):
         return cause
 
     cutoff = past.now - 3 * LONGEST_TIMEOUT
@@ -280,6 +285,28 @@ def _explain_failed_elections(
             ]
             return Cause("stopped-trying", hint, facts)
     return Cause("no-winner", evidence=cite_stall(past, requests[-1].sender, kind="RequestVote"))
+
+
+def _explain_fixed_timeouts(requests: list[Envelope]) -> Cause | None:
+    """Detect that two candidates keep standing in the same terms, each at a fixed interval."""
+    elections: dict[str, dict[int, Envelope]] = {}  # by candidate and term: the first request
+    for request in requests:
+        elections.setdefault(request.sender, {}).setdefault(request["term"], request)
+
+    facts_by_term: dict[int, list[Evidence]] = {}
+    for candidate, requests_by_term in elections.items():
+        starts = list(requests_by_term.values())[-MIN_REGULAR_ELECTIONS:]
+        intervals = [later.time - earlier.time for earlier, later in pairwise(starts)]
+        if len(starts) == MIN_REGULAR_ELECTIONS and math.isclose(min(intervals), max(intervals)):
+            term = starts[-1]["term"]
+            text = f"{candidate} stands in term {term}, as it does every {intervals[0]:.4f} s"
+            facts_by_term.setdefault(term, []).append(cite(starts[-1], text))
+
+    for facts in facts_by_term.values():
+        if len(facts) > 1:
+            hint = "The candidates stand at fixed intervals. Is each election timeout drawn anew?"
+            return Cause("fixed-timeouts", hint, facts)
+    return None
 
 
 def _explain_refusals(past: Past, since: float) -> Cause | None:

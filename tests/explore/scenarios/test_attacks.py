@@ -3,6 +3,7 @@
 import pytest
 
 from labkit import Cluster, Fault, Message, Node, on
+from labkit.authoring import Adversary
 from labkit.check import Past
 from labkit.errors import LabkitError
 from labkit.explore import (
@@ -19,7 +20,8 @@ from labkit.explore import (
     SystemModel,
     Twins,
 )
-from labkit.explore.scenarios import nemeses
+from labkit.explore.runs.experiment import Plan
+from labkit.explore.scenarios import comebacks, nemeses
 
 EVERYTHING = SystemModel(faults=(Crashes(), Partitions(), MessageLoss(), Duplicates(), Delays()))
 
@@ -252,6 +254,53 @@ def test_a_model_without_hints_aims_at_attributes_that_look_like_an_epoch():
     s = Scenario(Cluster(Server, size=3), "test")
     s.wait(0.2)
     assert SystemModel().with_hints(s).epoch == ("view_number",)
+
+
+# --- Comebacks
+
+
+@pytest.mark.parametrize(
+    ("others", "setting", "restart_count"),
+    [
+        ((Crashes(), Delays()), "clog", 1),
+        ((Crashes(downtime=(0.1, 0.2)), Delays(up_to=0.1)), "cut", 0),
+        ((Crashes(spacing=1.0),), "cut", 0),
+        ((Crashes(of=("Clerk",)),), "cut", 0),
+    ],
+)
+def test_a_deposed_leader_returns_as_it_takes_a_request_within_the_model(
+    others, setting, restart_count
+):
+    model = SystemModel(faults=(Partitions(of=("Server",)), *others), leader=lambda s: "n1")
+    seed = comebacks.DEPOSED_LEADER_TURNS[0]
+    cluster = attacked(model, "auto", seed)
+
+    links = list(cluster.faults.only("link"))
+    assert [fault.options[setting] for fault in links] == [True, True, False, False]
+    assert {fault.args for fault in links} == {("n1", "n2"), ("n1", "n3")}
+    assert len(cluster.faults.only("restart")) == restart_count
+    deliveries = cluster.trace.select("deliver", node="n1")
+    request_times = [event.time for event in deliveries if event.peer in ("c1", "n4")]
+    assert any(0 < links[-1].time - time < 0.0001 for time in request_times)
+    assert attacked(model, "auto", seed, cluster.faults).trace.digest() == cluster.trace.digest()
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(("up_to", "has_copies"), [(None, True), (0.1, False)])
+def test_a_restarted_node_gets_its_first_messages_from_before_the_attack(up_to, has_copies):
+    def workload(s):
+        s.wait(0.5)
+        s.attack(seconds=1.0)
+
+    model = SystemModel(faults=(Crashes(), Duplicates(up_to=up_to)))
+    experiment = Adversary(1, model, workload, (), runs=1).experiment(Server)
+    copied_ticks = set()
+    for seed in comebacks.FIRST_MESSAGES_TURNS:
+        run = experiment.run(Plan(seed))
+        copied_ticks |= {event.data.number for event in run.trace.select("duplicate")}
+        replay = experiment.run(Plan(seed, faults=run.faults, scripted=True))
+        assert replay.trace.digest() == run.trace.digest()
+    assert (1 in copied_ticks) == has_copies
 
 
 # --- The faults that chains are made of
