@@ -31,12 +31,16 @@ def unlinked_steps(counterexample) -> list[str]:
 
 
 def false_situation(counterexample) -> list[str]:
-    """Return the sentences about a stall's world and its loops that the trace refutes."""
+    """Return the sentences about the world and a stall's loops that the trace refutes."""
     events = counterexample.trace[: _end_of_last_step(counterexample)]
     last_events = {
         event.node: event.kind for event in events if event.kind in ("start", "crash", "remove")
     }
     absent_nodes = {node for node, kind in last_events.items() if kind != "start"}
+    trace = counterexample.trace
+    end = counterexample.violation.time
+    started_nodes = {event.node for event in trace.select("start") if event.time <= end}
+    absent_nodes |= set(trace.members(trace.after(len(events) - 1))) - started_nodes
     cuts = [event.kind for event in events if event.kind in ("partition", "heal")]
     is_partitioned = cuts[-1:] == ["partition"]
     sends = Counter(
@@ -46,10 +50,12 @@ def false_situation(counterexample) -> list[str]:
     )
 
     def is_false(text):
-        if text.startswith("All nodes have been up"):
+        if "All nodes have been up" in text:
             return bool(absent_nodes) or is_partitioned
-        if text.startswith("At the end"):
+        if text.startswith("The cluster has"):
             named_nodes = set(re.findall(r"(\w+) is (?:down|gone)", text))
+            for names in re.findall(r"At the end, (.*?) are down", text):
+                named_nodes.update(re.split(", | and ", names))
             is_complete = named_nodes == absent_nodes or "more faults" in text
             is_cut_invented = "cut off from" in text and not is_partitioned
             return is_cut_invented or not (named_nodes <= absent_nodes and is_complete)

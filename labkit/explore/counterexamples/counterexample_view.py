@@ -30,6 +30,7 @@ _STORY_TEMPLATE = """
     <summary>The rule, the key steps, and more ways to debug this run</summary>
     {% if tip %}<div class="why">{{ tip|safe }}</div>{% endif %}
     <div class="why">Violated: <strong>{{ rule }}</strong>. {{ statement }}</div>
+    {% if withholding %}<div class="why">{{ withholding }}</div>{% endif %}
     <div class="why">{{ summary }}:</div>
     <div class="labkit-report">
       <table><tbody>
@@ -154,6 +155,8 @@ def step_lines(counterexample: Counterexample) -> list[str]:
         lines.append(f"  {step.number:{width}}  {moment}{step.node} {step.text}")
         if step.reason and (step.number, sentence(step.reason, nodes)) not in facts:
             lines.append(f"  {'':{width}}    ({step.reason})")
+    if withholding := withholding_of(counterexample):
+        lines.append(withholding)
     return lines
 
 
@@ -204,6 +207,7 @@ def story_html(
         replay=replay_html(counterexample),
         rule=violation.property,
         statement=violation.statement,
+        withholding=withholding_of(counterexample),
         summary=counterexample.summary,
         steps=[(step, with_code(ended(step.reason))) for step in counterexample.steps],
         test=counterexample.test,
@@ -231,6 +235,11 @@ def evidence_html(counterexample: Counterexample) -> str:
 def replay_html(counterexample: Counterexample) -> str:
     """Return the HTML of a compact replay, paused at the violation."""
     return counterexample.view(layout="compact").fragment()
+
+
+def withholding_of(counterexample: Counterexample) -> str:
+    """Return the sentence about the messages that never arrive, or "" if there is none."""
+    return str(_debugger(counterexample).get("withholding", ""))
 
 
 def _debugger(counterexample: Counterexample) -> dict[str, Any]:

@@ -32,7 +32,8 @@ from labkit.explore.counterexamples.run_faults import (
     faults_to_list,
     is_old_history,
 )
-from labkit.explore.counterexamples.stall import SituationLine, Stall, explain_stall
+from labkit.explore.counterexamples.situation import SituationLine, describe_world
+from labkit.explore.counterexamples.stall import explain_stall
 from labkit.tracing import Change, Line, RecordedStep, Recording
 
 # The most steps of each sort. No sort may crowd out the others.
@@ -95,8 +96,10 @@ class Explanation:
         steps: The listed steps, in the order in which they happened.
         total: The number of steps in the run, up to the violation.
         opening: The step to show first, if the last one is not to blame for the violation.
-        situation: For a stall: the state of the world, what repeats, and the last progress.
-            Otherwise it says only whom a timetable cuts off, if anybody.
+        situation: The cluster's nodes, and who is down. For a stall, also what repeats, and the
+            last progress.
+        withholding: A sentence that says whom a timetable cuts off, if anybody. It is a detail,
+            because shrinking holds back every message that the failure does not need.
         unlisted_faults: The number of faults that are not listed, because there are too many, or
             because they were repaired long ago.
     """
@@ -105,6 +108,7 @@ class Explanation:
     total: int
     opening: int | None = None
     situation: tuple[SituationLine, ...] = ()
+    withholding: str = ""
     unlisted_faults: int = 0
 
 
@@ -152,11 +156,14 @@ def explain(recording: Recording, trace: Trace, violation: Violation) -> Explana
 
     choices = [choice for _, choice in sorted(selection.choices.items())]
     opening = _opening(recording, [*telling_steps, *run.cited_steps, *selection.steps()])
+    withholding = describe_withholding(run)
+    world = describe_world(run, faults, has_cut=bool(withholding))
     return Explanation(
         steps=tuple(_listed(run, choice) for choice in choices),
         total=len(run.steps),
         opening=None if _is_last_step_to_blame(run) else opening,
-        situation=_situation(run, stall),
+        situation=(world, *stall.situation) if stall else (world,),
+        withholding=withholding,
         unlisted_faults=sum(fault.step.number not in selection.choices for fault in faults),
     )
 
@@ -170,15 +177,6 @@ def _is_last_step_to_blame(run: FailingRun) -> bool:
         return True
     is_judged_at_end = run.violation.seq >= len(run.trace) - 1
     return run.violation.kind == "safety" and not is_judged_at_end
-
-
-def _situation(run: FailingRun, stall: Stall | None) -> tuple[SituationLine, ...]:
-    lines = stall.situation if stall else []
-    withholding = describe_withholding(run)
-    if not withholding:
-        return tuple(lines)
-    # The only line without a step says that all nodes are connected.
-    return SituationLine(withholding), *(line for line in lines if line.step is not None)
 
 
 def _opening(recording: Recording, steps: list[RecordedStep]) -> int | None:
@@ -273,11 +271,11 @@ class _Selection:
         return list(zip(lines, [*lines[1:], None], strict=False))
 
     def _describe_path(self, step: RecordedStep, branches: list[_Branch]) -> str:
-        """Name a path by the rarest line of its new branches. A later step may be untraced."""
+        """Name a path by the rarest line of its new branches."""
         lines = [line for branch in branches for line in branch if line is not None]
         line = min(reversed(lines), key=self._line_counts.__getitem__)
         code = brief(self._sources[line.source].lines[line.number - 1], _MAX_QUOTED_CODE)
-        return f"{step.node} is last seen on this path, through line {line.number}: `{code}`"
+        return f"Shows another case in {step.node}'s code, at line {line.number}: `{code}`"
 
     def _novelty(self, step: RecordedStep) -> float:
         """Weigh the lines that no listed step runs. One that only this step runs counts as 1."""

@@ -293,6 +293,7 @@ class _Writer:
             "situation": [
                 {"text": line.text, "step": line.step} for line in self._explanation.situation
             ],
+            "withholding": self._explanation.withholding,
             "notices": [*self._recording.notices, *_notices(detail)],
         }
 

@@ -1,4 +1,4 @@
-"""Explains a stall: the state of the world, one turn of what repeats, and the last progress.
+"""Explains a stall: one turn of what repeats, and the last progress.
 
 A counterexample to liveness is a lasso: a stem, and then a loop that gets nowhere. But a cluster
 has many loops, and most are heartbeats. The loops that matter are those that the evidence cites,
@@ -18,6 +18,7 @@ from labkit.engine.trace.descriptions import join_names
 from labkit.engine.trace.trace import encode_for_hash
 from labkit.explore.counterexamples.failing_run import Choice, FailingRun, code_names
 from labkit.explore.counterexamples.run_faults import RunFault
+from labkit.explore.counterexamples.situation import SituationLine, join_clauses
 from labkit.tracing import RecordedStep
 
 # What happens less often may be a coincidence.
@@ -39,21 +40,6 @@ _LEAST_SHARE_OF_STALL = 0.25
 _NEW_LOOP_FACTOR = 3
 # What happened within this last share of a stall is not its last progress, but other business.
 _LEAST_SHARE_OF_SILENCE = 0.25
-# More would make the sentence about the world too long.
-_MAX_STATES = 4
-
-
-@dataclass(frozen=True)
-class SituationLine:
-    """One of the sentences with which the explanation of a stall begins.
-
-    Attributes:
-        text: The sentence, with its final period.
-        step: The number of the listed step that shows it, if there is one.
-    """
-
-    text: str
-    step: int | None = None
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,8 +64,7 @@ def explain_stall(run: FailingRun, faults: list[RunFault]) -> Stall:
     loops = _Loops(run, _start_of_stall(run, faults))
     turns = _turns(run, loops)
     turn_steps = [step for turn in turns for step in turn]
-    situation = [_describe_world(run, faults)]
-    situation += [_describe_turn(run, loops, turn) for turn in turns]
+    situation = [_describe_turn(run, loops, turn) for turn in turns]
 
     nodes = list(dict.fromkeys([*run.concerned_nodes, *(step.node for step in turn_steps)]))
     nodes = [node for node in nodes if node in run.trace.nodes]
@@ -123,26 +108,6 @@ def _start_of_stall(run: FailingRun, faults: list[RunFault]) -> float:
     times += [step.time for step in run.cited_steps if step.kind == "client" and not step.needs]
     times.append(min((step.time for step in run.cited_steps), default=0.0))
     return min(max(times), (1 - _LEAST_SHARE_OF_STALL) * run.violation.time)
-
-
-# --- The state of the world
-
-
-def _describe_world(run: FailingRun, faults: list[RunFault]) -> SituationLine:
-    lasting_faults = [fault for fault in reversed(faults) if fault.state]
-    states = [fault.state for fault in lasting_faults]
-    if len(states) > _MAX_STATES:
-        states[_MAX_STATES - 1 :] = [f"{len(states) - _MAX_STATES + 1} more faults last"]
-    if states:
-        return SituationLine(f"At the end, {_join_clauses(states)}.", lasting_faults[0].step.number)
-
-    ends = [fault.until for fault in faults if fault.until is not None]
-    since = f"since {max(ends):.3f} s" if ends else "throughout"
-    return SituationLine(f"All nodes have been up and connected {since}.")
-
-
-def _join_clauses(clauses: list[str]) -> str:
-    return ", and ".join(filter(None, [", ".join(clauses[:-1]), clauses[-1]]))
 
 
 # --- What repeats
@@ -314,7 +279,7 @@ def _describe_turn(run: FailingRun, loops: _Loops, turn: list[RecordedStep]) -> 
     elif last_step.has_code:
         clauses.append(f"{last_step.node} sends nothing in return")
     count = loops.turn_count(turn)
-    text = f"This repeats {count:,} times until the end: {_join_clauses(clauses)}."
+    text = f"This repeats {count:,} times until the end: {join_clauses(clauses)}."
     return SituationLine(text, turn[0].number)
 
 
@@ -351,7 +316,7 @@ def _last_steps(
         return
     subject = f"The last progress at {names}"
     if progress is not changes[-1]:
-        subject = f"The last change at {names} that does not keep recurring"
+        subject = f"Apart from routine updates, the last change at {names}"
     action = f"changes {code_names(run.public_changes(progress))}"
     event = f"{progress.node} {progress.text if progress.kind == 'boot' else action}"
     text = f"{subject} is at {progress.time:.3f} s, when {event}."

@@ -80,7 +80,7 @@ def test_the_bug_in_unit_2_shows_as_a_stale_value_in_the_step_that_the_evidence_
         session.run(sources["stubborn"])
         counterexample = session.run(sources["retry"]).counterexample
         assert session.run('debug("retry")').case.counterexample is counterexample
-    assert not counterexample.picture["debugger"].get("situation"), "Ann goes on making progress"
+    assert len(counterexample.picture["debugger"]["situation"]) == 1, "Ann goes on making progress"
     recording = counterexample.recording
     gives_up = recording.step_at(counterexample.violation.evidence[0].seq)
     (read,) = [read for read in gives_up.reads if read.name == "self.served"]

@@ -132,7 +132,7 @@ def test_a_cited_message_brings_its_arrival():
 @pytest.mark.usefixtures("slow")
 def test_a_step_that_wrongly_did_nothing_is_listed():
     reason = reasons(counterexample())["n2 receives Copy(key='tea') from n1"]
-    assert reason.startswith("n2 is last seen on this path, through line")
+    assert reason.startswith("Shows another case in n2's code, at line")
     assert reason.endswith('`if msg.key != "tea":`')
 
 

@@ -12,6 +12,8 @@ from labkit.explore.counterexamples.failing_run import FailingRun
 from labkit.explore.counterexamples.run_faults import FAULTS_LISTED_OF_MANY, MAX_LISTED_FAULTS
 from labkit.tracing import recording_of
 
+SIZE = "The cluster has 3 nodes (n1 to n3)."
+
 
 class Ask(Message):
     pass
@@ -147,7 +149,7 @@ def opening(counterexample):
 def test_retries_to_a_node_that_is_down_are_the_story_and_heartbeats_are_not(is_traced):
     found = stall(Stubborn, lambda cluster: cluster.crash("n2"), is_traced)
     world, turn, progress = situation(found)
-    assert world == "At the end, n2 is down (since 0.200 s)."
+    assert world == f"{SIZE} At the end, n2 is down (since 0.200 s)."
     assert turn == "This repeats 9 times until the end: n1 sends Fetch to n2, and it is lost."
     assert progress.endswith("when n1 changes `asked`.")
     assert opening(found) == ("n1 wakes up in ask" if is_traced else "n1 wakes up")
@@ -160,7 +162,7 @@ def test_retries_to_a_node_that_is_down_are_the_story_and_heartbeats_are_not(is_
 def test_a_stall_opens_at_the_step_that_ignores_the_retries():
     found = stall(Deaf)
     world, turn, _ = situation(found)
-    assert world == "All nodes have been up and connected throughout."
+    assert world == f"{SIZE} All nodes have been up and connected throughout."
     assert turn.endswith("n1 sends Fetch to n2, and n2 sends nothing in return.")
     assert opening(found) == "n2 receives Fetch() from n1"
     assert "and sends n1 nothing but Beat in the remaining" in found.text()
@@ -190,7 +192,7 @@ def test_a_timer_that_repeats_in_vain_is_listed_once():
             pass
 
     (reason,) = [step.reason for step in stall(Dozing).steps if step.text == "timer look fires"]
-    assert reason.startswith("n1 is last seen on this path")
+    assert reason.startswith("Shows another case in n1's code")
 
 
 class Varied(Deaf):
@@ -271,12 +273,15 @@ def test_a_fault_is_in_the_state_of_the_world_until_its_repair(inject, repair, s
     cluster.run(0.125)
     inject(cluster)
     cluster.run(0.2)
-    assert explained(cluster).situation[0].text == f"At the end, {state} (since 0.125 s)."
+    assert explained(cluster).situation[0].text == f"{SIZE} At the end, {state} (since 0.125 s)."
 
     repair(cluster)
     cluster.run(0.2)
     explanation = explained(cluster)
-    assert explanation.situation[0].text == "All nodes have been up and connected since 0.325 s."
+    assert (
+        explanation.situation[0].text
+        == f"{SIZE} All nodes have been up and connected since 0.325 s."
+    )
     assert any(step.reason.startswith(f"For 0.200 s, {state}") for step in explanation.steps)
 
 
@@ -317,9 +322,26 @@ def test_of_very_many_faults_the_lasting_one_is_listed_and_the_rest_are_counted(
     assert explanation.unlisted_faults == MAX_LISTED_FAULTS + 1 - FAULTS_LISTED_OF_MANY
 
 
-def test_a_timetable_that_stands_for_a_partition_is_said_to_cut_a_node_off():
+def test_a_timetable_that_stands_for_a_partition_is_a_detail_and_not_the_situation():
     cluster = Cluster(Stubborn, size=3)
     cluster.follow(Timetable([("n3", "n1", "Beat", number, 0.01) for number in range(1, 6)], None))
     cluster.run(0.27)
-    (line,) = explained(cluster, "safety").situation
-    assert line.text.startswith("From 0.050 s to 0.250 s, n1 is cut off from n2:")
+    explanation = explained(cluster, "safety")
+    assert [line.text for line in explanation.situation] == [SIZE]
+    assert explained(cluster).situation[0].text == SIZE, "the nodes are not all connected"
+    assert explanation.withholding.startswith("From 0.050 s to 0.250 s, n1 is cut off from n2:")
+
+
+@pytest.mark.parametrize("kind", ["safety", "liveness"])
+def test_every_node_that_is_down_is_named_even_if_it_has_never_started(kind):
+    cluster = Cluster(Node, size=7)
+    cluster.crash("n7")
+    cluster.run(0.1)
+    assert "At the end, n7 is down" in explained(cluster, kind).situation[0].text
+
+    for node in ("n2", "n3", "n4", "n5"):
+        cluster.crash(node)
+    cluster.run(0.1)
+    assert explained(cluster, kind).situation[0].text == (
+        "The cluster has 7 nodes (n1 to n7). At the end, n2, n3, n4, n5 and n7 are down."
+    )
