@@ -9,6 +9,7 @@ import ast
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
+from typing import NamedTuple
 
 from labkit.catalog.cells import COMMENT, RAISE
 
@@ -24,6 +25,8 @@ MUTATORS = {
 READING_MUTATORS = ("pop", "popitem", "popleft", "setdefault")  # these also return an element
 # Functions that make a mutable container.
 CONTAINERS = ("set", "list", "dict", "defaultdict", "deque", "Counter", "OrderedDict", "fromkeys")
+# A container is followed through this many assignments to other names.
+MAX_ALIASES = 3
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 
@@ -43,7 +46,11 @@ def find_mistake(texts: Sequence[str], failure: str, attributes: Collection[str]
     named_attributes = set(re.findall(r"\w+", failure)).intersection(attributes)
     properties = _properties(tree, named_attributes)
     mistakes = chain(
-        unwritten_methods, properties, _call_mistakes(tree), _shared_state_mistakes(tree)
+        unwritten_methods,
+        properties,
+        _call_mistakes(tree),
+        _shared_state_mistakes(tree),
+        _shared_item_mistakes(tree),
     )
     return _first_mistake(mistakes)
 
@@ -206,6 +213,108 @@ def _calls_its_callback(call: ast.Call) -> bool:
     return isinstance(callback, ast.Call) and ast.unparse(callback.func).startswith("self.")
 
 
+# --- One container that all keys or positions share
+
+
+class _Place(NamedTuple):
+    """A name and a number of subscripts. `self.table[a][b]` is ("table", 2)."""
+
+    name: str
+    depth: int
+
+
+def _shared_item_mistakes(tree: ast.Module) -> Iterator[str]:
+    """Report `dict.fromkeys(keys, [])` and `[[]] * n`, if an item is changed in place."""
+    nodes = list(ast.walk(tree))
+    augmented = [node.target for node in nodes if isinstance(node, ast.AugAssign)]
+    mutated_places = set(map(_place_of, [*mutated_objects(nodes), *augmented]))
+    for cls, method in _methods(tree):
+        for target, value in _bindings(ast.walk(method)):
+            advice = _describe_shared_item(value)
+            item = _Place(target.name, target.depth + 1)
+            if advice and not mutated_places.isdisjoint(_aliases(item, nodes)):
+                yield f"{_cite_line(value, cls)} {advice}"
+
+
+def _describe_shared_item(value: ast.expr) -> str:
+    """Say what to write instead if an expression repeats one container, or else return ""."""
+    match value:
+        case ast.Call(func=ast.Attribute(attr="fromkeys"), args=[keys, item]) if _is_container(
+            item
+        ):
+            owner = "key"
+            remedy = f"{{key: {ast.unparse(item)} for key in {ast.unparse(keys)}}}"
+        case (
+            ast.BinOp(left=ast.List(elts=[item]), op=ast.Mult(), right=count)
+            | ast.BinOp(left=count, op=ast.Mult(), right=ast.List(elts=[item]))
+        ) if _is_container(item):
+            owner = "position"
+            remedy = f"[{ast.unparse(item)} for _ in range({ast.unparse(count)})]"
+        case _:
+            return ""
+    return (
+        f"gives every {owner} the same object, so a change to one item shows in all of them: "
+        f"write `{remedy}` instead"
+    )
+
+
+def _place_of(value: ast.expr, depth: int = 0) -> _Place:
+    match value:
+        case (
+            ast.Subscript(value=container)
+            | ast.Call(func=ast.Attribute(value=container, attr="get" | "setdefault"))
+        ):
+            return _place_of(container, depth + 1)
+        case ast.Call(func=ast.Attribute(value=container, attr="values" | "items")):
+            return _place_of(container, depth)
+        case ast.Attribute(attr=name) | ast.Name(id=name):
+            return _Place(name, depth)
+    return _Place("", depth)
+
+
+def _bindings(nodes: Iterable[ast.AST]) -> Iterator[tuple[_Place, ast.expr]]:
+    """Yield each expression that gets a name, with its place."""
+    for node in nodes:
+        match node:
+            case (
+                ast.Assign(targets=[target, *_], value=value)
+                | ast.AnnAssign(target=target, value=ast.expr() as value)
+            ):
+                yield from _with_items(_place_of(target), value)
+            case ast.Call(func=ast.Attribute(attr="setdefault"), args=[_, value]):
+                yield from _with_items(_place_of(node), value)
+            case ast.keyword(arg=str(name), value=value):
+                yield from _with_items(_Place(name, 0), value)
+            case ast.For(target=ast.Tuple(elts=[_, target]) | target, iter=value):
+                # The loop's variable is one level below what it goes through.
+                yield _place_of(target, depth=-1), value
+
+
+def _with_items(place: _Place, value: ast.expr) -> Iterator[tuple[_Place, ast.expr]]:
+    yield place, value
+    item_place = _Place(place.name, place.depth + 1)
+    match value:
+        case ast.Dict(values=items) | ast.List(elts=items):
+            for item in items:
+                yield from _with_items(item_place, item)
+        case ast.DictComp(value=item) | ast.ListComp(elt=item):
+            yield from _with_items(item_place, item)
+
+
+def _aliases(item: _Place, nodes: Sequence[ast.AST]) -> set[_Place]:
+    """Return the places at which assignments and loops make an item available."""
+    places = {item}
+    for _ in range(MAX_ALIASES):
+        for target, value in _bindings(nodes):
+            source = _place_of(value)
+            places |= {
+                _Place(target.name, target.depth + place.depth - source.depth)
+                for place in places
+                if source.name and place.name == source.name and place.depth >= source.depth
+            }
+    return places
+
+
 # --- State that all nodes share
 
 
@@ -309,6 +418,8 @@ def _is_store(node: ast.AST) -> bool:
 
 
 def _is_container(value: ast.expr | None) -> bool:
+    if isinstance(value, ast.BinOp) and isinstance(value.op, ast.Mult):
+        return isinstance(value.left, ast.List) or isinstance(value.right, ast.List)
     if isinstance(value, ast.Call):
         return ast.unparse(value.func).rpartition(".")[2] in CONTAINERS
     return isinstance(

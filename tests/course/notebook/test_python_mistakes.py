@@ -50,6 +50,16 @@ def node(body: str, head: str = "", top: str = "") -> str:
             "Line 1 (`SEEN = {}`) keeps state in a global",
         ),
         (node("global n; n += 1; return n", top="n = 0"), "keeps state in a global"),
+        (
+            node("self.a[1] = dict.fromkeys(self.peers, []); self.a[1][2].append(3)"),
+            "write `{key: [] for key in self.peers}` instead",
+        ),
+        (node("a = [[]] * n; self.a = a; self.a[1] += [2]"), "`[[] for _ in range(n)]`"),
+        (node("self.a = 3 * [[0] * 3]; self.a[1][2] = 3"), "every position the same object"),
+        (
+            node("a = {1: dict.fromkeys(b, set())}\n        for k, v in a.items(): v[k].add(1)"),
+            "every key the same object",
+        ),
     ],
 )
 def test_each_common_mistake_is_reported(text: str, expected: str) -> None:
@@ -65,6 +75,9 @@ def test_each_common_mistake_is_reported(text: str, expected: str) -> None:
         node("self.seen = set(); self.seen.add(1 in self.seen)", "seen = set()"),
         node("self.n += 1; return self.n", "n = 0"),
         node("return self.table[1]", "table = {1: 2}"),
+        node("self.a = dict.fromkeys(self.peers, 0); self.a[1] += 1"),
+        node("self.a = dict.fromkeys(self.peers, []); self.a[1] = self.a[1] + [2]"),
+        node("self.a = [[]] * 3; self.a.append([]); self.c[1].append(2)"),
         node("LOG.append(1)", top="LOG = []"),
         node("seen = []; seen.append(len(seen))", top="seen = []"),
     ],
