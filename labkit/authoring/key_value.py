@@ -15,6 +15,7 @@ from string import ascii_lowercase, ascii_uppercase
 from typing import Any, NamedTuple
 
 from labkit.authoring.run_kinds import is_old
+from labkit.authoring.stored_values import answering_step, cite_key_changes, short_repr
 from labkit.check import (
     Call,
     Cause,
@@ -49,8 +50,8 @@ _EMPTY_PUT_PROBABILITY = 0.25
 _RESTART_WAIT = 0.3
 # A replay adds its nodes only once time passes, so a scenario waits this long before it uses them.
 _BOOT_WAIT = 0.001
-# Appends make values long, so messages show only this many characters from the end.
-_SHOWN_CHARACTERS = 40
+# A report shows six facts. After this many about requests, there is room for two about the store.
+_LEADING_FACTS = 4
 
 
 class Load(NamedTuple):
@@ -378,10 +379,29 @@ def linearizability(
         cause = explain(past, anomaly) or Cause(anomaly.kind)
         nodes = (call.client, call.node)
         evidence = violation.evidence if anomaly.kind == "reordered" else _cite_anomaly(anomaly)
+        last_reply = [fact for fact in evidence if fact.seq == violation.seq]
+        facts = list(dict.fromkeys([*evidence[:1], *last_reply, *evidence]))
+        changes = _cite_store(past, anomaly, violation)
+        evidence = [*facts[:_LEADING_FACTS], *changes, *facts[_LEADING_FACTS:]]
         finding = cause.violation(anomaly.text, nodes, evidence)
         return replace(finding, at=call, verdict=violation.verdict)
 
     return rule
+
+
+def _cite_store(past: Past, anomaly: Anomaly, violation: Violation) -> list[Evidence]:
+    """Cite how the key got its value at the node that gave the wrong reply."""
+    calls = [anomaly.call]
+    cited_seqs = [fact.seq for fact in violation.evidence]
+    if anomaly.kind == "reordered":
+        # The checker may blame an earlier reply, which only this one has made impossible.
+        calls += [call for call in past.calls if call.end_seq in cited_seqs[:1]]
+    since = anomaly.write.seq if anomaly.write else min(cited_seqs, default=0)
+    evidence = []
+    for call in calls:
+        if answer := answering_step(past, call):
+            evidence += cite_key_changes(past, answer, call.request["key"], since)
+    return evidence
 
 
 def _cite_anomaly(anomaly: Anomaly) -> list[Evidence]:
@@ -398,19 +418,13 @@ def _cite_anomaly(anomaly: Anomaly) -> list[Evidence]:
 
 def describe(call: Call) -> str:
     """Describe a client's request, as in "ann's Append(x, 'ann3 ')"."""
-    value = "" if call.request["value"] is None else f", {_short_repr(call.request['value'])}"
+    value = "" if call.request["value"] is None else f", {short_repr(call.request['value'])}"
     return f"{call.client}'s {call.kind}({call.request['key']}{value})"
 
 
 def _describe_reply(call: Call) -> str:
     assert call.reply is not None
-    return f"{describe(call)} returned {_short_repr(call.reply['answer'])}"
-
-
-def _short_repr(value: Any) -> str:
-    if isinstance(value, str) and len(value) > _SHOWN_CHARACTERS:
-        value = f"…{value[-_SHOWN_CHARACTERS:]}"
-    return repr(value)
+    return f"{describe(call)} returned {short_repr(call.reply['answer'])}"
 
 
 def _words_in_reply(call: Call) -> list[str]:
@@ -479,7 +493,7 @@ def _find_surplus_word(call: Call, writes: Sequence[Call]) -> Anomaly | None:
     for word in words:
         sources = [write for write in writes if word in write.request["value"].split()]
         if not sources:
-            text = f"{reply_text}, but no client has written {_short_repr(word)} to that key"
+            text = f"{reply_text}, but no client has written {short_repr(word)} to that key"
             return Anomaly("never-written", call, None, text)
         if words.count(word) > len(sources):
             text = f"{reply_text}: {describe(sources[0])} was applied twice"

@@ -149,3 +149,33 @@ def test_a_new_client_takes_over_when_the_node_crashes() -> None:
     assert others and all(
         call.client == "ann-b" and call.reply and call.time < 2.0 for call in others
     )
+
+
+@pytest.mark.parametrize(
+    ("name", "place"), [("table", "in its `table`"), ("_table", "on its disk")]
+)
+def test_a_wrong_read_cites_the_changes_of_its_key_behind_the_clerk(name: str, place: str) -> None:
+    class Server(Node):
+        @on(Get, Append, Sorry)
+        def execute(self, msg: Any, sender: str) -> Reply:
+            table = {} if isinstance(msg, Sorry) else self.disk.get("table", {})
+            if isinstance(msg, Append):
+                table[msg.key] = table.get(msg.key, "") + msg.value
+            setattr(self, name, table)
+            self.disk["table"] = table
+            return Reply(table.get("x", ""))
+
+    class Clerk(Node):
+        @on(Get, Append, Sorry)
+        async def relay(self, msg: Message, sender: str) -> Message:
+            return await self.call("n1", msg, timeout=None)
+
+    cluster = Cluster(nodes={"n1": Server, "clerk": Clerk}, seed=1)
+    for request in (A, Sorry(), B):
+        cluster.client("ann").call("clerk", request)
+        cluster.run(0.01)
+    violation = key_value.linearizability()(cluster.trace)
+    assert [fact.text for fact in violation.evidence if fact.node == "n1"] == [
+        f"n1 receives Append from clerk, and sets x {place} to 'b '",
+        f"n1 receives Sorry from clerk, and no longer has x {place}, which was 'a '",
+    ]
