@@ -24,8 +24,8 @@ def why_usurped(past: Past, node: str, other: str, elections: list[Envelope]) ->
     """
     if not elections or elections[-1].time < past.now - RECENT_SECONDS:
         hint = (
-            f"{node} has not sent {other} an Election recently. First send an Election to every "
-            "higher node"
+            f"{node} has not sent {other} an Election recently. Does it ask every higher node "
+            "before it wins?"
         )
         return Cause("did-not-ask", hint)
     asked_at = elections[-1].time
@@ -42,8 +42,8 @@ def why_usurped(past: Past, node: str, other: str, elections: list[Envelope]) ->
         return Cause("two-elections", hint, _cite_last(elections[:-1]))
     if answers := past.received(node, "Answer", other, since=asked_at):
         hint = (
-            f"{other}'s Answer arrived at {answers[-1].delivered:.3f} s. A node that gets an "
-            "Answer must not win"
+            f"{other}'s Answer arrived at {answers[-1].delivered:.3f} s. Can a node still win "
+            "after an Answer?"
         )
         return Cause("ignored-answer", hint, _cite_last(answers))
     round_trip = 2 * MAX_DELAY
@@ -55,7 +55,7 @@ def why_usurped(past: Past, node: str, other: str, elections: list[Envelope]) ->
         return Cause("too-soon", hint)
     if late_answers := past.sent(other, "Answer", node, since=asked_at):
         return Cause("late-answer", evidence=_cite_last(late_answers))
-    hint = f"{other} received its Election but sent no Answer. A node always answers a lower node"
+    hint = f"{other} received its Election but sent no Answer. Does it always answer a lower node?"
     return Cause("no-answer", hint)
 
 
@@ -84,7 +84,7 @@ def _why_follows_crashed(past: Past, node: str, leader: str) -> Cause:
     crash_text = f"{leader} crashed at {past.crashed[leader]:.3f} s"
     evidence = _cite_last(past.sent(node, to=leader))
     if not past.sent(node, to=leader, since=past.crashed[leader]):
-        hint = f"{crash_text}, and {node} has sent it nothing since. Only a probe reveals a crash"
+        hint = f"{crash_text}, and {node} has sent it nothing since. How would it notice the crash?"
         return Cause("never-probes", hint, evidence)
     hint = (
         f"{crash_text}, and has not replied to {node} since. What must a node do when no Pong "
@@ -120,8 +120,8 @@ def _why_leaderless(past: Past, node: str, highest: str) -> Cause:
     answers = past.received(node, "Answer", since=elections[-1].time) if elections else []
     if answers and all(past.crashed.get(answer.sender, -1.0) >= answer.time for answer in answers):
         hint = (
-            f"{answers[-1].sender} answered it and then crashed. After an Answer, wait for the "
-            "Coordinator only for a limited time, and then hold another election"
+            f"{answers[-1].sender} answered it and then crashed. How long does a node wait for the "
+            "Coordinator after an Answer, and what does it do then?"
         )
         return Cause("waits-forever", hint, _cite_last(answers))
     if node == highest:

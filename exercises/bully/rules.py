@@ -58,8 +58,7 @@ def _check_followed_leader(past: Past, step: Step) -> Violation | None:
     ]
     if step.message and step.message.kind == "Answer" and step.message.sender == leader:
         hint = (
-            "An Answer says only that a higher node is up. The leader announces itself with a "
-            "Coordinator"
+            "An Answer says only that a higher node is up. Does the node take it for a Coordinator?"
         )
         return Violation(text, [node, leader], hint, "follows-answer", evidence=evidence)
     return Violation(text, [node, leader], diagnosis="unannounced", evidence=evidence)

@@ -192,8 +192,8 @@ def _why_copy_has_no_source(past: Past, read: Call) -> Cause | None:
     if not value or not sources or any(message.sender in past.nodes for message in sources):
         return None
     hint = (
-        f"{read.node} kept {value!r} from a client's write, and never got it from the store. "
-        "Such a copy must be leased and invalidated like any other"
+        f"{read.node} kept {value!r} from a client's write, and never got it from the store. Is "
+        "such a copy leased and invalidated like any other?"
     )
     return Cause("kept-from-write", hint, _cite_arrival(past, sources[0]))
 
@@ -206,8 +206,8 @@ def _why_old_reply_was_used(
     evidence = _cite_arrival(past, source)
     if source is stale.answer.cause and not is_hit(read):
         hint = (
-            f"{read.node} answered on receiving a {source.kind} that the store had sent before "
-            "the read began. Such a value is known to be current only while a lease covers it"
+            f"{read.node} answered on receiving a {source.kind} that the store had sent before the "
+            "read began. Did a lease still cover that value?"
         )
         return Cause("reply-older-than-read", hint, evidence)
 
@@ -220,8 +220,8 @@ def _why_old_reply_was_used(
         is_overtaking = _sent_seq(message) > _sent_seq(source)
         if is_overtaking and _arrival_time(message) < _arrival_time(source):
             hint = (
-                f"The {source.kind} with the old value reached {read.node} after the store's "
-                f"later {message.kind}. Messages can overtake each other"
+                f"The {source.kind} with the old value reached {read.node} after the store's later "
+                f"{message.kind}. Does the cache notice that a message was overtaken?"
             )
             return Cause("overtaken-reply", hint, [*evidence, *_cite_arrival(past, message)])
 
@@ -241,9 +241,8 @@ def _why_notice_had_no_effect(
     evidence = [*_cite_arrival(past, source), *_cite_arrival(past, notice)]
     if _sent_seq(source) > _sent_seq(notice):
         hint = (
-            f"The store sent the old value after its {notice.kind}, while the write was under "
-            f"way, and {cache} kept it. The write must wait for such a copy too, unless the "
-            "cache does not keep it"
+            f"The store sent the old value after its {notice.kind}, while the write was under way, "
+            f"and {cache} kept it. Does the write wait for such a copy too?"
         )
         return Cause("copy-during-write", hint, evidence)
     for boot in past.boots(cache, since=_arrival_time(notice)):
@@ -344,8 +343,8 @@ def _why_value_returned(past: Past, stale: StaleRead, source: Envelope) -> Cause
             has_stored_newer = True
         elif has_stored_newer and value in written and is_repeated:
             hint = (
-                f"The store received {value!r} more than once, and stored it again after the "
-                "newer value. A write must take effect only once, even across a restart"
+                f"The store received {value!r} more than once, and stored it again after the newer "
+                "value. How does it recognize a write that it has applied, even after a restart?"
             )
             return Cause("applied-twice", hint, [*_cite_arrival(past, requests[-1]), *evidence])
     return Cause("stale-at-store", "", evidence)
@@ -379,13 +378,13 @@ def _why_copy_survived(past: Past, stale: StaleRead, source: Envelope) -> Cause:
     if trigger and trigger.sender == cache and _sent_seq(trigger) < _sent_seq(source):
         hint = (
             f"The store applied the write on receiving a {trigger.kind} that {cache} had sent "
-            "before it got this copy. That message says nothing about this copy"
+            "before it got this copy. Can the store tell which copy a message is about?"
         )
         return Cause("stale-acknowledgement", hint, [*_cite_arrival(past, trigger), *evidence])
 
     hint = _describe_wait(past, stale, source)
     if stale.write.node == cache:
-        hint += f". The write went through {cache} itself, whose copy counts like any other"
+        hint += f". The write went through {cache} itself. Is its copy treated like any other?"
         return Cause("own-copy", hint, evidence)
     return Cause("copy-still-in-use", hint, evidence)
 
@@ -441,8 +440,8 @@ def why_slow(past: Past, write: Call, limit: float) -> Cause:
     late_messages = [message for message in sent if message.time > write.time + limit]
     if len(late_messages) == len(sent):
         hint = (
-            f"The store sent no message in the first {limit:g} s. It need not wait for a copy to "
-            "expire if it can reach the cache"
+            f"The store sent no message in the first {limit:g} s. Does it wait for a copy to "
+            "expire, although it can reach the cache?"
         )
         return Cause("store-silent", hint)
 
@@ -472,6 +471,6 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     for message in reversed(past.sent(STORE, since=recently)):
         if message.receiver in past.nodes and not past.connected(STORE, message.receiver):
             fact = f"the store still sends {message.kind} to the unreachable {message.receiver}"
-            hint = f"A write must finish even if {message.receiver} never replies again"
+            hint = f"Does the write finish even if {message.receiver} never replies again?"
             return Cause("unreachable-cache", hint, [cite(message, fact)])
     return None

@@ -1,3 +1,1 @@
 """The given cells of choose.ipynb. `labkit release` generates this file."""
-
-

@@ -105,9 +105,9 @@ def _with_clock_hint(cause: Cause, past: Past, node: str, other: str) -> Cause:
         direction = "ahead of" if skew > 0 else "behind"
         clock_hint = (
             f"{node} has received a timestamp from {sender}, whose clock is {abs(skew):.1f} s "
-            f"{direction} its own. Readings of different clocks cannot be compared"
+            f"{direction} its own. Does it compare readings of different clocks?"
         )
-        hint = ". ".join(filter(None, [clock_hint, cause.hint]))
+        hint = " ".join(filter(None, [clock_hint, cause.hint]))
         fact = cite(message, f"{sender} sends {node} its clock's reading, {reading:.2f}")
         return Cause(cause.diagnosis, hint, [fact, *cause.evidence])
     return cause
@@ -147,7 +147,7 @@ def _cause_of_trust(past: Past, node: str, crashed_node: str) -> Cause:
             *_cite_last_message(past, informant, node),
         ]
         return Cause("not-spread", f"It is suspected by {', '.join(informed_nodes)}", evidence)
-    hint = "No node suspects it. Silence is the only sign of a crash"
+    hint = "No node suspects it. What does a node do when another stays silent?"
     return Cause("unnoticed", hint, _cite_last_message(past, crashed_node, node))
 
 
@@ -224,7 +224,7 @@ def _false_suspicion(past: Past, step: Step) -> Violation | None:
     text = f"{node} suspects {other}, which is up, although no message has been lost or late"
     evidence = [_cite_opinion(past, node, other), *_cite_last_message(past, other, node)]
     if past.now < MAX_LATENCY:
-        hint = "Its first message may still be in flight. Start by trusting it"
+        hint = "Its first message may still be in flight. Does a node begin by trusting the others?"
         return Violation(text, [node, other], hint, "at-boot", evidence=evidence)
 
     hint = ""

@@ -110,7 +110,11 @@ def _why_held_too_long(past: Past, grant: Envelope) -> Cause | None:
     if past.now <= arrived_at + LONGEST_LEASE:
         # It may count from the arrival, but it may as well ignore the lease altogether.
         return Cause("counts-late", f"{fact}. The grant arrived at {arrived_at:.3f} s", evidence)
-    return Cause("overstays", f"{fact}. A lease expires whether or not the work is done", evidence)
+    return Cause(
+        "overstays",
+        f"{fact}. Does it give up the lock when the lease expires, even if the work is not done?",
+        evidence,
+    )
 
 
 def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Cause:
@@ -153,9 +157,7 @@ def _why_granted_too_soon(past: Past, first: Envelope, second: Envelope) -> Caus
         )
         return Cause("stale-release", hint, [_cite_release(release)])
     if gap < SHORTEST_LEASE - TIME_TOLERANCE:
-        hint = (
-            f"{fact}. Grant it again only when it is released, or when the latest lease has expired"
-        )
+        hint = f"{fact}. Does it wait until the lock is released, or the latest lease has expired?"
         return Cause("lease-not-over", hint)
     hint = (
         f"{fact}. How long can a lease last on the server's clock, if that clock is fast and the "

@@ -200,7 +200,7 @@ def _check_done_reply(past: Past, call: Call) -> Violation | None:
             return Violation(
                 text, [worker, STORAGE], diagnosis="confirmed-too-soon", evidence=evidence
             )
-    hint = "A job is done only when the Written for its own line has arrived"
+    hint = "Does the worker wait for the Written of this very line, and is the line stored by then?"
     return Violation(text, [worker], hint, "unconfirmed", evidence=evidence)
 
 
@@ -258,8 +258,8 @@ def _check_token_order(past: Past, step: Step) -> Violation | None:
             evidence.append(cite(last_boot, f"{STORAGE} restarts"))
             return Violation(text, [STORAGE], hint, "after-restart", evidence=evidence)
         hint = (
-            "A worker may be paused, or its Write delayed. Reject any token lower than one "
-            "already accepted"
+            "A worker may be paused, or its Write delayed. Does the storage compare each token "
+            "with the highest that it has accepted?"
         )
         return Violation(text, [STORAGE], hint, "stale-token", evidence=evidence)
     return None

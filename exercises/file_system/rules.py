@@ -48,7 +48,7 @@ PLACEMENT_SLACK = 3  # chunks, which allow for chance in a short run
 # For each class of request, the class of the reply that reports success.
 SUCCESS_REPLY = {"Store": "Stored", "Fetch": "Text", "Remove": "Removed"}
 CHECKSUM_HINT = (
-    "Its disk was corrupted. Store a checksum with each chunk, and verify it after a restart"
+    "Its disk was corrupted. Does each chunk have a checksum, which is verified after a restart?"
 )
 REUSED_HINT = (
     "The master gave two pieces the same chunk number. Does it remember every number that it has "
@@ -640,7 +640,7 @@ def _check_balance(past: Past) -> Violation | None:
         f"{fullest} was given {chunk_counts[fullest]} chunks, and {emptiest} "
         f"{chunk_counts[emptiest]}"
     )
-    hint = "Prefer the servers that have the fewest chunks"
+    hint = "Does the master prefer the servers that have the fewest chunks?"
     stores = [store for store in _store_calls(past) if fullest in _chain(store)]
     evidence = [fact for store in stores[-2:] for fact in _cite_placement(past, store)]
     return Violation(text, [fullest, emptiest], hint, "unbalanced", evidence=evidence)

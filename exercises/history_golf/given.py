@@ -1,3 +1,1 @@
 """The given cells of history-golf.ipynb. `labkit release` generates this file."""
-
-

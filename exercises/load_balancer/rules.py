@@ -243,7 +243,7 @@ def _check_answer(past: Past, message: Envelope) -> Violation | None:
         return Violation(text, [balancer], diagnosis="twice", evidence=order.cite_story(past))
     if message.kind == "Failed":
         text = f"{balancer} answered {order} with Failed"
-        hint = "Clients must not notice a server's failure. Retry the order on another server"
+        hint = "Clients must not notice a server's failure. Is the order retried on another server?"
         return Cause("failure-passed-on", hint).violation(text, [balancer], order.cite_story(past))
     if message.kind == "Busy":
         return _check_refusal(past, balancer, order)
@@ -340,7 +340,9 @@ def _check_pile(past: Past, message: Envelope) -> Violation | None:
     open_count = orders.open[balancer][server]
     if open_count > MAX_PILE and (idle_servers := orders.free(past, balancer, below=1)):
         text = f"{server} has {open_count} open orders, while {idle_servers[0]} has none"
-        hint = "Prefer a server that has few open orders"
+        hint = (
+            "Does the balancer know how many open orders each server has, and prefer one with few?"
+        )
         evidence = _cite_attempts(past, server, count=2)
         evidence += _cite_attempts(past, idle_servers[0], count=1)
         nodes = [balancer, server, idle_servers[0]]
@@ -388,9 +390,12 @@ def few_retries(ratio: float) -> Rule:
         if past.now - order.attempts[0].time < MIN_TIMEOUT:
             hint = ""
             if is_retry and not order.replies:
-                hint = "Retry on another server only after a timeout"
+                hint = "Does the balancer wait for a timeout before it tries another server?"
             return Violation(text, [message.sender], hint, "broadcast", evidence=evidence)
-        hint = "Each retry after a timeout adds work for servers that may already have too much"
+        hint = (
+            "Each retry adds work for servers that may already have too much. What limits the "
+            "retries?"
+        )
         return Violation(text, [message.sender], hint, "retry-storm", evidence=evidence)
 
     return rule
@@ -422,7 +427,7 @@ def _check_ejected(past: Past, message: Envelope) -> Violation | None:
         f"{server} {FAULT_DESCRIPTIONS[fault.kind]} (since {fault.time:.2f} s), and got "
         f"{probe_count} orders in the last {overdue_seconds:.2f} s"
     )
-    hint = "A server that fails every order never looks busy" if fault.kind == "faulty" else ""
+    hint = "Does a server that fails every order look idle?" if fault.kind == "faulty" else ""
     evidence = _cite_attempts(past, server, count=2)
     evidence.append(cite(fault, f"From here on, {server} {FAULT_DESCRIPTIONS[fault.kind]}"))
     return Violation(text, [balancer, server], hint, "not-ejected", evidence=evidence)
@@ -524,7 +529,7 @@ def _check_route(past: Past, attempt: Envelope) -> Violation | None:
                 f", which had {open_before[server]} of {open_before.total()} open orders, with a "
                 f"limit of {limit}"
             )
-            hint = "If a client's home is full, another server takes the order"
+            hint = "Which server takes the order if a client's home is full?"
             evidence = _cite_attempts(past, server, count=3)
             return Violation(text, [balancer, server], hint, "full", evidence=evidence)
         capacity = room(sum(open_before[other] for other in servers), len(servers))

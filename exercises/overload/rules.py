@@ -262,7 +262,7 @@ HINTS = {  # for the fates that show which part of a program is at fault
         "The database is working at full speed. What keeps its queue long, and who still waits "
         "for the orders in it?"
     ),
-    "no-retry": "The client must retry an order whose first attempt or reply is lost",
+    "no-retry": "Does the client retry in time if an order's first attempt or reply is lost?",
 }
 
 

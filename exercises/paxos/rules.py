@@ -189,9 +189,8 @@ def _wrong_proposal(past: Past, accept: Envelope) -> Violation | None:
     )
     evidence = [_cite_accept(accept), _cite_accept(first_accept)]
     if first_accept.sender != node:
-        hint = "No two servers may use the same proposal number"
-        nodes = [node, first_accept.sender]
-        return Violation(text, nodes, hint, "shared-number", evidence=evidence)
+        cause = _why_number_is_shared(past, [accept, first_accept])
+        return cause.violation(text, [node, first_accept.sender], evidence)
     if restart := _restart_since(past, first_accept):
         hint = "It has restarted. How does it know which numbers it has used?"
         return Violation(text, [node], hint, "reused-number", evidence=evidence + restart)
@@ -199,11 +198,32 @@ def _wrong_proposal(past: Past, accept: Envelope) -> Violation | None:
     return Violation(text, [node], hint, "changed-value", evidence=evidence)
 
 
+def _why_number_is_shared(past: Past, accepts: list[Envelope]) -> Cause:
+    """Explain how two servers have both reached phase 2 with one number.
+
+    Choosing the same number is safe if each acceptor promises it only once, since at most one of
+    the servers then gets a majority.
+    """
+    for accept in accepts:
+        node = accept.sender
+        promises = _promises_for(past, accept)
+        acceptors = sorted({node, *promises})
+        if len(acceptors) < _quorum(past):
+            hint = (
+                f"Counting its own, {node} had promises from {len(acceptors)} of "
+                f"{len(past.nodes)} servers ({id_list(acceptors)}). How many make a majority, and "
+                "how does it count them?"
+            )
+            return Cause("too-few-promises", hint, list(map(_cite_promise, promises.values())))
+    hint = "What keeps two servers from both completing phase 1 with the same number?"
+    return Cause("shared-number", hint)
+
+
 def _promises_for(past: Past, accept: Envelope) -> dict[str, Envelope]:
-    """Return each acceptor's first Promise that has reached a proposer for its number."""
+    """Return each acceptor's first Promise for a proposal's number that had arrived by then."""
     promises: dict[str, Envelope] = {}
     for promise in past.received(accept.sender, "Promise"):
-        if promise["n"] == accept["n"]:
+        if promise["n"] == accept["n"] and (promise.delivered or 0.0) <= accept.time:
             promises.setdefault(promise.sender, promise)
     return promises
 
@@ -420,7 +440,9 @@ def _chosen_without_majority(past: Past, chosen: Envelope) -> Violation | None:
         "any single proposal with that value"
     )
     votes = [vote for vote in past.received(node, "Accepted") if vote["slot"] == slot]
-    if lacking_own_vote:
+    if old_vote_cause := _find_old_vote(past, chosen, votes):
+        cause = old_vote_cause
+    elif lacking_own_vote:
         n = lacking_own_vote[0]
         hint = f"{node} has promised a number above {n}. Does it still count itself?"
         promise = ballots.promises_against(node, slot, n)[0]
@@ -430,6 +452,28 @@ def _chosen_without_majority(past: Past, chosen: Envelope) -> Violation | None:
     evidence = [cite(chosen, fact), *cause.evidence]
     evidence += [_cite_vote(vote, slot, vote["n"]) for vote in votes[-_quorum(past) :]]
     return Violation(text, [node], cause.hint, cause.diagnosis, evidence=evidence)
+
+
+def _find_old_vote(past: Past, chosen: Envelope, votes: list[Envelope]) -> Cause | None:
+    """Detect that a vote for another number has arrived since a server's latest proposal."""
+    node = chosen.sender
+    proposals = [
+        accept
+        for (slot, _), accept in past.memory.proposed.items()
+        if slot == chosen["slot"] and accept.sender == node
+    ]
+    if not proposals:
+        return None
+    latest = proposals[-1]
+    for vote in reversed(votes):
+        if vote["n"] != latest["n"] and (vote.delivered or 0.0) >= latest.time:
+            hint = (
+                f"{vote.sender}'s Accepted for proposal {vote['n']} arrived after {node} had made "
+                f"proposal {latest['n']}. Does it check which proposal a vote is for?"
+            )
+            evidence = [_cite_vote(vote, chosen["slot"], vote["n"]), _cite_accept(latest)]
+            return Cause("mixed-numbers", hint, evidence)
+    return None
 
 
 def _why_miscounted(votes: list[Envelope]) -> Cause:
@@ -505,7 +549,9 @@ def _why_unanswered(past: Past, call: Call) -> Cause | None:
     if call.kind == "Forget":
         return Cause("forget")
     if len(past.nodes) == 1:
-        return Cause("alone", "A single server is a majority, and no other server can reply to it")
+        return Cause(
+            "alone", "A single server is a majority. Does it wait for a reply from another?"
+        )
 
     prepares = past.sent(call.node, "Prepare", since=past.now - PROGRESS)
     round_count = len({hash_key(prepare["n"]) for prepare in prepares})

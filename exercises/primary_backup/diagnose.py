@@ -360,7 +360,7 @@ def _unsafe_reply(
     role = reply.step.after["role"]
     confirmations = _confirmations(past, call, reply)
     if role in ("idle", "backup") and not confirmations:
-        advice = "Check the view before and after every wait"
+        advice = "Does it check the view before and after every wait?"
         return Cause("not-primary", f"{fact} while its role was {role}. {advice}", evidence)
     if confirmations is None:
         return None
@@ -376,10 +376,12 @@ def _unsafe_reply(
         diagnosis = "unconfirmed-read" if call.kind == "Get" else "unconfirmed-write"
         fact += " without hearing from its backup after the request arrived"
         if is_deposed:
-            hint = f"{fact}. Only the backup can confirm that it is still the primary"
+            hint = f"{fact}. How does it know that it is still the primary?"
             return Cause(diagnosis, hint, evidence)
         if must_be_replicated:
-            return Cause(diagnosis, f"{fact}. Wait for the backup's acknowledgement", evidence)
+            return Cause(
+                diagnosis, f"{fact}. Does it wait for the backup's acknowledgement?", evidence
+            )
         return None
 
     confirmation = confirmations[-1]

@@ -231,7 +231,7 @@ def _incomplete_view(past: Past) -> Violation | None:
 
     if view.backup is None:
         text = f"{view.primary} has no backup {time_phrase}"
-        hint = "Give the primary a backup as soon as a server is free"
+        hint = "Does the primary get a backup as soon as a server is free?"
         free_server = next(id for id in running if id != view.primary)
         evidence = [*cite_last_ping(past, free_server), cite_view(view)]
         return Violation(text, [SERVICE, view.primary], hint, "no-backup", evidence=evidence)
@@ -254,8 +254,8 @@ def _why_unacknowledged(past: Past, view: View) -> Cause:
         received = past.received(view.primary, since=demotions[-1].time)
         if not any(is_server(message.sender) for message in received):
             hint = (
-                f"{view.primary} has not heard from any server since it became the backup. "
-                "Acknowledge a view only when the backup has the data"
+                f"{view.primary} has not heard from any server since it became the backup. Was "
+                "that view acknowledged before the backup had the data?"
             )
             evidence = [cite(demotions[-1], f"{view.primary} becomes the backup", attribute="role")]
             return Cause("acknowledged-too-early", hint, evidence)
@@ -334,7 +334,7 @@ def _too_many_lookups(past: Past, call: Call) -> Violation | None:
         f"within a second, {clerk} sent {lookup_count} messages to the view service, and "
         f"{request_count} to servers"
     )
-    hint = "Cache the primary, and look it up only a few times a second"
+    hint = "Does the clerk remember the primary? How often does it look it up again?"
     evidence = [
         cite(lookup, f"{clerk} sends the view service {lookup.kind}")
         for lookup in past.sent(clerk, to=SERVICE, since=since)[-2:]

@@ -143,8 +143,8 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
 
     if past.now > sent[-1].time + GIVE_UP_TIME:
         hint = (
-            f"{client} last sent its {phase} at {sent[-1].time:.3f} s, and has not heard back "
-            "from a majority. Keep retrying, at least every 2 s"
+            f"{client} last sent its {phase} at {sent[-1].time:.3f} s, and has not heard back from "
+            "a majority. Does it keep retrying, at least every 2 s?"
         )
         return Cause("no-retry", hint, [cite(sent[-1], f"{client} sends its last {phase}")])
     return None
@@ -233,16 +233,19 @@ def _why_version_too_low(past: Past, write: Call, version: Any) -> Cause:
 def _why_same_version(past: Past, old_write: Call, new_write: Call) -> Cause:
     client = new_write.node
     if old_write.node != client:
-        hint = "Two clients may write at the same time. Include the writer's id in the version"
+        hint = "Two clients may write at the same time. What makes their versions differ?"
         return Cause("no-tie-break", hint)
     for boot in past.boots(client):
         if old_write.seq < boot.seq < new_write.seq:
             hint = (
-                f"{client} restarted between the two writes. Versions must stay unique across a "
-                "crash"
+                f"{client} restarted between the two writes. What keeps its versions unique across "
+                "a crash?"
             )
             return Cause("version-not-durable", hint, [cite(boot, f"{client} restarts")])
-    hint = f"Both come from {client}, which serves several users at once. Never reuse a version"
+    hint = (
+        f"Both come from {client}, which serves several users at once. Can two of its writes "
+        "choose the same version?"
+    )
     return Cause("version-reused", hint)
 
 
@@ -266,7 +269,7 @@ def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Caus
         if earlier_call.kind == "Read":
             hint = f"{fact}. What must hold before a read returns, so that later reads find it?"
             return Cause("no-write-back", hint, evidence)
-        hint = f"{fact}. Wait until two different servers have acknowledged this Update"
+        hint = f"{fact}. Does it wait until two different servers have acknowledged this Update?"
         return Cause("write-without-quorum", hint, evidence)
 
     # Did the read hear from a majority?
@@ -283,7 +286,7 @@ def _why_stale(past: Past, earlier_call: Call, version: Any, read: Call) -> Caus
                 "replies from new ones?"
             )
             return Cause("old-answer", hint, [_cite_message(late_copies[-1]), *evidence])
-        hint = f"{fact}. Wait for replies from two different servers"
+        hint = f"{fact}. Does it wait for replies from two different servers?"
         return Cause("read-without-quorum", hint, evidence)
 
     # Did one of the replies have the version?

@@ -148,8 +148,8 @@ def _too_many_heartbeats(past: Past, message: Envelope) -> Violation | None:
     ]
     if message.cause is not None:
         hint = (
-            f"It sent the last one on receiving {message.cause.kind}. "
-            "An idle leader waits for its timer"
+            f"It sent the last one on receiving {message.cause.kind}. Does each reply make it send "
+            "again?"
         )
         return Violation(text, [leader, follower], hint, "answers-replies", evidence=evidence)
     starts = _starts_of_running_timers(past, leader, messages)
@@ -226,9 +226,7 @@ def _expect_election(past: Past, step: Step) -> None:
         fact = cite(step, f"{describe_step(step)}, and steps down", attribute="role")
         settings = past.trace.select("set", node=node)
         has_set_timer = any(step.time <= event.time <= past.now for event in settings)
-        hint = (
-            "" if has_set_timer else "It has set no timer since. A follower needs an election timer"
-        )
+        hint = "" if has_set_timer else "It has set no timer since. Is its election timer running?"
         return Violation(text, [node], hint, evidence=[fact])
 
     if step.before["role"] == "leader" and step.cause != "boot":

@@ -76,8 +76,8 @@ def false_acknowledgement(past: Past, reply: Envelope) -> Cause:
             previous_index and log[previous_index - 1]["term"] != request["previous_term"]
         ):
             hint = (
-                "It lacks the entry that precedes the new ones. "
-                "Check that entry's index and term first"
+                "It lacks the entry that precedes the new ones. Does it check that entry's index "
+                "and term first?"
             )
             return Cause("no-consistency-check", hint)
         if reply["index"] > _last_index(request):
@@ -171,7 +171,7 @@ def not_applied(past: Past, node: str, index: int) -> Cause:
     if has_restarted and all(
         applied_index > index for applied_index, _ in past.state[node]["applied"]
     ):
-        hint = f"{node} has restarted. A restarted server reapplies the log from its first entry"
+        hint = f"{node} has restarted. Does it apply the log again from its first entry?"
         restart = cite(past.boots(node)[-1], f"{node} restarts after a crash")
         return Cause("after-restart", hint, [restart, *facts])
     return Cause("not-applied", evidence=facts)

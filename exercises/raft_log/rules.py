@@ -267,8 +267,8 @@ def _votes_for_outdated_log(past: Past, step: Step) -> Violation | None:
         evidence.append(past.cite(step.node, "discarded", fact))
     else:
         hint = (
-            "Compare the terms of the last entries first. "
-            "If they are equal, the longer log is more up to date"
+            "Does it compare the terms of the last entries first, and the lengths only if those "
+            "are equal?"
         )
     diagnosis = "older-term" if request["last_term"] < last_term(log) else "shorter"
     return Violation(text, [step.node, request.sender], hint, diagnosis, evidence=evidence)
@@ -356,8 +356,8 @@ def _acknowledged_entry_lost(past: Past, step: Step) -> Violation | None:
     hint = ""
     if step.message is not None and step.message.kind == "AppendEntries":
         hint = (
-            "A message may be stale or carry only some entries. Delete an entry only if the "
-            "message has a conflicting one at its index"
+            "A message may be stale or carry only some entries. Does it delete an entry only if "
+            "the message has a conflicting one at its index?"
         )
     text = f"{fact}, but deleted it in the same term"
     return Violation(text, [node], hint, "truncates", evidence=evidence)
@@ -646,7 +646,7 @@ def _not_accepted(past: Past, step: Step) -> Violation | None:
     text = f"{node} is the leader, but did not accept {show(command)}"
     hint = ""
     if not command:
-        hint = "A leader appends every command. Only None means that there is no command"
+        hint = "Does a leader append every command, even one that is falsy in Python?"
     return Violation(text, [node], hint, "refused", evidence=evidence)
 
 

@@ -31,7 +31,7 @@ from ..raft_log.rules import cite_change, describe_entry, entry_at, last_term
 CHAT_LENGTH = 10  # the number of messages that the chat keeps in `applied`
 LOG_LIMIT = 40  # the number of applied entries that may still be in the log
 LATE_SNAPSHOT_HINT = (
-    "A snapshot may arrive late. A server that has already applied more entries must ignore it"
+    "A snapshot may arrive late. Does a server ignore it if it has already applied more entries?"
 )
 
 
@@ -275,7 +275,7 @@ def _misstatement(past: Past, message: Envelope, state: Fields) -> Misstatement 
         text = f"says that the entry at index {index} has term {term}, but it has term {true_term}"
         hint = ""
         if message.kind == "InstallSnapshot" or 0 < index <= discarded_count:
-            hint = "A snapshot keeps the term of the last entry that it replaces"
+            hint = "Does a snapshot keep the term of the last entry that it replaces?"
         return Misstatement(text, "wrong-term", hint)
     return None
 
@@ -400,7 +400,7 @@ def _why_wrong_chat(past: Past, step: Step, log: list[Any]) -> Cause:
     if len(added_pairs) < CHAT_LENGTH and count_increase > len(added_pairs):
         hint = "It reapplied commands"
         if step.after["discarded"]:
-            hint += ". After a snapshot, continue with the first entry that follows it"
+            hint += ". With which entry does it continue after a snapshot?"
         return Cause("twice", hint)
     return Cause("wrong-state")
 

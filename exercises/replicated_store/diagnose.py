@@ -114,8 +114,7 @@ def _wrong_reply_cause(past: Past, anomaly: Anomaly) -> Cause | None:
     if reply["number"] != request["number"]:
         hint = (
             f"{server} answered request {request['number']} with the reply to a request numbered "
-            f"{reply['number']}. A request is identified by its client and number together, not "
-            "by its log index"
+            f"{reply['number']}. Does it identify a request by its client and number together?"
         )
         return Cause("another-request", hint)
 
@@ -128,7 +127,7 @@ def _wrong_reply_cause(past: Past, anomaly: Anomaly) -> Cause | None:
     if anomaly.kind == "reordered":
         return _uncommitted_write(past, call)
     if anomaly.kind == "wrong-reply" and _times_committed(state, request) > 1:
-        hint = "This request is in the log twice. A retry must get the first execution's result"
+        hint = "This request is in the log twice. Does a retry get the first execution's result?"
         return Cause("retry", hint, _cite_commits(past, server, request))
     return None
 
@@ -170,8 +169,7 @@ def _uncommitted_write(past: Past, wrong_call: Call) -> Cause | None:
             if reply.step.seq < first_commits.get(word, math.inf):
                 hint = (
                     f"{reply.sender}'s reply at {reply.time:.3f} s contained {word!r}, which was "
-                    "not committed. An entry may be lost until Raft calls `apply`: execute it "
-                    "there, and nowhere else"
+                    "not committed. Is a request executed before Raft calls `apply`?"
                 )
                 fact = cite(reply.step, f"{reply.sender} replies with {word!r} before its commit")
                 return Cause("not-committed", hint, [fact])
@@ -213,9 +211,8 @@ def _read_outside_log(past: Past, call: Call, reply: Envelope, write: Envelope) 
     replied_at_once = reply.step in arrivals
     if replied_at_once and not _times_committed(reply.step.after, write):
         hint = (
-            f"{server} served the read from its own store without contacting any other "
-            "server. On its own, it cannot know whether it is stale or has been deposed. The "
-            "simplest remedy is to put Gets in the log too"
+            f"{server} served the read from its own store without contacting any other server. How "
+            "does it know that its store is current, and that it has not been deposed?"
         )
         return Cause("local-read", hint)
 
@@ -224,8 +221,8 @@ def _read_outside_log(past: Past, call: Call, reply: Envelope, write: Envelope) 
     is_new_leader = state["raft.role"] == "leader" and state["raft.term"] not in committed_terms
     if is_new_leader and not _times_committed(state, write):
         hint = (
-            f"When the Get arrived, {server} had not yet committed an entry of its own term. "
-            "Until then, a new leader does not know which entries are committed"
+            f"When the Get arrived, {server} had not yet committed an entry of its own term. How "
+            "does a new leader know which entries are committed?"
         )
         facts = [
             cite(arrivals[-1], f"{server} receives the Get"),
@@ -249,16 +246,16 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
 
     if len(attempts) == 1 and first_attempt.receiver not in contacted_nodes:
         hint = (
-            f"{clerk} sent this request once, to {first_attempt.receiver}. "
-            "A clerk must retry until it gets a reply"
+            f"{clerk} sent this request once, to {first_attempt.receiver}. What makes the clerk "
+            "retry?"
         )
         return Cause("no-retry", hint)
     if asked_servers and not any(
         past.connected(clerk, id) for id in contacted_nodes if id in SERVERS
     ):
         hint = (
-            f"{clerk} keeps trying {join_names(asked_servers)}, which it cannot reach. "
-            "After a timeout, try another server"
+            f"{clerk} keeps trying {join_names(asked_servers)}, which it cannot reach. Does it try "
+            "another server after a timeout?"
         )
         return Cause("asks-the-dead", hint)
 

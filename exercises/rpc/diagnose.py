@@ -158,7 +158,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
 
     last_attempt = sent[-1]
     if past.now > last_attempt.time + GAVE_UP:
-        advice = f"last at {last_attempt.time:.3f} s. Keep retrying, at least every 2 s"
+        advice = f"last at {last_attempt.time:.3f} s. Does it keep retrying, at least every 2 s?"
         evidence = [cite_request(last_attempt)]
         if len(sent) == 1:
             return Cause("no-retry", f"{client} sent it once, {advice}", evidence)
@@ -181,8 +181,8 @@ def _why_server_is_silent(past: Past, id: RequestId, arrival_steps: list[Step]) 
         return Cause("done-too-high", hint, [_cite_done(release), silence])
     if answering_steps := [step for step in arrival_steps if step.sent]:
         hint = (
-            f"The server's reply to Request {number} was lost, "
-            "and it does not reply to the retries. Resend the saved reply"
+            f"The server's reply to Request {number} was lost, and it does not reply to the "
+            "retries. Does it send the saved reply again?"
         )
         return Cause("silent-on-retry", hint, [silence, cite_arrival(answering_steps[0])])
     if later := _first_reaching(past, client, "number", number + 1, before=arrival_steps[0].seq):
@@ -279,7 +279,7 @@ def _why_executed_again(past: Past, write: Call) -> Cause | None:
         question = "Are the effect and the saved reply stored in a single disk write?"
         hint = f"{fact}, after a restart. {question}"
         return Cause("duplicate-after-crash", hint, evidence + restart)
-    advice = "Recognize a duplicate by client and number, and send the saved reply"
+    advice = "Does it recognize a duplicate by client and number, and send the saved reply?"
     return Cause("duplicate-executed", f"{fact}. {advice}", evidence)
 
 
@@ -320,15 +320,17 @@ def _why_reply_mismatched(past: Past, anomaly: Anomaly) -> Cause | None:
             fact = f"{call.node} returned the reply to a different request"
             text = f"The server sends {call.node} the Reply to Request {request['number']}"
             evidence = [cite(server_reply, text), cite_request(sent[-1])]
-            return Cause("reply-mismatched", f"{fact}. Match replies by their number", evidence)
+            return Cause(
+                "reply-mismatched", f"{fact}. Does it match replies by their number?", evidence
+            )
 
     arrival_steps = arrivals(past, call)
     replies = [reply for step in arrival_steps for reply in step.sent if reply.kind == "Reply"]
     answers = [str(reply["answer"]) for reply in replies]
     if answer in answers[1:] and answer != answers[0]:
         hint = (
-            f"The server replied differently to two copies of Request {number}. "
-            "A duplicate must get the saved reply, and must not be executed again"
+            f"The server replied differently to two copies of Request {number}. Does a duplicate "
+            "get the saved reply?"
         )
         differing_replies = (replies[answers.index(answer)], replies[0])
         evidence = [cite_arrival(reply.step) for reply in differing_replies if reply.step]

@@ -133,7 +133,7 @@ def _too_many_messages(past: Past, message: Envelope) -> Violation | None:
     ]
     if not request_count:
         text += ", with no request pending"
-        hint = "Stop retrying once the reply has arrived"
+        hint = "Does it stop retrying once the reply has arrived?"
         return Violation(text, [client], hint, "idle", evidence=evidence)
     noun = "request" if request_count == 1 else "requests"
     text += f", for {request_count} {noun}"
@@ -242,6 +242,6 @@ def _no_reply(past: Past) -> Violation | None:
     ]
     evidence = [cite_arrival(step) for step in dict.fromkeys((arrival_steps[-1], arrival_steps[0]))]
     if oldest_id in answered_ids:
-        hint = "A client retries when a reply is lost. Resend the saved reply"
+        hint = "A client retries when a reply is lost. Does a retry get the saved reply?"
         return Violation(f"a retry of {text}", nodes, hint, "silent-on-retry", evidence=evidence)
     return Violation(text, nodes, diagnosis="no-reply", evidence=evidence)

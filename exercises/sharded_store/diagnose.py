@@ -68,7 +68,7 @@ def anomaly(past: Past, kind: str, write: Call, key: str) -> Cause:
 def no_reply(past: Past, call: Call) -> Cause:
     """Explain what a transaction may be waiting for: a shard, a group or another transaction."""
     if call.client == PROBE:
-        hint = "Its shard must be served even while other shards cannot move"
+        hint = "Is its shard served even while other shards cannot move?"
         return Cause("blocked-by-move", hint)
 
     shards_by_group = owned(past)  # group -> the shards that it claims to serve

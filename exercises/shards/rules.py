@@ -315,7 +315,7 @@ few_queries = steady_state_cost(
         f"the controller during a request counts, except for the first {INITIAL_QUERIES} in all."
     ),
     title="Cached configuration",
-    hint="Cache the configuration, and query the controller again only when a server is silent",
+    hint="Does a clerk keep the configuration? When does it query the controller again?",
 )
 
 
@@ -464,7 +464,33 @@ def _last_write(past: Past, server: str, key: str | None = None) -> Step:
     return (writes_of_key or writes or past.steps(server))[-1]
 
 
-def _find_leftover(past: Past, server: str, owners: list[Any]) -> tuple[str, Evidence] | None:
+class Leftover(NamedTuple):
+    """What a server keeps of a shard that it does not own."""
+
+    text: str
+    fact: Evidence
+    hint: str = ""
+
+
+def _describe_hand_over(past: Past, server: str, key: str, location: str) -> tuple[str, str]:
+    """Return the verdict and the hint on a key that a former owner still has."""
+    shard = shard_of(key)
+    new_owner = owner(past, shard)
+    kept = f"{server} still has {key!r} {location}"
+    if _has_key([past.disk.get(new_owner), past.state.get(new_owner)], key):
+        hint = (
+            f"{new_owner} has that key too. Does {server} learn that the hand-over is complete, "
+            "even after a lost message or a restart, and does it then delete its copy?"
+        )
+        return f"{kept}, although it no longer owns that shard", hint
+    text = (
+        f"the hand-over of shard {shard} has not finished in time: {kept}, and the new owner "
+        f"{new_owner} shows no copy of it"
+    )
+    return text, "What is the hand-over waiting for, and what makes it try again?"
+
+
+def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | None:
     """Describe and cite what a server keeps of shards that it does not own, or return None."""
     foreign_keys = [KEYS[shard] for shard in SHARDS if owners[shard] != server]
     for location, data in (("on its disk", past.disk[server]), ("in memory", past.state[server])):
@@ -472,12 +498,14 @@ def _find_leftover(past: Past, server: str, owners: list[Any]) -> tuple[str, Evi
         for key in foreign_keys:
             if not any(key in dictionary for dictionary in dictionaries):
                 continue
-            text = f"{server} still has {key!r} {location}, although it no longer owns that shard"
+            text, hint = _describe_hand_over(past, server, key, location)
             for name, value in past.state[server].items():
                 if _has_key(value, key):
-                    return text, past.cite(server, name, f"{server}'s `{name}` holds {key!r}")
+                    fact = past.cite(server, name, f"{server}'s `{name}` holds {key!r}")
+                    return Leftover(text, fact, hint)
             write = _last_write(past, server, key)
-            return text, cite(write, f"After this step, {server}'s disk holds {key!r}")
+            fact = cite(write, f"After this step, {server}'s disk holds {key!r}")
+            return Leftover(text, fact, hint)
 
     # An encoded copy escapes that search, but not the limit on size. The limit includes half the
     # size of a large value for the server's other state.
@@ -486,22 +514,24 @@ def _find_leftover(past: Past, server: str, owners: list[Any]) -> tuple[str, Evi
     if size > LARGE_VALUE * (MAX_COPIES * owned_count + 0.5):
         noun = "shards" if owned_count > 1 else "shard"
         text = f"{server} owns {owned_count or 'no'} {noun}, but its disk holds {size:,} bytes"
-        return text, cite(_last_write(past, server), f"{server} last writes to its disk")
+        return Leftover(text, cite(_last_write(past, server), f"{server} last writes to its disk"))
     return None
 
 
 def garbage_collection(settled: float, explain: Callable[[Past], Cause | None]) -> Rule:
     """Make the rule that a server deletes a shard within `settled` seconds of its move."""
     rule = Rule(
-        "Garbage collection", f"A server deletes a shard within {settled:g} s of its move.", "cost"
+        "Hand-over and garbage collection",
+        f"Within {settled:g} s of a move, the old owner has handed the shard over and deleted it.",
+        "cost",
     )
 
     def keeps_moved_shard(past: Past) -> Violation | None:
         owners = [owner(past, shard) for shard in SHARDS]
         for server in filter(is_server, past.nodes):
             if leftover := _find_leftover(past, server, owners):
-                text, fact = leftover
-                cause = explain(past) or Cause("kept", evidence=cite_last_exchange(past, server))
+                text, fact, hint = leftover
+                cause = explain(past) or Cause("kept", hint, cite_last_exchange(past, server))
                 return cause.violation(text, [server], [fact, *cite_last_order(past)])
         return None
 

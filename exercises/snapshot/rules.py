@@ -261,7 +261,7 @@ def _check_payment(past: Past, step: Step) -> Violation | None:
         f"{step.node} was asked to pay {request['amount']} to {request['to']}, and had the money, "
         "but did not send it"
     )
-    hint = "The bank must keep processing payments during a snapshot"
+    hint = "Does the branch keep processing payments during a snapshot?"
     return Violation(text, [step.node], hint, "not-paid", evidence=[_cite_money(step)])
 
 
@@ -380,7 +380,7 @@ def _check_reports(past: Past, step: Step) -> Violation | None:
                 f"{initiator} declares {name} complete without a report from "
                 f"{id_list(missing_branches)}"
             )
-            hint = "Wait for every branch's report, including your own"
+            hint = "Does it wait for every branch's report, including its own?"
             evidence = [
                 _cite_completion(step, name),
                 *_cite_report(past, name, missing_branches[0]),
@@ -412,17 +412,41 @@ def _check_channels(past: Past, step: Step) -> Violation | None:
     return None
 
 
+def _crossing_payments(past: Past, name: str, payer: str, payee: str) -> list[Payment]:
+    states = past.memory.states[name]
+    return [
+        payment
+        for payment in past.memory.channels[payer, payee]
+        if payment in states[payer].sent and payment not in states[payee].taken
+    ]
+
+
+def _find_mixed_channels(
+    past: Past, name: str, payer: str, payee: str, surplus: Counter[int | None]
+) -> Cause | None:
+    """Detect that a channel's surplus amounts are those of the branch's other channels."""
+    other_payments = [
+        payment
+        for branch in past.nodes
+        if branch not in (payer, payee)
+        for payment in _crossing_payments(past, name, branch, payee)
+    ]
+    if not surplus or surplus != Counter(payment.amount for payment in other_payments):
+        return None
+    hint = (
+        f"The extra amounts equal those on the other channels to {payee}. Does each channel have a "
+        "list of its own, which gets only its sender's transfers?"
+    )
+    return Cause("mixed-channels", hint, [_cite_payment(other_payments[0])])
+
+
 def _check_channel(
     past: Past, name: str, payer: str, payee: str, reported_amounts: Any
 ) -> Violation | None:
     """Compare the amounts that are reported for a channel with those that cross the cut."""
     states = past.memory.states[name]
     payments = past.memory.channels[payer, payee]
-    crossing_payments = [
-        payment
-        for payment in payments
-        if payment in states[payer].sent and payment not in states[payee].taken
-    ]
+    crossing_payments = _crossing_payments(past, name, payer, payee)
     crossing_amounts = [payment.amount for payment in crossing_payments]
     # A learner's values need not be hashable, so whatever is not an amount is counted as None.
     amounts = reported_amounts if isinstance(reported_amounts, list) else [None]
@@ -436,7 +460,13 @@ def _check_channel(
         f"reports {show(reported_amounts)}"
     )
     missing_amounts = expected - actual
-    wrong_amounts = missing_amounts + (actual - expected)
+    surplus = actual - expected
+    if cause := _find_mixed_channels(past, name, payer, payee, surplus):
+        return cause.violation(text, [payer, payee], [_cite_record(name, states[payee])])
+
+    # If this channel cannot account for the whole surplus, an equal amount on it is a coincidence.
+    is_own_surplus = surplus.keys() <= {payment.amount for payment in payments}
+    wrong_amounts = missing_amounts + surplus if is_own_surplus else missing_amounts
     marker = _marker(past, name, payer, payee)
     # Amounts repeat, so several payments may match. The nearest to the cut is the likeliest.
     cut_time = states[payer].step.time
@@ -458,12 +488,12 @@ def _check_channel(
         cause = Cause("overtaken", OVERTAKEN_HINT)
     elif missing_amounts:
         hint = (
-            "A channel's list must have every transfer that arrives after the branch records its "
-            "state and before that channel's marker"
+            "Does a channel's list get every transfer that arrives after the branch records its "
+            "state and before that channel's marker?"
         )
         cause = Cause("lost", hint)
     else:
-        hint = "A channel's list starts empty when the branch records, and ends at its marker"
+        hint = "Does a channel's list start empty when the branch records, and end at its marker?"
         cause = Cause("counted-twice", hint)
     return cause.violation(text, [payer, payee], evidence)
 

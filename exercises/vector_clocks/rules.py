@@ -102,14 +102,14 @@ def _invalid_screen(past: Past, step: Step) -> Violation | None:
     shown = step.after["shown"]
     if not isinstance(shown, list) or not all(_is_chat_message(value) for value in shown):
         text = f"{node}.shown is not a list of Said messages"
-        hint = "Call super().start() in start, and pass each Said to self.show"
+        hint = "Does start call super().start(), and is self.show given only Said messages?"
         evidence = [cite(step, f"{node}'s `shown` is {brief(repr(shown))}", attribute="shown")]
         return Violation(text, [node], hint, "wrong-type", evidence=evidence)
 
     old_screen = screen(step.before)
     if screen(step.after)[: len(old_screen)] != old_screen:
         text = f"{node} removed or moved a message on its screen"
-        hint = "Change the screen only with self.show, which appends to it and saves it to disk"
+        hint = "Does anything other than self.show change the screen?"
         fact = f"{node}'s screen no longer begins with the {len(old_screen)} messages that it had"
         evidence = [cite(step, fact, attribute="shown")]
         return Violation(text, [node], hint, "rewritten", evidence=evidence)
@@ -181,7 +181,7 @@ def _wrong_stamp(past: Past, line: Line, stamp: Any) -> Violation | None:
         hint = "When you show a message, do you take the maximum of each entry?"
     elif id != author:
         diagnosis = "entry-too-high"
-        hint = "A clock counts only what is shown, and not what has merely arrived"
+        hint = "Does its clock count a message that has arrived, but is not shown yet?"
     elif entry < expected[id]:
         diagnosis = "own-too-low"
     else:

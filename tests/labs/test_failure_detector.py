@@ -94,7 +94,7 @@ def test_exported_test_reproduces_the_violation():
 def test_ordering_reports_by_timestamp_fails_only_because_clocks_differ(monkeypatch):
     mutant = DETECTOR.wrong("orders-reports-by-timestamp")
     violation = judge_part(mutant, "dead", seeds=8).counterexample.violation
-    assert "Readings of different clocks cannot be compared" in violation.hint
+    assert "Does it compare readings of different clocks?" in violation.hint
 
     monkeypatch.setattr(Cluster, "clock", lambda *args, **settings: None)
     assert judge_part(mutant, "dead", seeds=8).passed and judge_part(mutant, "back").passed

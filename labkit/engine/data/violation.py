@@ -86,7 +86,7 @@ class Violation:
     Attributes:
         message: What happened, as a sentence without a final period.
         nodes: The nodes involved.
-        hint: The cause, if the trace shows it. A rule never guesses.
+        hint: What the trace shows of the cause. A guess about the code is worded as a question.
         diagnosis: A short identifier of that cause, such as "stale-vote". Mutants name it, and
             shrinking preserves it.
         evidence: The steps and values that the rule read, the most telling first. The first eight

@@ -62,7 +62,9 @@ def double_vote(past: Past, first_vote: Step, candidate: str) -> Cause:
 
     restart = past.cite_restart(node, after=first_vote)
     if not restart:
-        hint = "A candidate votes for itself, and has no other vote" if candidate == node else ""
+        hint = (
+            "Does a candidate remember that it has voted for itself?" if candidate == node else ""
+        )
         return Cause("votes-again", hint)
 
     steps_to_vote = [
@@ -106,20 +108,26 @@ def miscounted(past: Past, step: Step, vote_count: int, server_count: int) -> Ca
     if message is not None and message.kind == "Vote":
         occasion = "It became the leader on receiving"
         if not message["granted"]:
-            hint = f"{occasion} {message.sender}'s refusal. Count only the votes that are granted"
+            hint = (
+                f"{occasion} {message.sender}'s refusal. Does it count only the votes that are "
+                "granted?"
+            )
             return Cause("counts-refusals", hint, [cite(message, f"{message.sender} refuses")])
         if message["term"] != term:
             hint = f"{occasion} {message.sender}'s vote from the earlier term {message['term']}"
             fact = cite(message, f"{message.sender} votes in term {message['term']}")
             return Cause("stale-vote", hint, [fact])
         if grants_by_voter[message.sender] > 1:
-            hint = f"{occasion} a duplicate of {message.sender}'s vote. Remember who has voted"
+            hint = (
+                f"{occasion} a duplicate of {message.sender}'s vote. Does it remember who has "
+                "voted?"
+            )
             return Cause("duplicate-vote", hint)
 
     all_replies_were_valid_votes = len(replies) == len(grants_by_voter)
     if all_replies_were_valid_votes and 2 * vote_count == server_count:
         return Cause(
-            "half", "Exactly half is not a majority: the other half can elect a leader too"
+            "half", "It has the votes of exactly half of the servers. How many make a majority?"
         )
     return _explain_uncountable_votes(past, step.node, term)
 
@@ -147,21 +155,14 @@ def unseated(past: Past, step: Step, leader: str) -> Cause:
     """Explain why `step` ended the term of a working leader."""
     node = step.node
     if node == leader and step.cause == "timer":
-        hint = f"The leader did this on {_cause_of(step)}. A leader has no election timeout"
+        hint = f"The leader did this on {_cause_of(step)}. Is its election timer still running?"
         return Cause("leader-times-out", hint)
 
     if node != leader and step.message is None:
         recent_appends = past.sent(leader, "AppendEntries", node, step.time - HEARTBEAT_WINDOW)
         heartbeats = [heartbeat for heartbeat in recent_appends if heartbeat.seq < step.seq]
         if not heartbeats:
-            hint = (
-                f"{leader} had not sent {node} a heartbeat recently. A leader sends one every 50 ms"
-            )
-            appends = past.sent(leader, "AppendEntries", node)
-            earlier_appends = [append for append in appends if append.seq < step.seq]
-            text = f"{leader} sends {node} its last heartbeat before {step.time:.3f} s"
-            facts = [cite(append, text) for append in earlier_appends[-1:]]
-            return Cause("no-heartbeats", hint, facts)
+            return _explain_silence(past, step, leader, "no-heartbeats")
         arrivals = [
             arrival
             for arrival in past.steps(node, since=step.time - HEARTBEAT_WINDOW)
@@ -170,15 +171,43 @@ def unseated(past: Past, step: Step, leader: str) -> Cause:
         if arrivals:
             milliseconds = 1000 * (step.time - arrivals[-1].time)
             hint = (
-                f"{node} received a heartbeat {milliseconds:.0f} ms earlier. A heartbeat must "
-                "reset the election timer"
+                f"{node} received a heartbeat {milliseconds:.0f} ms earlier. Does a heartbeat "
+                "reset the election timer, and is the timeout long enough?"
             )
             fact = cite(arrivals[-1], f"{node} receives a heartbeat from {leader}")
             return Cause("ignores-heartbeat", hint, [fact])
+        return _explain_silence(past, step, leader, "deposed")
 
     if step.message is None:
         return Cause("deposed")
     return Cause("deposed", evidence=[cite(step.message, describe_step(step))])
+
+
+def _explain_silence(past: Past, timeout: Step, leader: str, diagnosis: str) -> Cause:
+    """Say for how long a follower had not heard from its leader, and when that sent heartbeats."""
+    node = timeout.node
+    arrivals = [
+        step
+        for step in past.steps(node)
+        if step.seq < timeout.seq and step.message and step.message.sender == leader
+    ]
+    silence = f"{node} had heard nothing from {leader}"
+    facts = []
+    if arrivals:
+        silence += f" for {1000 * (timeout.time - arrivals[-1].time):.0f} ms"
+        text = f"{node} last hears from {leader}, at {arrivals[-1].time:.3f} s"
+        facts.append(cite(arrivals[-1], text))
+
+    appends = [sent for sent in past.sent(leader, "AppendEntries", node) if sent.seq < timeout.seq]
+    facts += [
+        cite(append, f"{leader} sends {node} a heartbeat at {append.time:.3f} s")
+        for append in reversed(appends[-2:])
+    ]
+    hint = (
+        f"{silence}. Does a leader send each follower a heartbeat every 50 ms, whatever the others "
+        "do, and is the election timeout several times as long?"
+    )
+    return Cause(diagnosis, hint, facts)
 
 
 def no_leader(past: Past, majority: list[str], since: float) -> Cause:
@@ -262,7 +291,10 @@ def _explain_failed_elections(
 
     distinct_time_count = len(set(start_times.values()))
     if election_count > 4 and election_count >= 2 * distinct_time_count:
-        hint = "The servers start their elections at the same time. Randomize each election timeout"
+        hint = (
+            "The servers start their elections at the same time. Is each election timeout drawn "
+            "at random?"
+        )
         last_steps = list(dict.fromkeys(request.step for request in requests if request.step))[-3:]
         facts = [
             cite(step, f"{step.node} starts an election at {step.time:.3f} s", attribute="term")
@@ -378,8 +410,8 @@ def mismatch(step: Step) -> Cause:
         previous_index and old_log[previous_index - 1]["term"] != message["previous_term"]
     ):
         hint = (
-            f"{step.node} stored entries although the preceding entry is missing. Check its "
-            "index and term"
+            f"{step.node} stored entries although the preceding entry is missing. Does it check "
+            "that entry's index and term?"
         )
         return Cause("no-consistency-check", hint)
 

@@ -278,7 +278,7 @@ def _needless_deposal(past: Past, step: Step, seconds: float) -> Violation | Non
         if is_established and has_stayed_up and {node, leader} <= set(past.majority()):
             text = (
                 f"{node} {action}, although {leader} is the leader of term {leader_term} and no "
-                f"fault has occurred for {past.stable_for:.1f} s"
+                f"new fault has occurred for {past.stable_for:.1f} s"
             )
             cause = unseated(past, step, leader)
             evidence = [cite(step, f"{describe_step(step)}, and {node} {action}", attribute="term")]

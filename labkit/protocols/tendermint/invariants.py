@@ -258,7 +258,7 @@ def _equivocates(past: Past, step: Step) -> Violation | None:
     node = step.node
     if logs.unsigned_statement:
         text = f"{node} sent {logs.unsigned_statement} without a valid signature"
-        hint = "self.sign(msg) returns a signed copy. Send that copy unchanged"
+        hint = "self.sign(msg) returns a signed copy. Is that copy sent, and unchanged?"
         return Violation(text, [node], hint, "unsigned", evidence=[cite(step, text)])
     for statement in logs.new_statements:
         first_statement = next(own for own in logs.signed[node] if own.is_same_step(statement))
@@ -289,7 +289,7 @@ def validity(valid: Callable[[str], bool]) -> Rule:
             value = statement.value
             if statement.kind == "Prevote" and value is not None and not valid(value):
                 text = f"{node} signed {statement}, but that value is not valid"
-                hint = "A Byzantine proposer can sign any value, so each node must test it"
+                hint = "A Byzantine proposer can sign any value. Does each node test it?"
                 evidence = [
                     *_cite_signing(past, node, statement),
                     *_cite_arrivals(past, node, kind="Proposal", value=value),
