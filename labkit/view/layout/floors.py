@@ -25,7 +25,7 @@ MAX_LINKS = 70  # a denser mesh is drawn without its links
 
 MAX_CLIENT_CARDS = 12  # more would leave the nodes no room for what they hold
 # On a narrower floor the buttons of the card "you" would do the same, so they go below the picture.
-MIN_WIDTH_FOR_REQUESTS = 600
+MIN_WIDTH_FOR_REQUESTS = 650
 
 
 def make_plan(
@@ -41,7 +41,7 @@ def make_plan(
     floors: list[Floor] = []
     is_arranged = bool(is_composed or groups or columns or is_ring or emblems)
     has_table = not is_arranged and suits_a_table(cast)
-    spaces = TABLE_SPACES if has_table else SPACES
+    spaces = TABLE_SPACES if has_table or any(cast.tables.values()) else SPACES
     for space in spaces:
         floor = beside_a_table(cast, space) if has_table else None
         floor = floor or _floor(cast, groups, space, columns=columns, is_ring=is_ring)

@@ -30,8 +30,11 @@ from labkit.view.layout.seating import Party
 from labkit.view.layout.spaces import MARGIN, SPACES, WIDE, Space, empty_floor, make_card
 from labkit.view.layout.text import text_width
 
-# A table has a use for every pixel beside JupyterLab's file browser, so it gets one more floor.
-TABLE_SPACES = sorted([*SPACES, WIDE._replace(width=990)], reverse=True)
+# A table has a use for every pixel beside JupyterLab's file browser, so it gets two more floors:
+# one for a cell, and one for the debugger.
+TABLE_SPACES = sorted(
+    [*SPACES, WIDE._replace(width=990), WIDE._replace(width=620, corridor=90)], reverse=True
+)
 
 MIN_PEERS = 4
 MAX_PEERS = 9  # more rows do not fit a laptop's screen
