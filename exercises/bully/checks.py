@@ -9,6 +9,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Attack,
     Exercise,
     Measure,
@@ -89,10 +90,13 @@ MODEL = SystemModel(
     clusters=(2, 3, 3, 4, 4, 5, 5, 7),
     faults=(Churn(),),
     latency=(MIN_DELAY, MAX_DELAY),
-    assumptions=(
-        "Messages may be reordered. A message that arrives while its receiver is down is lost.",
-        "Clocks are accurate, and handlers run instantaneously.",
-        REPEATED_ATTACKS,
+    assumptions=Assumptions(
+        network=(
+            "Messages may overtake each other, and one that arrives while its receiver is down is "
+            "lost."
+        ),
+        clocks="All clocks are accurate, and a handler takes no time.",
+        adversary=(REPEATED_ATTACKS,),
     ),
 )
 

@@ -113,7 +113,7 @@ def _check_higher_node(past: Past, winner: str, higher: str) -> Violation | None
 few_probes = Rule(
     "Message rate",
     f"With a stable leader, the cluster sends at most {MAX_IDLE_MESSAGES} messages per follower in "
-    f"{RATE_WINDOW:g} s.",
+    f"{RATE_WINDOW:g} s. Heartbeats and their replies count.",
     "cost",
     memory=deque,
 )

@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from labkit.authoring import (
     Activity,
     Adversary,
+    Assumptions,
     Attack,
     Exercise,
     Nemesis,
@@ -222,16 +223,17 @@ MODEL = SystemModel(
     ),
     faults=(Twins(), DelaysByRound()),
     latency=LATENCY,
-    assumptions=(
-        (
-            "There are 4 or 7 nodes in all, so f is 1 or 2. A Puppet is Byzantine too: it may send "
-            "any Proposal, Prevote or Precommit to anyone at any time, or stay silent. It cannot "
-            "produce another node's signature."
+    assumptions=Assumptions(
+        cluster="There are four or seven nodes in all, so f is 1 or 2.",
+        nodes=(
+            "A Puppet is one of the Byzantine nodes. It may send any Proposal, Prevote or "
+            "Precommit to anyone at any time, or stay silent, but it cannot produce another node's "
+            "signature. Correct nodes do not crash."
         ),
-        "Every validator receives Start before any other message. Correct nodes do not crash.",
-        (
-            "Safety must not depend on timing. The Byzantine nodes may go on lying when the "
-            "network is timely."
+        workload="Every validator receives Start before any other message.",
+        requirements=(
+            "Safety must not depend on timing. Once the network is timely, the correct validators "
+            "must make progress, even if the Byzantine nodes go on lying."
         ),
     ),
 )

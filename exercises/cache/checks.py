@@ -15,6 +15,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     ClockSkew,
     Crashes,
     Delays,
@@ -74,7 +75,7 @@ class Clocks(ClockSkew):
 
     def describe(self) -> str:
         return (
-            f"Clocks may be offset by any amount. Each runs up to {self.drift:.0%} fast or slow, "
+            f"Two clocks may differ by any amount. Each runs up to {self.drift:.0%} fast or slow, "
             "at a rate that may change. A clock never jumps, and runs on while its node is down."
         )
 
@@ -91,21 +92,18 @@ MODEL = SystemModel(
         Clocks(drift=DRIFT),
     ),
     latency=LATENCY,
-    assumptions=(
-        (
-            "Clients reach every running cache, even during a partition. Their messages are never "
-            "lost or duplicated. A request needs no reply if its cache crashes."
+    assumptions=Assumptions(
+        network=(
+            "Clients reach every running cache, even during a partition, and their messages are "
+            "never lost or duplicated."
         ),
-        (
-            "A cache must make progress only while it reaches the store, but then even if other "
-            "caches stay down or partitioned."
-        ),
-        (
-            "Hits and fast writes are required once all nodes have been running and connected for "
+        requirements=(
+            "A cache must make progress whenever it can reach the store, even if other caches stay "
+            "down or partitioned. A request needs no reply if its cache crashes. Hits and fast "
+            "writes are required once all nodes have been running and connected for "
             f"{PROGRESS_DEADLINE:g} s without a fault."
         ),
-        WIDE_LOAD.statement,
-        REPEATED_ATTACKS,
+        adversary=(WIDE_LOAD.statement, REPEATED_ATTACKS),
     ),
 )
 

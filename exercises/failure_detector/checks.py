@@ -14,6 +14,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Attack,
     Crashes,
     Delays,
@@ -120,10 +121,8 @@ MODEL = SystemModel(
     ),
     latency=LATENCY,
     epoch=("suspects",),
-    assumptions=(
-        f"An attack of the adversary lasts for at most {MAX_ATTACK:g} s.",
-        "The other parts use their own cluster sizes.",
-        REPEATED_ATTACKS,
+    assumptions=Assumptions(
+        adversary=(f"An attack lasts for at most {MAX_ATTACK:g} s.", REPEATED_ATTACKS),
     ),
 )
 

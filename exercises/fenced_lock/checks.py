@@ -14,6 +14,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     ClockSkew,
     Crashes,
     Delays,
@@ -85,8 +86,15 @@ def holder(s: Scenario) -> str | None:
 MODEL = SystemModel(
     clusters=(cluster_of(2), cluster_of(3)),
     faults=(
-        Crashes(of=("LockServer", "Storage"), downtime=(0.0, 0.5)),
-        Crashes(of=("Worker",)),
+        Crashes(
+            of=("LockServer", "Storage"),
+            downtime=(0.0, 0.5),
+            statement=(
+                "Any node may crash, even in the middle of a handler, and restart with its disk "
+                "intact. Any number of them may be down at once."
+            ),
+        ),
+        Crashes(of=("Worker",), statement=""),
         NodeLoss(of=("Worker",)),
         Partitions(),
         MessageLoss(),
@@ -98,16 +106,17 @@ MODEL = SystemModel(
     latency=LATENCY,
     epoch=("holding",),
     leader=holder,
-    assumptions=(
-        (
-            f"A job takes 0 to {MAX_JOB_SECONDS:g} s. A worker gets its next job once it has "
-            "replied to the previous one or has restarted."
+    assumptions=Assumptions(
+        workload=(
+            f"A job takes up to {MAX_JOB_SECONDS:g} s, and may take no time at all. A worker gets "
+            "its next job once it has replied to the previous one or has restarted."
         ),
-        (
-            "Mutual exclusion is required of workers that have not just been paused, if their "
-            "clocks and the server's are good. The ledger must be safe in all cases."
+        requirements=(
+            "The ledger must be safe whatever happens. Mutual exclusion is required only of "
+            "workers that have not just been paused, and only if their clocks and the server's are "
+            "good."
         ),
-        REPEATED_ATTACKS,
+        adversary=(REPEATED_ATTACKS,),
     ),
 )
 

@@ -17,6 +17,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Attack,
     Crashes,
     Exercise,
@@ -119,26 +120,21 @@ MODEL = SystemModel(
     bandwidth=BANDWIDTH,
     epoch=("chunks",),
     leader=lambda s: MASTER,
-    assumptions=(
-        (
-            f"A piece has 0 to {LARGE_PIECE:,} characters. The name of a removed file may be "
-            f"reused. A client waits {REQUEST_TIMEOUT:g} s for a reply before it asks the master "
-            "again, and may stop permanently at any time."
+    assumptions=Assumptions(
+        workload=(
+            f"A piece has up to {LARGE_PIECE:,} characters, and may be empty. The name of a "
+            f"removed file may be reused. A client waits {REQUEST_TIMEOUT:g} s for a reply before "
+            "it asks the master again, and may stop for good at any time."
         ),
-        (
-            f"An acknowledged piece has {COPIES} replicas, or one on each server that has been "
-            f"running for {DISCOVERY_TIME:g} s if there are fewer such servers. It must survive "
-            "the loss or corruption of all but one of them."
+        requirements=(
+            f"An acknowledged piece has {COPIES} replicas, and must survive the loss or corruption "
+            f"of all but one of them. If fewer servers have been running for {DISCOVERY_TIME:g} s, "
+            "one replica on each of them is enough. A chunk server must answer a Fetch for a chunk "
+            "that it holds, even if all other nodes are down. All other progress is required only "
+            "while the master and two servers are running, and the time for replacing and deleting "
+            "replicas counts from the last fault."
         ),
-        (
-            "Progress is required only while the master and two servers are running. The time for "
-            "replacing and deleting replicas counts from the last fault."
-        ),
-        (
-            "A chunk server serves Fetch requests for the chunks that it holds, even if all other "
-            "nodes are down."
-        ),
-        REPEATED_ATTACKS,
+        adversary=(REPEATED_ATTACKS,),
     ),
 )
 

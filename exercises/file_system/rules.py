@@ -582,7 +582,7 @@ master_traffic = traffic_limit(
     lambda node: node == MASTER,
     statement=(
         f"On average, the master sends and receives at most {MASTER_BYTES_PER_SECOND:,} bytes per "
-        "second."
+        "second, including the heartbeats and reports of the chunk servers."
     ),
 )
 

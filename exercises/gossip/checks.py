@@ -15,6 +15,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     ClockSkew,
     Crashes,
     Delays,
@@ -84,18 +85,20 @@ MODEL = SystemModel(
         ClockSkew(jump=60.0),
     ),
     any_requests=True,
-    assumptions=(
-        (
-            "A partition or a crash may last for any time. Messages of clients are never lost or "
-            "duplicated."
+    assumptions=Assumptions(
+        network=(
+            "There is no limit on how long a partition or a crash lasts. Messages to and from "
+            "clients are never lost or duplicated."
         ),
-        (
-            f"In the parts `fast` and `frugal`, there are {LOAD_CLUSTER_SIZE} nodes, and a message "
-            f"between them takes {LOAD_LATENCY * 1000:g} ms. Faults occur there only after the "
-            "measurement."
+        workload=(
+            f"The parts *fast* and *frugal* measure a cluster of {LOAD_CLUSTER_SIZE} nodes on "
+            f"slower links, where a message takes {LOAD_LATENCY * 1000:g} ms. Their faults begin "
+            "only after the measurement."
         ),
-        f"In the adversary's runs, {WIDE_CLIENTS} clients update {WIDE_ELEMENTS} elements.",
-        REPEATED_ATTACKS,
+        adversary=(
+            f"In the adversary's runs, {WIDE_CLIENTS} clients update {WIDE_ELEMENTS} elements.",
+            REPEATED_ATTACKS,
+        ),
     ),
 )
 

@@ -14,6 +14,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Attack,
     Exercise,
     Measure,
@@ -98,27 +99,34 @@ def roles(servers: int = 4, balancers: int = 1) -> dict[str, str]:
 
 MODEL = SystemModel(
     clusters=(roles(3, 2), roles(4, 2), roles(4, 2), roles(6, 3)),
-    faults=(Trouble(of=("Server",)), NodeLoss(of=("Server",)), NodeLoss(of=("Balancer",))),
-    assumptions=(
-        (
-            "Some scripted parts have a single balancer, servers of unequal speed, or more orders "
-            "than the servers can handle."
+    faults=(
+        Trouble(of=("Server",)),
+        NodeLoss(
+            of=("Server",),
+            statement="In addition, one server and one balancer may crash and never restart.",
         ),
-        (
-            "An operator may remove servers and add them again at any time, in any order; at least "
-            "three remain."
+        NodeLoss(of=("Balancer",), statement=""),
+    ),
+    assumptions=Assumptions(
+        cluster="The servers may differ in speed.",
+        workload=(
+            "In some parts, more orders arrive than the servers can handle. An operator may remove "
+            "servers and add them again at any time and in any order, but at least three always "
+            "remain."
         ),
-        (
-            "After the adversary's attack, the time for an answer counts from the end of the "
-            "faults. Orders sent to a balancer that has been lost need no reply."
+        requirements=(
+            "A balancer must not reject an order while some healthy server has fewer than "
+            f"{MIN_CAPACITY} of its orders open. A server counts as healthy {READMIT_TIME:g} s "
+            "after it has recovered. Orders that go to a lost balancer need no reply. After an "
+            "attack of the adversary, the time for an answer counts from the end of the faults."
         ),
-        (
-            f"A server counts as healthy {READMIT_TIME:g} s after it has recovered. No order is "
-            f"rejected while a healthy server has fewer than {MIN_CAPACITY} open orders from that "
-            "balancer."
+        adversary=(
+            (
+                f"In the adversary's runs, orders are anonymous or come from {WIDE_CLIENTS} named "
+                "clients."
+            ),
+            REPEATED_ATTACKS,
         ),
-        f"In the adversary's runs, orders are anonymous or come from {WIDE_CLIENTS} named clients.",
-        REPEATED_ATTACKS,
     ),
 )
 

@@ -12,6 +12,7 @@ from typing import Any
 from labkit.authoring import (
     REPEATED_ATTACKS,
     Adversary,
+    Assumptions,
     Crashes,
     Exercise,
     Measure,
@@ -51,23 +52,41 @@ def roles(client: str = "Client", server: str = "Server", clients: int = 2) -> d
 MODEL = SystemModel(
     clusters=(roles(clients=1), roles(), roles(clients=3)),
     faults=(
-        Crashes(of=("Server", "Database"), downtime=(0.0, MAX_STALL)),
-        Pauses(of=("Database",), up_to=MAX_STALL),
-        MessageLoss(of=("Client", "Server", "Database")),
+        Crashes(
+            of=("Server", "Database"),
+            downtime=(0.0, MAX_STALL),
+            statement=(
+                "The server, the database or both may crash, even in the middle of a handler, and "
+                "restart with their disks intact."
+            ),
+        ),
+        Pauses(
+            of=("Database",),
+            up_to=MAX_STALL,
+            statement=(
+                f"The database may also pause for up to {MAX_STALL:g} s, or become up to "
+                f"{SLOWDOWN:g} times slower."
+            ),
+        ),
+        MessageLoss(
+            of=("Client", "Server", "Database"),
+            statement="Messages between the clients, the server and the database may be lost.",
+        ),
     ),
-    assumptions=(
-        (
-            f"Users may place up to {SURGE_RATE:g} orders a second, and the database may be up to "
-            f"{SLOWDOWN:g} times slower."
+    assumptions=Assumptions(
+        clocks="All clocks agree.",
+        workload=(
+            f"Users normally place at most {NORMAL_RATE:g} orders a second, and up to "
+            f"{SURGE_RATE:g} during a surge. An order fails unless its user gets Done by its "
+            "deadline."
         ),
-        "All clocks agree. An order fails unless its user gets Done by its deadline.",
-        (
-            f"In normal operation, users place at most {NORMAL_RATE:g} orders a second, and the "
-            f"only fault is the loss of up to {LOSS_RATE:.0%} of the messages between clients and "
-            f"server. It begins {RECOVERY_TIME:g} s after any other trouble has ended, or after "
-            f"{SERVER_RECOVERY_TIME:g} s in the parts that test only your server."
+        requirements=(
+            "Some rules apply only in *normal operation*, when the load is normal and the only "
+            f"fault is the loss of up to {LOSS_RATE:.0%} of the messages between clients and "
+            f"server. Normal operation begins {RECOVERY_TIME:g} s after any other trouble has "
+            f"ended, or after {SERVER_RECOVERY_TIME:g} s in the parts that test only your server."
         ),
-        REPEATED_ATTACKS,
+        adversary=(REPEATED_ATTACKS,),
     ),
 )
 

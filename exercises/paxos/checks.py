@@ -21,6 +21,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Build,
     Crashes,
     Delays,
@@ -374,15 +375,16 @@ MODEL = SystemModel(
     asynchronous=True,
     any_requests=True,
     epoch=("promised",),
-    assumptions=(
-        "Only a server in a connected majority must make progress.",
-        "After the faults, the cost is measured on a series of requests to one server.",
-        (
-            "Slots are numbered from 1. "
-            'A value may be any plain data except None, so 0 and "" are values.'
+    assumptions=Assumptions(
+        workload=(
+            'Slots are numbered from 1. A value may be any plain data except None, so 0 and "" are '
+            "values."
         ),
-        f"In the adversary's runs, clients compete for {OPEN_SLOTS} slots at a time.",
-        REPEATED_ATTACKS,
+        requirements="A server must make progress only while it belongs to a connected majority.",
+        adversary=(
+            f"In the adversary's runs, clients compete for {OPEN_SLOTS} slots at a time.",
+            REPEATED_ATTACKS,
+        ),
     ),
 )
 

@@ -10,6 +10,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Crashes,
     Delays,
     Duplicates,
@@ -102,8 +103,18 @@ def _primary(s: Scenario) -> str | None:
 MODEL = SystemModel(
     clusters=(ROLES, ROLES, ROLES | {"n4": "Server"}),
     faults=(
-        Crashes(of=("Server",), at_once=1, downtime=(0.0, 0.6), spacing=CRASH_SPACING),
-        Crashes(of=("Clerk",), spacing=CRASH_SPACING),
+        Crashes(
+            of=("Server",),
+            at_once=1,
+            downtime=(0.0, 0.6),
+            spacing=CRASH_SPACING,
+            statement=(
+                "Any server or clerk may crash, even in the middle of a handler, and restart with "
+                "its disk intact. Both servers of a view may be down at once, and all servers but "
+                "one may fail for good."
+            ),
+        ),
+        Crashes(of=("Clerk",), spacing=CRASH_SPACING, statement=""),
         NodeLoss(of=("Clerk",)),
         Partitions(),
         MessageLoss(),
@@ -115,26 +126,27 @@ MODEL = SystemModel(
     any_requests=True,
     epoch=("view", "role"),
     leader=_primary,
-    assumptions=(
-        (
-            "The view service never crashes. No server in the first view crashes before that view "
-            "is acknowledged."
+    assumptions=Assumptions(
+        cluster="More clerks may join later, and a user may move from one clerk to another.",
+        nodes=(
+            "The view service never crashes, and no server of the first view crashes before that "
+            "view is acknowledged. The `boot` in a Ping says how often its sender has started, as "
+            "counted by `Member`."
         ),
-        (
-            "The `boot` in a Ping is the number of times its sender has started, as counted by "
-            "`Member`."
+        requirements=(
+            "The store must make progress as long as the primary of the latest view has not "
+            "crashed. If it has, the store must fail over, provided that the view is acknowledged "
+            "and its backup has not crashed."
         ),
-        (
-            "As exceptions to the limit on crashes, both servers of a view may fail at once, and "
-            "all servers but one may fail permanently."
+        adversary=(
+            WIDE_LOAD.statement,
+            f"Up to {ADDED_CLERKS.high} further clerks join.",
+            (
+                f"Random crashes take down one server at a time, at least {CRASH_SPACING:g} s "
+                "after the last restart."
+            ),
+            REPEATED_ATTACKS,
         ),
-        (
-            "Failover and progress are required as long as the primary of the latest view has not "
-            "crashed, or that view is acknowledged and its backup has not crashed."
-        ),
-        WIDE_LOAD.statement,
-        f"The adversary adds {ADDED_CLERKS} clerks, and a user may go from one to another.",
-        REPEATED_ATTACKS,
     ),
 )
 

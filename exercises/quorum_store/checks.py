@@ -15,6 +15,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     ClockSkew,
     Crashes,
     Delays,
@@ -68,18 +69,14 @@ MODEL = SystemModel(
     ),
     asynchronous=True,
     any_requests=True,
-    assumptions=(
-        (
-            "All clients but one may crash and never return. Messages between a user and a client "
-            "are never lost."
+    assumptions=Assumptions(
+        nodes=(
+            "All clients but one may fail for good as well. The part *repair* adds one more fault: "
+            "a server loses its disk, one second after the last read and on a lossless network."
         ),
-        "Only a client that reaches two servers must make progress.",
-        (
-            "A server loses its disk only in the part `repair`: one second after the last read, on "
-            "a lossless network."
-        ),
-        WIDE_LOAD.statement,
-        REPEATED_ATTACKS,
+        network="Messages between a user and a client are never lost.",
+        requirements="A client must make progress only while it can reach two servers.",
+        adversary=(WIDE_LOAD.statement, REPEATED_ATTACKS),
     ),
 )
 

@@ -9,6 +9,7 @@ from labkit import Event
 from labkit.authoring import (
     REPEATED_ATTACKS,
     Adversary,
+    Assumptions,
     Crashes,
     Delays,
     Duplicates,
@@ -81,18 +82,19 @@ MODEL = SystemModel(
     asynchronous=True,
     any_requests=True,
     epoch=("term", "role"),
-    assumptions=(
-        (
+    assumptions=Assumptions(
+        requirements=(
             f"A leader must step down within {STEP_DOWN_TIME:g} s once it can exchange messages "
             "with a server of a later term."
         ),
-        REPEATED_ATTACKS,
+        adversary=(REPEATED_ATTACKS,),
     ),
 )
 
 few_heartbeats = Rule(
     "Message rate",
-    f"An idle leader sends a follower at most {MAX_HEARTBEATS} messages in {RATE_WINDOW:g} s.",
+    f"An idle leader sends a follower at most {MAX_HEARTBEATS} messages in {RATE_WINDOW:g} s, "
+    "including heartbeats.",
     "cost",
     # The latest messages from a leader to a follower, in one term and stable period.
     memory=lambda: defaultdict(lambda: deque(maxlen=MAX_HEARTBEATS + 1)),

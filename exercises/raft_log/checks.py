@@ -13,8 +13,10 @@ from typing import Any
 
 from labkit import Trace
 from labkit.authoring import (
+    REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Exercise,
     Fields,
     Measure,
@@ -58,16 +60,19 @@ OLD_SUCCESSIONS = 9
 
 MODEL = replace(
     election.MODEL,
-    assumptions=(
-        *election.MODEL.assumptions,
-        (
-            f"A follower must catch up with its leader within {ELECTION_TIME + CATCH_UP_TIME:g} s "
-            "of the last fault, even if no further command arrives."
+    assumptions=Assumptions(
+        workload='A command may be any plain data except None, so 0, "" and False are commands.',
+        requirements=(
+            f"{election.MODEL.assumptions.requirements} A follower must catch up with its leader "
+            f"within {ELECTION_TIME + CATCH_UP_TIME:g} s of the last fault, even if no further "
+            "command arrives."
         ),
-        'A command is any plain data except None, so 0, "" and False are commands.',
-        (
-            f"During one attack, up to {WIDE_COMMANDS.high} commands arrive in bursts of {BURST}, "
-            "or else a steady stream of single ones."
+        adversary=(
+            (
+                f"During one attack, up to {WIDE_COMMANDS.high} commands arrive in bursts of "
+                f"{BURST}, or else a steady stream of single ones."
+            ),
+            REPEATED_ATTACKS,
         ),
     ),
 )

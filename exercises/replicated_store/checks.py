@@ -16,6 +16,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Call,
     Crashes,
     Delays,
@@ -74,7 +75,12 @@ MODEL = SystemModel(
     faults=(
         Crashes(of=("Server",)),
         NodeLoss(of=("Server",), at_most="minority"),
-        Crashes(of=("Clerk",), downtime=(0.01, 0.3), spacing=1.0),
+        Crashes(
+            of=("Clerk",),
+            downtime=(0.01, 0.3),
+            spacing=1.0,
+            statement="Any clerk may crash too, and either restart or be lost for good.",
+        ),
         Partitions(),
         MessageLoss(),
         Duplicates(),
@@ -83,13 +89,18 @@ MODEL = SystemModel(
     asynchronous=True,
     any_requests=True,
     epoch=("raft.term", "raft.role"),
-    assumptions=(
-        "Any Clerk node may be lost permanently, and a new one must then be able to read all data.",
-        "Only a clerk that reaches a connected majority must make progress.",
-        "After the faults, the cost is measured with four busy users.",
-        WIDE_LOAD.statement,
-        f"The adversary adds {ADDED_CLERKS} clerks.",
-        REPEATED_ATTACKS,
+    assumptions=Assumptions(
+        cluster="More clerks may join later.",
+        requirements=(
+            "A clerk must make progress only while it can reach a connected majority of the "
+            "servers. A new clerk must be able to read all data, even if the earlier clerks are "
+            "lost."
+        ),
+        adversary=(
+            WIDE_LOAD.statement,
+            f"Up to {ADDED_CLERKS.high} further clerks join.",
+            REPEATED_ATTACKS,
+        ),
     ),
 )
 
@@ -617,7 +628,7 @@ COST = Measure(
     "messages",
     messages_per_request,
     full=30,
-    none=65,
+    none=MAX_MESSAGES,
     statement=(
         f"After the first {WARM_UP} replies, every message between two nodes counts, including "
         "Raft's heartbeats and messages to the two servers that are down. Each of four users waits "

@@ -16,6 +16,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Crashes,
     Delays,
     Duplicates,
@@ -88,11 +89,12 @@ MODEL = SystemModel(
     asynchronous=True,
     any_requests=True,
     leader=lambda s: SERVER,
-    assumptions=(
-        "Messages between a user and a client are never lost, duplicated or delayed.",
-        "A request needs no reply if its client has crashed.",
-        WIDE_LOAD.statement,
-        REPEATED_ATTACKS,
+    assumptions=Assumptions(
+        network=(
+            "Messages between a user and a client, however, are never lost, duplicated or delayed."
+        ),
+        requirements="A request needs no reply if its client has crashed.",
+        adversary=(WIDE_LOAD.statement, REPEATED_ATTACKS),
     ),
 )
 

@@ -18,6 +18,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Crashes,
     Delays,
     Duplicates,
@@ -134,35 +135,30 @@ MODEL = SystemModel(
     latency=LATENCY,
     epoch=("owns", "raft.role"),
     leader=some_leader,
-    assumptions=(
-        (
-            "Safety must not depend on timing. The first part has only group a. Servers may only "
-            "read configurations."
+    assumptions=Assumptions(
+        cluster="The servers form groups of three, and the first part uses only group a.",
+        workload=(
+            "A client runs one transaction at a time, and the reply may be lost. After "
+            f"{RETRY_TIMEOUT:g} s, the client retries at any server, or gives up for good. A "
+            "reconfiguration may be requested before the previous move has finished, but the last "
+            "group never leaves. Servers may read configurations, but not change them."
         ),
-        (
-            "A reconfiguration may be requested before the previous move has finished. A group "
-            "that is down can stall a move for any length of time. The last group never leaves."
+        requirements=(
+            "Safety must not depend on timing. Progress is required while the controller and a "
+            "majority of each group are up, so a group that is down may stall a move for any "
+            f"length of time. Moves must finish within {MOVE_TIME:g} s of the last fault or "
+            f"reconfiguration, or within {RECOVERY_TIME:g} s after the adversary's faults. From "
+            "then on, a transaction on one shard must need only the controller and a majority of "
+            "that shard's group."
         ),
-        (
-            "A client runs one transaction at a time, and the reply may be lost. "
-            f"After {RETRY_TIMEOUT:g} s it retries at any server, or gives up permanently."
+        adversary=(
+            (
+                f"In the adversary's runs, {WIDE_USERS} clients work at the same time, perhaps "
+                f"without a pause. A transaction names {WIDE_KEYS} keys, and up to two seats."
+            ),
+            WIDE_SHARD,
+            REPEATED_ATTACKS,
         ),
-        (
-            "Progress is required while the controller and a majority of each group are up. Moves "
-            f"finish within {MOVE_TIME:g} s of the last fault or reconfiguration, or within "
-            f"{RECOVERY_TIME:g} s after the adversary's faults."
-        ),
-        (
-            "From then on, a transaction on one shard needs only the controller and a majority of "
-            "the shard's group."
-        ),
-        "After the faults, the cost is measured with three busy clients.",
-        (
-            f"In the adversary's runs, {WIDE_USERS} clients work at the same time, perhaps without "
-            f"a pause. A transaction names {WIDE_KEYS} keys, and up to two seats."
-        ),
-        WIDE_SHARD,
-        REPEATED_ATTACKS,
     ),
 )
 

@@ -12,6 +12,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Crashes,
     Delays,
     Duplicates,
@@ -73,9 +74,22 @@ STALE_TRANSFERS = StaleTransfers(of=("Server",))
 MODEL = SystemModel(
     clusters=(ROLES,),
     faults=(
-        Crashes(of=CORE_CLASSES, downtime=(0.0, 0.6)),
+        Crashes(
+            of=CORE_CLASSES,
+            downtime=(0.0, 0.6),
+            statement=(
+                "The controller and the servers may crash, even in the middle of a handler, and "
+                "restart with their disks intact. Any number of them may be down at once."
+            ),
+        ),
         Pauses(of=("Server",), up_to=1.0),
-        Partitions(of=CORE_CLASSES),
+        Partitions(
+            of=CORE_CLASSES,
+            statement=(
+                "The network between the controller and the servers may be partitioned, and any of "
+                "its links may fail in one or both directions."
+            ),
+        ),
         MessageLoss(),
         Duplicates(),
         Delays(),
@@ -83,32 +97,24 @@ MODEL = SystemModel(
     ),
     epoch=("config", "stores"),
     leader=lambda s: None,  # this system has no leader for the adversary to aim at
-    assumptions=(
-        (
-            "Safety must not depend on timing. A clerk handles one request at a time, and may be "
-            "lost permanently."
+    assumptions=Assumptions(
+        nodes="A clerk may be lost for good.",
+        workload=(
+            f"A clerk handles one request at a time. A value may be up to {LARGE_VALUE:,} bytes "
+            f"long, and a server's disk has room for {rules.MAX_COPIES} such values for each shard "
+            "that it currently owns. A reconfiguration may be requested before the previous move "
+            "has finished. The last server never leaves, and a Move always names a server that has "
+            "joined."
         ),
-        (
-            "A reconfiguration may be requested before the previous move has finished. A server "
-            "that is down can stall a move for any length of time. The last server never leaves, "
-            "and Move names a server that has joined."
+        requirements=(
+            "Safety must not depend on timing. A server that is down may stall a move for any "
+            "length of time. Progress and garbage collection are required once the controller and "
+            "all servers are up, and there are no more faults or reconfigurations. After the "
+            "deadline for deleting a moved shard, a request must need no server other than the "
+            "shard's owner. A clerk that has served the shard since then must not need the "
+            "controller either."
         ),
-        (
-            "Progress and garbage collection are required once the controller and all servers are "
-            "up, and there are no more faults or reconfigurations."
-        ),
-        (
-            "From the deadline for deleting a moved shard on, a request needs no server other "
-            "than the shard's owner. A clerk that has served the shard since then does not need "
-            "the controller either."
-        ),
-        (
-            f"A server's disk has room for {rules.MAX_COPIES} large values per shard that it "
-            "currently owns."
-        ),
-        f"A value may be up to {LARGE_VALUE:,} bytes long.",
-        WIDE_SHARD,
-        REPEATED_ATTACKS,
+        adversary=(WIDE_SHARD, REPEATED_ATTACKS),
     ),
 )
 
@@ -507,7 +513,10 @@ CONTROLLER_RULES = (
 CONTROLLER_TRAFFIC = traffic_limit(
     lambda past: round(TRAFFIC_LIMIT * max(past.now, 1.0)),
     lambda node: node == CONTROLLER,
-    statement=f"The controller sends and receives at most {TRAFFIC_LIMIT:,} bytes per second.",
+    statement=(
+        f"The controller sends and receives at most {TRAFFIC_LIMIT:,} bytes per second on average, "
+        "including all queries and its replies to them."
+    ),
 )
 RULES = store_rules(REPLY_TIME, MOVE_TIME)
 UNAFFECTED_SHARDS = rules.unaffected_shards(diagnose.why_unanswered)

@@ -36,7 +36,7 @@ LONG_OUTAGE = 8.0
 ORDER_TIMEOUT = 0.2  # seconds after which the administrator repeats an order
 CHECK_INTERVAL = 0.5  # seconds between two checks of whether clients still make progress
 EXTRA_KEYS = Range(0, 24)  # in a wide run. The upper bound exceeds the usual sizes of a batch
-WIDE_SHARD = f"In the adversary's runs, one shard holds {EXTRA_KEYS} further keys."
+WIDE_SHARD = f"The adversary fills one shard with up to {EXTRA_KEYS.high} further keys."
 SERVER_IDS = "??"  # a pattern for the ids of servers, which have two characters
 
 # `StaleTransfers` copies the first message of a type in a configuration with this probability, and

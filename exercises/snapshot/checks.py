@@ -14,6 +14,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     ClockSkew,
     Delays,
     Exercise,
@@ -45,14 +46,16 @@ MODEL = SystemModel(
     faults=(Delays(), ClockSkew(jump=5.0)),
     latency=(0.001, MAX_LATENCY),
     epoch=("local_states",),
-    assumptions=(
-        (
+    assumptions=Assumptions(
+        workload=(
             "Any branch may be asked for a snapshot at any time, under a new name. A payment may "
             "be for 0 coins, or for the whole balance."
         ),
-        "Progress is required only while no message is delayed.",
-        f"The adversary asks for up to {WIDE_SNAPSHOTS.high} snapshots at a time.",
-        REPEATED_ATTACKS,
+        requirements="Progress is required only while no message is delayed.",
+        adversary=(
+            f"The adversary asks for up to {WIDE_SNAPSHOTS.high} snapshots at a time.",
+            REPEATED_ATTACKS,
+        ),
     ),
 )
 

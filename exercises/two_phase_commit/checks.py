@@ -13,6 +13,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Crashes,
     Delays,
     Duplicates,
@@ -63,17 +64,17 @@ MODEL = SystemModel(
     any_requests=True,
     epoch=("in_doubt",),
     leader=lambda s: COORDINATOR,
-    assumptions=(
-        "Messages between clients and the coordinator are never lost or delayed.",
-        f"Transfers may arrive every {MAX_PAUSE.low / 2:g} s on average, however many are pending.",
-        (
-            f"A transfer must commit if there is enough money and, for {QUIET_PERIOD:g} s, there "
-            "has been no fault and no other transfer or undecided transaction on its accounts."
+    assumptions=Assumptions(
+        network="Messages between clients and the coordinator, however, are never lost or delayed.",
+        workload="New transfers keep arriving, however many are pending.",
+        requirements=(
+            "A transfer must commit if there is enough money and its accounts have been quiet for "
+            f"{QUIET_PERIOD:g} s. Quiet means that there has been no fault, and no other transfer "
+            "or undecided transaction on those accounts."
         ),
-        REPEATED_ATTACKS,
-        (
-            f"After {rules.CALM_TRANSFERS} transfers without a fault, with all nodes running, the "
-            "limit on an idle coordinator's disk applies again."
+        adversary=(
+            f"Transfers may arrive as often as every {MAX_PAUSE.low / 2:g} s on average.",
+            REPEATED_ATTACKS,
         ),
     ),
 )

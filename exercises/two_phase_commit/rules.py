@@ -624,7 +624,9 @@ def _check_needless_abort(past: Past, call: Call) -> Violation | None:
 
 forgetting = Rule(
     "Garbage collection",
-    f"An idle coordinator has at most {MAX_IDLE_DISK_BYTES} bytes on its disk.",
+    f"An idle coordinator has at most {MAX_IDLE_DISK_BYTES} bytes on its disk. After the "
+    f"adversary's faults, this applies once {CALM_TRANSFERS} transfers have run without a fault "
+    "and with all nodes up.",
     "cost",
 )
 

@@ -15,6 +15,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Attack,
     Delays,
     Duplicates,
@@ -69,7 +70,7 @@ class Interruptions(Nemesis):
     def describe(self) -> str:
         return (
             "Between two handlers, a member may restart instantly with its disk intact, or pause "
-            f"for up to {MAX_PAUSE:g} s. No message is lost."
+            f"for up to {MAX_PAUSE:g} s."
         )
 
     def run(self, attack: Attack) -> Activity:
@@ -89,10 +90,13 @@ MODEL = SystemModel(
     faults=(Interruptions(), Delays(), Duplicates()),
     latency=LATENCY,
     epoch=("shown",),
-    assumptions=(
-        "No two texts are the same.",
-        f"During one attack, the members type up to {WIDE_TEXTS.high} texts in all.",
-        REPEATED_ATTACKS,
+    assumptions=Assumptions(
+        network="No message is ever lost, not even in a restart.",
+        workload="No two texts are the same.",
+        adversary=(
+            f"During one attack, the members type up to {WIDE_TEXTS.high} texts in all.",
+            REPEATED_ATTACKS,
+        ),
     ),
 )
 

@@ -64,12 +64,14 @@ from labkit.explore.scenarios.nemeses import (
 from labkit.explore.scenarios.requests import request
 from labkit.explore.scenarios.scenario import Activity, Scenario, Until
 from labkit.explore.scenarios.system_model import Attack, Nemesis, SystemModel
+from labkit.explore.scenarios.wording import Assumptions
 
 __all__ = [
     "REPEATED_ATTACKS",
     "Action",
     "Activity",
     "Adversary",
+    "Assumptions",
     "Attack",
     "Attempt",
     "Build",

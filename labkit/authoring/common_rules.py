@@ -259,7 +259,7 @@ def traffic_limit(
         LabkitError: `limit` is a function, and there is no `statement`.
     """
     _require_statement("traffic_limit", limit, statement)
-    statement = statement or f"A node sends and receives at most {limit:,} bytes."
+    statement = statement or f"A node sends and receives at most {limit:,} bytes in a whole run."
     rule = Rule("Traffic limit", statement, kind="cost", memory=Counter)
 
     @rule.on_send()

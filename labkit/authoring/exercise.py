@@ -195,7 +195,9 @@ class Exercise:
     def _check_payers(self) -> None:
         titles = set()
         for part in self.parts:
-            for rule in part.pays_for if isinstance(part, Part) else ():
+            if not isinstance(part, Part):
+                continue
+            for rule in part.pays_for:
                 if not isinstance(rule, Rule) or rule.kind != "cost" or rule.title in titles:
                     raise LabkitError(
                         f"the part {part.name!r} cannot pay for {rule!r}: pass rules of the kind "
@@ -209,7 +211,7 @@ class Exercise:
         return round(sum(part.points for part in self.parts), 2)
 
     @property
-    def _watched(self) -> set[str]:
+    def watched_attributes(self) -> set[str]:
         """The names of the attributes whose changes the rules watch."""
         checks = [check for part in self.parts if isinstance(part, Part) for check in part.rules]
         handlers = [
@@ -408,7 +410,9 @@ class Exercise:
         result = ExerciseResult(self.name, self.title, self.nodes, tuple(parts))
         failure_messages = " ".join(part.message for part in result.failed_parts)
         if failure_messages:
-            return replace(result, slip=find_mistake(texts, failure_messages, self._watched))
+            return replace(
+                result, slip=find_mistake(texts, failure_messages, self.watched_attributes)
+            )
 
         if shared_state := find_shared_state(texts):
             warning = (

@@ -115,11 +115,11 @@ class WideLoad(NamedTuple):
 
     @property
     def statement(self) -> str:
-        """The ranges in words, for the assumptions of a system model."""
+        """The ranges in words, for `Assumptions.adversary`."""
         return (
-            f"The adversary draws workloads with {self.users} users, {self.keys} keys, "
-            f"{self.write_percent}% writes, and pauses as short as {self.max_pause.low:g} s. One "
-            "key may get far more requests than the others."
+            f"The adversary draws workloads with {self.users} users, {self.keys} keys and "
+            f"{self.write_percent}% writes. A user may make its requests in quick succession, and "
+            "one key may get far more requests than the others."
         )
 
     def draw(self, s: Scenario) -> Load:

@@ -33,7 +33,7 @@ from labkit.explore.runs.programs import Build, Program, build_cluster, cluster_
 from labkit.explore.runs.properties import Property
 from labkit.explore.runs.runaway import ENDLESS, MAX_STEPS
 from labkit.explore.scenarios.scenario import Scenario
-from labkit.explore.scenarios.system_model import SystemModel
+from labkit.explore.scenarios.system_model import Layout, SystemModel
 from labkit.explore.searches.batches import RunReport, Task
 from labkit.explore.searches.search import Search, make_runs
 from labkit.explore.searches.workers import Workers
@@ -158,10 +158,15 @@ class Part:
         """The budget of one run."""
         return MAX_STEPS
 
+    @property
+    def layouts(self) -> tuple[Layout, ...]:
+        """The clusters that its runs draw from."""
+        return tuple(self._model_of_runs().clusters)
+
     def classes(self, nodes: Sequence[str]) -> set[str]:
         """Return those of the learner's names, `Exercise.nodes`, that this part runs."""
         names: set[str] = set()
-        for layout in self._model_of_runs().clusters:
+        for layout in self.layouts:
             if isinstance(layout, int):
                 names.add(nodes[0])
             else:

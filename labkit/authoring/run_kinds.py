@@ -19,8 +19,7 @@ from labkit.explore.scenarios.system_model import SystemModel
 KINDS = ("usual", "usual", "usual", "wide", "usual", "usual", "old")
 OLD_ATTACKS = Range(3, 6)
 REPEATED_ATTACKS = (
-    f"The adversary may attack one cluster up to {OLD_ATTACKS.high} times, with calm periods in "
-    "between."
+    f"One cluster may be attacked up to {OLD_ATTACKS.high} times, with calm periods in between."
 )
 # A fault of so many virtual seconds exposes a node that gives up, and a backoff without a limit.
 LONG_FAULT = Range(MIN_LONG_FAULT, 30.0)
@@ -44,7 +43,7 @@ def attack_models(s: Scenario, model: SystemModel) -> list[SystemModel]:
 
     Only the last attack may lose nodes for good, since a cluster without them cannot grow old.
     In a few of the usual runs, the attack ends with a `LONG_FAULT`, if the model allows one.
-    A lab that calls this lists `REPEATED_ATTACKS` among its assumptions.
+    A lab that calls this lists `REPEATED_ATTACKS` in `Assumptions.adversary`.
     """
     # A wide run has too many open requests for a long fault: retrying them all could use up the
     # run's budget of steps, even in a correct program.

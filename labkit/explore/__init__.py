@@ -42,6 +42,7 @@ from labkit.explore.scenarios.nemeses import (
 from labkit.explore.scenarios.scenario import STRATEGIES, Activity, Scenario, Until
 from labkit.explore.scenarios.script import Script
 from labkit.explore.scenarios.system_model import SystemModel
+from labkit.explore.scenarios.wording import Assumptions
 from labkit.explore.searches.exhaustive import OPTIONS as EXHAUSTIVE_OPTIONS
 from labkit.explore.searches.exhaustive import exhaustive
 from labkit.explore.searches.progress import Progress
@@ -52,6 +53,7 @@ from labkit.explore.searches.retrying import retry
 __all__ = [
     "DEFAULT_MODEL",
     "Activity",
+    "Assumptions",
     "Choice",
     "ClockSkew",
     "Counterexample",

@@ -3,6 +3,7 @@
 import pytest
 
 from labkit.authoring import Part, Rule
+from labkit.authoring.charges import payers_of
 from labkit.authoring.labs import load
 from labkit.catalog import Lab, cells
 from labkit.course.publish.contract import contract
@@ -20,7 +21,11 @@ def learners_text(lab: Lab) -> str:
 @each_lab
 def test_whatever_costs_points_is_stated_once(lab: Lab) -> None:
     exercise = load(lab.name)
-    statements = set(exercise.model.describe() if exercise.model else ())
+    statements = set()
+    if model := exercise.model:
+        # The sizes in the first sentence also include those of the scripted parts.
+        _, *sentences = " ".join(model.paragraphs().values()).split(". ")
+        statements.update(sentences, model.assumptions.adversary)
     for part in exercise.parts:
         if not isinstance(part, Part):
             continue
@@ -28,8 +33,9 @@ def test_whatever_costs_points_is_stated_once(lab: Lab) -> None:
             assert isinstance(rule, Rule), f"{rule} has no statement"
             statements.add(rule.statement)
         if measure := part.measure:
-            target = measure.format(measure.full)
-            statements.add(f"| {part.name} | {measure.name} | {target} |")
+            assert measure.statement, f"{measure.name} does not say what counts"
+            assert all(float(f"{target:.2g}") == target for target in (measure.full, measure.none))
+            statements.add(f"{measure.targets}. {measure.statement}")
 
     text = learners_text(lab)
     assert not [statement for statement in statements if text.count(statement) != 1]
@@ -44,8 +50,8 @@ def test_a_lab_that_imports_debug_explains_it(lab: Lab) -> None:
 def test_rules_share_a_title_and_name_their_parts() -> None:
     text = contract(load("raft-log"))
     assert text.count("**Progress.**") == text.count("**Required attributes.**") == 1
-    assert "command within 1 s. (Not in *adversary*.)" in text
-    assert "before its log changes. (In *repair*.)" in text
+    assert "command within 1 s. (Not checked in *adversary*.)" in text
+    assert "**Fast repair** (part *repair*)." in text
     assert "snapshot" not in text
 
 
@@ -56,3 +62,33 @@ def test_a_lab_without_a_system_model_has_no_contract() -> None:
 
 def test_a_lab_without_a_rule_on_progress_explains_that_name() -> None:
     assert "under the name *Progress*" in contract(load("raft-election"))
+
+
+def test_the_model_is_a_few_paragraphs_without_the_parameters_of_the_search() -> None:
+    model, folded = contract(load("primary-backup")).split("<details>")
+    assert "one view service, three or four servers" in model
+    assert "\n- " not in model and "adversary" not in model
+    assert "At most one of them may be down" not in model
+    assert "one server at a time" in folded
+
+
+def test_only_a_lab_that_reads_attributes_warns_of_properties() -> None:
+    assert "@property" in contract(load("raft-election"))
+    assert "@property" not in contract(load("primary-backup"))
+
+
+def test_the_adversary_pays_only_for_limits_that_define_a_task() -> None:
+    unpaid = set()
+    for lab in COURSE.labs:
+        parts = load(lab.name).parts
+        for rule in getattr(parts[-1], "rules", ()):
+            if rule.kind == "cost" and rule.title not in payers_of(parts):
+                unpaid.add((lab.name, rule.title))
+    assert unpaid == {
+        ("cache", "Caching"),
+        ("file-system", "Disk limit"),
+        ("primary-backup", "View service traffic"),
+        ("raft-snapshots", "Disk limit"),
+        ("raft-snapshots", "Log limit"),
+        ("snapshot", "Snapshot overhead"),
+    }

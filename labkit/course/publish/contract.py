@@ -6,25 +6,39 @@ The text comes from the data that drives and judges the lab's runs, so the two c
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
-from labkit.authoring import Adversary, Exercise, Part, Rule
+from labkit.authoring import Adversary, Exercise, Measure, Part, Rule, SystemModel
+from labkit.authoring.charges import payers_of
 from labkit.catalog import cells
 from labkit.engine.trace.descriptions import join_names
+from labkit.explore.scenarios.system_model import Layout
+from labkit.explore.scenarios.wording import join_words
+
+# For each statement of a rule, the names of the parts that check it.
+_Statements = dict[str, set[str]]
 
 _ALL_OR_NOTHING = (
-    "A part earns nothing if one of its runs violates a rule or a limit below, raises an exception "
-    "in a node, or never ends. A rule applies in every part that runs your nodes, unless it names "
-    "its parts. Where a rule reads an attribute, that must not be a `@property`. A part's "
-    "scenario may also wait for something that this text requires. If that does not happen in "
-    "time, the report says what was expected, under the name *Progress*."
+    "A part earns nothing if one of its runs violates a rule of safety or liveness, raises an "
+    "exception in a node, or never ends. The same holds if it waits in vain for something that "
+    "this page requires, which is reported under the name *Progress*."
 )
 _ADVERSARY = (
-    "The last part, *adversary*, searches the system model for a run that violates a rule. It is "
-    "skipped, and earns nothing, if its classes violate safety or liveness in another part."
+    "The last part, *adversary*, searches the system model for such a run. It is skipped, and "
+    "earns nothing, if another part has already found one for the same classes."
 )
+_ATTRIBUTES = "Some rules read your nodes' attributes, so these must not be a `@property`."
 _MEASURES = (
-    "These parts also score a mean over their runs. Between the two values, the points fall "
+    "A target applies to the average over a part's runs. Between its two values, the points fall "
     "gradually."
+)
+_LIMITS = (
+    "A limit applies to every single run. If a run exceeds it, the part after the limit's name "
+    "earns nothing. No other part loses points for it, not even the one that made the run."
+)
+_LIMITS_OF_THE_TASK = (
+    "A program could avoid the point of this lab by ignoring what follows. So here, as with a "
+    "safety rule, every part that finds a violation earns nothing."
 )
 
 
@@ -40,15 +54,17 @@ def contract(exercise: Exercise) -> str:
             "Exercise a model or an Adversary, or state the rules in your own words."
         )
     parts = [part for part in exercise.parts if isinstance(part, Part)]
-    paragraphs = [_bullets(exercise.model.describe()), "### Rules", _ALL_OR_NOTHING]
+    paragraphs = [*_system_model(exercise.model, parts), "### Rules", _ALL_OR_NOTHING]
     if isinstance(exercise.parts[-1], Adversary):
-        paragraphs.append(_ADVERSARY)
+        paragraphs[-1] += f" {_ADVERSARY}"
+    if exercise.watched_attributes:
+        paragraphs.append(_ATTRIBUTES)
     for kind in ("safety", "liveness"):
-        if rules := _list_of_rules(parts, kind):
-            paragraphs += [f"**{kind.capitalize()}**", rules]
+        rules = _rules_of_kind(parts, kind)
+        if items := [_item(title, statements, parts) for title, statements in rules.items()]:
+            paragraphs += [f"**{kind.capitalize()}**", _bullets(items)]
 
-    costs = [*filter(None, [_list_of_rules(parts, "cost")]), *_measures(parts)]
-    if costs:
+    if costs := [*_measures(parts), *_limits(parts)]:
         paragraphs += ["### Cost targets", *costs]
     return "\n\n".join(paragraphs)
 
@@ -72,22 +88,43 @@ def _bullets(items: Iterable[str]) -> str:
     return "\n".join(f"- {item}" for item in items)
 
 
-def _list_of_rules(parts: Sequence[Part], kind: str) -> str:
-    """List the rules of a kind. Those with the same title share an item."""
-    # For each title and each of its statements, the names of the parts that check it.
-    rules: dict[str, dict[str, set[str]]] = {}
+def _system_model(model: SystemModel, parts: Sequence[Part]) -> Iterator[str]:
+    """Yield the model's paragraphs, and a folded box with the adversary's parameters."""
+    # A scripted part may run the same classes in a size that the adversary does not draw.
+    classes = _classes_of(model.clusters[0])
+    layouts = [layout for part in parts for layout in part.layouts]
+    other_sizes = [layout for layout in layouts if _classes_of(layout) == classes]
+    model = replace(model, clusters=(*model.clusters, *other_sizes))
+    for heading, text in model.paragraphs().items():
+        yield f"**{heading}.** {text}"
+    yield "Only the faults that are described here occur." if model.faults else "No faults occur."
+    if parameters := model.assumptions.adversary:
+        yield "<details><summary>The adversary's parameters</summary>"
+        yield " ".join(parameters)
+        yield "</details>"
+
+
+def _classes_of(layout: Layout) -> set[str]:
+    return set() if isinstance(layout, int) else set(layout.values())
+
+
+def _rules_of_kind(parts: Sequence[Part], kind: str) -> dict[str, _Statements]:
+    """Return the statements of the rules of a kind, by their title."""
+    rules: dict[str, _Statements] = {}
     for part in parts:
         for rule in part.rules:
             if isinstance(rule, Rule) and rule.kind == kind:
                 statements = rules.setdefault(rule.title, {})
                 statements.setdefault(rule.statement, set()).add(part.name)
+    return rules
 
-    items = []
-    for title, statements in rules.items():
-        sentences = [_with_scope(text, names, parts) for text, names in statements.items()]
-        separator = " " if len(sentences) == 1 else "\n  - "
-        items.append(separator.join([f"**{title}.**", *sentences]))
-    return _bullets(items)
+
+def _item(title: str, statements: _Statements, parts: Sequence[Part], payer: str = "") -> str:
+    """Return the item of a list that the rules with one title share."""
+    sentences = [_with_scope(text, names, parts) for text, names in statements.items()]
+    heading = f"**{title}** (part *{payer}*)." if payer else f"**{title}.**"
+    separator = " " if len(sentences) == 1 else "\n  - "
+    return separator.join([heading, *sentences])
 
 
 def _with_scope(statement: str, names: set[str], parts: Sequence[Part]) -> str:
@@ -97,19 +134,41 @@ def _with_scope(statement: str, names: set[str], parts: Sequence[Part]) -> str:
     if not excluded:
         return statement
     if len(excluded) < len(included):
-        return f"{statement} (Not in {' or '.join(excluded)}.)"
-    return f"{statement} (In {join_names(included)}.)"
+        return f"{statement} (Not checked in {join_words(excluded, 'or')}.)"
+    return f"{statement} (Checked in {join_names(included)}.)"
 
 
 def _measures(parts: Sequence[Part]) -> Iterator[str]:
-    """Yield an introduction and a table of the parts' measures, if there are any."""
-    rows = []
+    """Yield an introduction and a list of the parts' measures, if there are any."""
+    names_by_measure: dict[Measure, list[str]] = {}
     for part in parts:
-        if measure := part.measure:
-            full = measure.format(measure.full)
-            none = measure.format(measure.none)
-            rows.append(f"| {part.name} | {measure.name} | {full} | {none} |")
-    if rows:
-        yield _MEASURES
-        header = ["| part | measure | full marks up to | no points from |", "|---|---|---|---|"]
-        yield "\n".join([*header, *rows])
+        if part.measure is not None:
+            names_by_measure.setdefault(part.measure, []).append(f"*{part.name}*")
+
+    items = []
+    for measure, names in names_by_measure.items():
+        title = measure.name[:1].upper() + measure.name[1:]
+        noun = "part" if len(names) == 1 else "parts"
+        heading = f"**{title}** ({noun} {join_names(names)})."
+        items.append(f"{heading} You get {measure.targets}. {measure.statement}".strip())
+    if items:
+        yield from (_MEASURES, _bullets(items))
+
+
+def _limits(parts: Sequence[Part]) -> Iterator[str]:
+    """Yield the cost rules for which one part pays, and then the others, with introductions."""
+    payers = payers_of(parts)
+    charged_once = []
+    charged_everywhere = []
+    for title, statements in _rules_of_kind(parts, "cost").items():
+        if title in payers:
+            charged_once.append(_item(title, statements, parts, payers[title].name))
+        elif all(len(names) == 1 for names in statements.values()):
+            for text, (name,) in statements.items():
+                charged_once.append(f"**{title}** (part *{name}*). {text}")
+        else:
+            charged_everywhere.append(_item(title, statements, parts))
+    if charged_once:
+        yield from (_LIMITS, _bullets(charged_once))
+    if charged_everywhere:
+        yield from (_LIMITS_OF_THE_TASK, _bullets(charged_everywhere))

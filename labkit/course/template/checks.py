@@ -4,6 +4,7 @@ from labkit.authoring import (
     REPEATED_ATTACKS,
     Activity,
     Adversary,
+    Assumptions,
     Crashes,
     Duplicates,
     Exercise,
@@ -33,9 +34,9 @@ MODEL = SystemModel(
     faults=(Crashes(), Partitions(), MessageLoss(), Duplicates()),
     asynchronous=True,
     any_requests=True,
-    assumptions=(
-        f"A client waits at most {MAX_PAUSE} s between two requests.",
-        REPEATED_ATTACKS,
+    assumptions=Assumptions(
+        workload=f"A client waits at most {MAX_PAUSE.high:g} s between two requests.",
+        adversary=(REPEATED_ATTACKS,),
     ),
 )
 

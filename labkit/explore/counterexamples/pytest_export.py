@@ -21,6 +21,7 @@ from labkit.explore.runs.experiment import Experiment, Plan
 from labkit.explore.runs.schedule import Schedule
 from labkit.explore.scenarios.script import Script
 from labkit.explore.scenarios.system_model import Nemesis, SystemModel
+from labkit.explore.scenarios.wording import Assumptions
 from labkit.message import Message
 
 _EXPLORE = "labkit.explore"
@@ -141,7 +142,7 @@ class _Writer:
                 return f"{{{', '.join(items)}}}"
             case partial():
                 return self._partial(value, placeholder)
-            case SystemModel() | Nemesis():
+            case SystemModel() | Nemesis() | Assumptions():
                 return f"{self._name(type(value), placeholder)}({', '.join(self.keywords(value))})"
             case None | str() | int() | float():
                 return repr(value)

@@ -6,7 +6,8 @@ Each nemesis states what it allows, and injects it where it does most harm.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from abc import abstractmethod
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations
 from typing import Any, Literal, NamedTuple
@@ -15,6 +16,7 @@ from labkit.check import Envelope, Fields
 from labkit.engine.data.values import is_number
 from labkit.explore.scenarios.scenario import Activity, Scenario, Until
 from labkit.explore.scenarios.system_model import Attack, Nemesis, Quantity
+from labkit.explore.scenarios.wording import number_word
 
 # A number of nodes.
 Limit = int | Literal["minority", "all"]
@@ -96,7 +98,7 @@ class Crashes(Nemesis):
     Example:
         >>> from labkit.explore import Crashes
         >>> print(Crashes(of=("Server",), at_once=1).describe())
-        At most 1 of the Server nodes may be down at once. A node may crash in the middle of a ...
+        Any server may crash, ... At most one of them may be down at once.
     """
 
     at_once: Limit = "all"
@@ -149,12 +151,17 @@ class Crashes(Nemesis):
 
     def describe(self) -> str:
         text = (
-            f"{_how_many(self.at_once)} of the {self.targets} may be down at once. A node may "
-            "crash in the middle of a handler, and restarts with its disk."
+            f"{self.subject} may crash, even in the middle of a handler, and restart with its disk "
+            f"intact. {_how_many(self.at_once)} of them may be down at once."
         )
         if self.spacing:
             text += f" The next crash occurs at least {self.spacing:g} s after a restart."
         return text
+
+    def describe_after(self, earlier: Sequence[Nemesis]) -> str:
+        if earlier and replace(self, of=earlier[-1].of).describe() == earlier[-1].describe():
+            return f"The same goes for the {self.targets}."
+        return self.describe()
 
     def run(self, a: Attack) -> Activity:
         s = a.s
@@ -235,7 +242,7 @@ class NodeLoss(Nemesis):
         return [self.spacing]
 
     def describe(self) -> str:
-        fate = "lose their disks and restart empty" if self.replaced else "crash and never restart"
+        fate = "restart with an empty disk" if self.replaced else "crash and never restart"
         apart = f", at least {self.spacing:g} s apart" if self.spacing else ""
         return f"{_how_many(self.at_most)} of the {self.targets} may {fate}{apart}."
 
@@ -293,15 +300,16 @@ class Partitions(_LinkNemesis):
     Example:
         >>> from labkit.explore import Partitions
         >>> Partitions().describe()
-        'The network may partition the nodes, and any link between them may fail in either ...'
+        'The network may be partitioned, and any of its links may fail in one or both directions.'
     """
 
     kinds = ("partition",)
 
     def describe(self) -> str:
+        between = f" between the {self.targets}" if self.of else ""
         return (
-            f"The network may partition the {self.targets}, and any link between them may fail in "
-            "either direction."
+            f"The network{between} may be partitioned, and any of its links may fail in one or "
+            "both directions."
         )
 
     def run(self, a: Attack) -> Activity:
@@ -334,7 +342,29 @@ class Partitions(_LinkNemesis):
 
 
 @dataclass(frozen=True, kw_only=True)
-class MessageLoss(_LinkNemesis):
+class _MessageNemesis(_LinkNemesis):
+    """A nemesis that affects single messages."""
+
+    @property
+    @abstractmethod
+    def fate(self) -> str:
+        """What completes the sentence "Messages may be", such as "lost"."""
+
+    def describe(self) -> str:
+        return f"Messages between {self.targets} may be {self.fate}."
+
+    def describe_after(self, earlier: Sequence[Nemesis]) -> str:
+        def has_same_subject(nemesis: Nemesis) -> bool:
+            return nemesis.of == self.of and type(nemesis) in (MessageLoss, Duplicates, Delays)
+
+        if not earlier or not (has_same_subject(self) and has_same_subject(earlier[-1])):
+            return self.describe()
+        is_third = sum(map(has_same_subject, earlier)) > 1
+        return f"They may {'also ' if is_third else ''}be {self.fate}."
+
+
+@dataclass(frozen=True, kw_only=True)
+class MessageLoss(_MessageNemesis):
     """Links lose messages.
 
     Attributes:
@@ -359,8 +389,9 @@ class MessageLoss(_LinkNemesis):
     def bounds(self) -> dict[Quantity, float]:
         return {Quantity.LOSS_RATE: self.rate}
 
-    def describe(self) -> str:
-        return f"Messages between {self.targets} may be lost."
+    @property
+    def fate(self) -> str:
+        return "lost"
 
     def run(self, a: Attack) -> Activity:
         def lossy() -> dict[str, Any]:
@@ -370,7 +401,7 @@ class MessageLoss(_LinkNemesis):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Duplicates(_LinkNemesis):
+class Duplicates(_MessageNemesis):
     """Messages arrive more than once.
 
     Attributes:
@@ -380,7 +411,7 @@ class Duplicates(_LinkNemesis):
     Example:
         >>> from labkit.explore import Duplicates
         >>> Duplicates(up_to=0.5).describe()
-        'Messages between nodes may arrive more than once, and a copy may be up to 0.5 s late.'
+        'Messages between nodes may be duplicated, and a copy may arrive up to 0.5 s later.'
     """
 
     up_to: float | None = None
@@ -395,11 +426,10 @@ class Duplicates(_LinkNemesis):
     def bounds(self) -> dict[Quantity, float]:
         return {Quantity.LATE_COPY: self.up_to or math.inf}
 
-    def describe(self) -> str:
-        late = "arbitrarily late" if self.up_to is None else f"up to {self.up_to:g} s late"
-        return (
-            f"Messages between {self.targets} may arrive more than once, and a copy may be {late}."
-        )
+    @property
+    def fate(self) -> str:
+        late = "at any later time" if self.up_to is None else f"up to {self.up_to:g} s later"
+        return f"duplicated, and a copy may arrive {late}"
 
     def run(self, a: Attack) -> Activity:
         def duplicating() -> dict[str, Any]:
@@ -413,7 +443,7 @@ class Duplicates(_LinkNemesis):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Delays(_LinkNemesis):
+class Delays(_MessageNemesis):
     """Messages are delayed and reordered.
 
     Attributes:
@@ -423,7 +453,7 @@ class Delays(_LinkNemesis):
     Example:
         >>> from labkit.explore import Delays
         >>> Delays(clients=True).describe()
-        'Messages between nodes, and to and from clients, may be delayed arbitrarily, and may ...'
+        'Messages between nodes may be reordered, or delayed for any length of time, and so may ...'
     """
 
     up_to: float | None = None
@@ -443,12 +473,11 @@ class Delays(_LinkNemesis):
     def bounds(self) -> dict[Quantity, float]:
         return {Quantity.DELAY: self.up_to or math.inf}
 
-    def describe(self) -> str:
-        clients = ", and to and from clients," if self.clients else ""
-        late = "arbitrarily" if self.up_to is None else f"by up to {self.up_to:g} s"
-        return (
-            f"Messages between {self.targets}{clients} may be delayed {late}, and may be reordered."
-        )
+    @property
+    def fate(self) -> str:
+        late = "for any length of time" if self.up_to is None else f"by up to {self.up_to:g} s"
+        clients = ", and so may those to and from clients" if self.clients else ""
+        return f"reordered, or delayed {late}{clients}"
 
     def run(self, a: Attack) -> Activity:
         def slow() -> dict[str, Any]:
@@ -495,7 +524,7 @@ class Pauses(Nemesis):
     Example:
         >>> from labkit.explore import Pauses
         >>> Pauses(up_to=2.0).describe()
-        'Any of the nodes may pause for up to 2 s, and then continue without noticing.'
+        'Any node may pause for up to 2 s, and then continue without noticing.'
     """
 
     up_to: float | None = None
@@ -511,10 +540,8 @@ class Pauses(Nemesis):
         return {Quantity.PAUSE: self.up_to or math.inf}
 
     def describe(self) -> str:
-        length = "any time" if self.up_to is None else f"up to {self.up_to:g} s"
-        return (
-            f"Any of the {self.targets} may pause for {length}, and then continue without noticing."
-        )
+        length = "any length of time" if self.up_to is None else f"up to {self.up_to:g} s"
+        return f"{self.subject} may pause for {length}, and then continue without noticing."
 
     def run(self, a: Attack) -> Activity:
         cluster = a.s.cluster
@@ -604,7 +631,7 @@ class Twins(Nemesis):
         return {Quantity.TWINS: self.at_most or math.inf}
 
     def describe(self) -> str:
-        many = "Fewer than a third" if self.at_most is None else f"At most {self.at_most}"
+        many = "Fewer than a third" if self.at_most is None else _how_many(self.at_most)
         return (
             f"{many} of the {self.targets} may be Byzantine. Such a node may run as twins: two "
             "copies with one identity, which send conflicting messages, and delay them as they "
@@ -867,7 +894,7 @@ def _how_many(limit: Limit) -> str:
         return "Any number"
     if limit == "minority":
         return "A minority"
-    return f"At most {limit}"
+    return f"At most {number_word(int(limit))}"
 
 
 def _is_positive_integer(value: Any) -> bool:

@@ -5,9 +5,8 @@ from __future__ import annotations
 import math
 import random
 from abc import ABC, abstractmethod
-from collections import Counter
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Any, ClassVar, TypeVar
 
@@ -20,11 +19,19 @@ from labkit.engine.network.latency import DEFAULT
 from labkit.engine.trace.faults_in_force import MAX_NORMAL_LATENCY
 from labkit.errors import LabkitError
 from labkit.explore.scenarios.scenario import Activity, Scenario, Until, matches
+from labkit.explore.scenarios.wording import (
+    Assumptions,
+    describe_latency,
+    describe_layouts,
+    join_words,
+    noun_for,
+)
 
 # A cluster: a number of nodes of the exercise's first class, or a mapping from id to class name.
 Layout = int | Mapping[str, str]
 # The smallest cluster in which a majority survives the loss of a node.
 DEFAULT_CLUSTERS = (3,)
+NO_ASSUMPTIONS = Assumptions()
 
 # The probability that a run uses a given nemesis at all. See `SystemModel.nemeses`.
 NEMESIS_PROBABILITY = 0.65
@@ -172,10 +179,13 @@ class Nemesis(ABC):
     Attributes:
         of: The nodes that it affects, as patterns for `Scenario.nodes`. By default it affects all.
             A link fault affects only the links between two such nodes.
+        statement: Replaces its sentences in the model's text, for example if a lab's scenarios go
+            beyond its limits. Pass "" if the statement of another nemesis covers it.
         kinds: The kinds of fault that it allows, as `fault_kinds` names them.
     """
 
     of: tuple[str, ...] = ()
+    statement: str | None = field(default=None, repr=False)
     kinds: ClassVar[tuple[str, ...]] = ()
 
     def __post_init__(self) -> None:
@@ -221,17 +231,38 @@ class Nemesis(ABC):
         The activity is stopped at `a.end`, and `Scenario.repair` undoes what remains.
         """
 
+    def describe_after(self, earlier: Sequence[Nemesis]) -> str:
+        """Return what `describe` does, without repeating the `earlier` nemeses of its paragraph."""
+        return self.describe()
+
+    @property
+    def topic(self) -> str:
+        """The heading of the paragraph that describes it."""
+        first_kind = self.kinds[0] if self.kinds else ""
+        if first_kind in ("partition", "loss", "duplicate", "delay"):
+            return "Network"
+        return "Clocks" if first_kind == "clock" else "Nodes"
+
+    @property
+    def _names_ids(self) -> bool:
+        return bool(self.of) and all(name[-1:].isdigit() for name in self.of)
+
     @property
     def targets(self) -> str:
-        """The affected nodes in words, such as "Server nodes" or "nodes b1 and b2"."""
-        if not self.of:
-            return "nodes"
-        names = " and ".join(self.of)
-        are_ids = all(name[-1:].isdigit() for name in self.of)
-        if not are_ids:
-            return f"{names} nodes"
+        """The affected nodes in words, such as "servers" or "nodes b1 and b2"."""
+        if not self._names_ids:
+            return join_words([f"{noun_for(name)}s" for name in self.of or [""]], "and")
+        names = join_words(self.of, "and")
         # The sentences that use this need a plural.
         return f"nodes {names}" if len(self.of) > 1 else f"nodes ({names} only)"
+
+    @property
+    def subject(self) -> str:
+        """Any affected node, to begin a sentence: "Any server" or "Node b1 or b2"."""
+        if self._names_ids:
+            return f"Node {join_words(self.of, 'or')}"
+        nouns = [noun_for(name) for name in self.of or [""]]
+        return f"Any {join_words(nouns, 'or')}"
 
 
 @dataclass(frozen=True)
@@ -253,8 +284,7 @@ class SystemModel:
         epoch: The public attributes whose change marks a new term, view, role or configuration.
             The adversary aims at such changes. By default it goes by names such as "term".
         leader: Returns the node that matters most at the moment, if any. The adversary aims at it.
-        assumptions: Further sentences, such as the bounds of the workload. Format them from the
-            constants that the scenarios use. A lab's rules have statements of their own.
+        assumptions: Further sentences for the model's text.
         long_fault: The virtual seconds of one further partition or crash, which follows an attack.
             It occurs only if `faults` allows one of any length, and ends early in a very busy run.
 
@@ -263,8 +293,8 @@ class SystemModel:
 
     Example:
         >>> from labkit.explore import MessageLoss, SystemModel
-        >>> SystemModel(clusters=(3, 5), faults=(MessageLoss(),)).describe()[::2]
-        ['A cluster has 3 or 5 nodes.', 'Messages between nodes may be lost.']
+        >>> print(*SystemModel(clusters=(3, 5), faults=(MessageLoss(),)).describe())
+        A cluster has three or five nodes. ... Messages between nodes may be lost. ...
     """
 
     clusters: Any = DEFAULT_CLUSTERS
@@ -275,7 +305,7 @@ class SystemModel:
     any_requests: bool = False
     epoch: tuple[str, ...] = ()
     leader: Callable[[Scenario], str | None] = Scenario.leader
-    assumptions: tuple[str, ...] = ()
+    assumptions: Assumptions = NO_ASSUMPTIONS
     long_fault: float = 0.0
 
     def __post_init__(self) -> None:
@@ -307,6 +337,11 @@ class SystemModel:
                 )
         if isinstance(self.epoch, str):
             raise LabkitError(f"epoch={self.epoch!r}: pass a tuple, as in epoch={(self.epoch,)!r}")
+        if not isinstance(self.assumptions, Assumptions):
+            raise LabkitError(
+                f"assumptions={self.assumptions!r}: sort the sentences by topic, as in "
+                'assumptions=Assumptions(workload="Values are unique.")'
+            )
         latencies.check(self.latency)
 
     def _check_targets(self, layouts: Sequence[Layout]) -> None:
@@ -408,16 +443,41 @@ class SystemModel:
         return Attack(s, self, rng=own_rng, nodes=nodes, end=end, pace=pace, aim=aim)
 
     def describe(self) -> list[str]:
-        """Return the model as sentences for the lab's statement."""
-        sentences = [f"A cluster has {_describe_layouts(self.clusters)}.", self._describe_links()]
-        sentences += [nemesis.describe() for nemesis in self.faults]
-        sentences.append(
-            "Only the faults listed here occur." if self.faults else "No faults occur."
-        )
-        if self.asynchronous:
-            sentences.append("Safety must not depend on timing.")
-        distinct_sentences = dict.fromkeys(sentences)
-        return [*distinct_sentences, *self.assumptions]
+        """Return the model as a few paragraphs, followed by the adversary's parameters."""
+        closing = "No other faults occur." if self.faults else "No faults occur."
+        return [*self.paragraphs().values(), closing, *self.assumptions.adversary]
+
+    def paragraphs(self) -> dict[str, str]:
+        """Return what a program may assume, by heading. A topic without content is left out."""
+        assumed = self.assumptions
+        size = f"A cluster has {describe_layouts(self.clusters)}."
+        timing = "Safety must not depend on timing." if self.asynchronous else ""
+        topics = {
+            "Nodes": [size, assumed.cluster, *self._describe_faults("Nodes"), assumed.nodes],
+            "Network": [self._describe_links(), *self._describe_faults("Network"), assumed.network],
+            "Clocks": [*self._describe_faults("Clocks"), assumed.clocks],
+            "Workload": [assumed.workload],
+            "Requirements": [timing, assumed.requirements],
+        }
+        return {
+            heading: " ".join(filter(None, sentences))
+            for heading, sentences in topics.items()
+            if any(sentences)
+        }
+
+    def _describe_faults(self, topic: str) -> list[str]:
+        sentences = []
+        earlier: list[Nemesis] = []
+        for nemesis in self.faults:
+            if nemesis.topic != topic:
+                continue
+            if nemesis.statement is not None:
+                sentences.append(nemesis.statement)
+                earlier = []  # A pronoun cannot refer across this statement.
+            elif all(nemesis.describe() != other.describe() for other in earlier):
+                sentences.append(nemesis.describe_after(earlier))
+                earlier.append(nemesis)
+        return sentences
 
     def forbids(self, fault: Fault) -> set[str]:
         """Return the kinds of a fault that this model does not allow."""
@@ -425,7 +485,7 @@ class SystemModel:
         return fault_kinds(fault, self.max_latency) - allowed_kinds
 
     def _describe_links(self) -> str:
-        delay = _describe_latency(self.latency)
+        delay = describe_latency(self.latency)
         rate = f" and carries {self.bandwidth:,.0f} bytes per second" if self.bandwidth else ""
         return f"A healthy link delivers a message in {delay}{rate}."
 
@@ -457,42 +517,6 @@ def _guess_leader(s: Scenario) -> str | None:
         return leader
     senders = [sender for sender, _ in s.log.sends[-RECENT_MESSAGES:]]
     return max(s.running(), key=senders.count, default=None)
-
-
-def _describe_latency(latency: Any) -> str:
-    if isinstance(latency, int | float):
-        return f"{latency * 1000:g} ms"
-    if not isinstance(latency, tuple):
-        return f"a time drawn from {latency!r}"
-    low, high = latency
-    return _describe_latency(low) if low == high else f"{low * 1000:g} to {high * 1000:g} ms"
-
-
-def _describe_layouts(clusters: tuple[Layout, ...]) -> str:
-    """Say how many nodes of each class there are, as in "1 Server node and 2 or 3 Client nodes"."""
-    layout_counts = [_count_by_class(layout) for layout in clusters]
-    class_names = dict.fromkeys(name for count_by_class in layout_counts for name in count_by_class)
-
-    phrases = []
-    for name in class_names:
-        node_counts = sorted({count_by_class[name] for count_by_class in layout_counts})
-        quantity = _join_words([str(number) for number in node_counts], "or")
-        noun = "node" if node_counts == [1] else "nodes"
-        phrases.append(f"{quantity} {name} {noun}" if name else f"{quantity} {noun}")
-    return _join_words(phrases, "and")
-
-
-def _count_by_class(layout: Layout) -> Counter[str]:
-    """Count a layout's nodes by class name. The name is "" if the layout is only a number."""
-    if isinstance(layout, int):
-        return Counter({"": layout})
-    return Counter(layout.values())
-
-
-def _join_words(words: list[str], conjunction: str) -> str:
-    if len(words) == 1:
-        return words[0]
-    return f"{', '.join(words[:-1])} {conjunction} {words[-1]}"
 
 
 def fault_kinds(fault: Fault, max_latency: float = 0.0) -> set[str]:

@@ -3,6 +3,7 @@
 import pytest
 
 from labkit.authoring.result_view import result_html, result_text
+from labkit.explore.counterexamples import last_failure
 from labkit.grade.grades import Job
 from labkit.grade.judging import grader
 from labkit.grade.sandboxing.sandbox import NO_SANDBOX, probe
@@ -73,6 +74,10 @@ def test_check_shows_a_cost_without_waiting_for_the_adversary(wasteful_if):
         assert "not checked: adversary" in result_text(result)
         assert "charged only to" in result_html(result)
     assert "still violates" in again.retried
+    charged = again.failed_parts[0]
+    assert last_failure.recall("echo", charged.found_in) is charged.counterexample
+    (replayed,) = checked(program(wasteful_if), f"part={charged.found_in!r}, seed={charged.seed}")
+    assert replayed.counterexample.violation == charged.counterexample.violation
 
 
 def test_a_cost_does_not_hide_the_bug_in_a_run_that_is_replayed():

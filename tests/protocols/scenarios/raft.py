@@ -17,6 +17,7 @@ from labkit.authoring import (
     SystemModel,
 )
 from labkit.check import answers_linearizable, by_name, clients_served
+from labkit.explore import Assumptions
 from labkit.protocols import raft
 from labkit.protocols.raft import AddServer, ChangeMembers, RemoveServer
 from labkit.protocols.sessions import Command, Done, Get, Put
@@ -95,7 +96,9 @@ MODEL = SystemModel(
     clusters=(SMALL, SMALL, FOUR, FIVE, LEASES),
     faults=(*raft_log.MODEL.faults, Operator()),
     epoch=("term", "role", "members"),
-    assumptions=("With leases, no clock jumps, and none gains more than a quarter on another.",),
+    assumptions=Assumptions(
+        clocks="With leases, no clock jumps, and none gains more than a quarter on another."
+    ),
 )
 WITHOUT_SKEW = replace(MODEL, faults=(*raft_log.ASYNCHRONY, Operator()))
 
