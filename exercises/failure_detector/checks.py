@@ -343,7 +343,7 @@ exercise = Exercise(
                 "messages per member per second",
                 "messages",
                 highest_load,
-                full=9,
+                full=9.5,
                 none=22,
                 statement=(
                     "Every message counts, including heartbeats, replies and those that are lost. "
