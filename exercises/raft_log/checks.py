@@ -61,7 +61,7 @@ OLD_SUCCESSIONS = 9
 MODEL = replace(
     election.MODEL,
     assumptions=Assumptions(
-        workload='A command may be any plain data except None, so 0, "" and False are commands.',
+        workload='A command may be any plain data except `None`, even `0`, `""` or `False`.',
         requirements=(
             f"{election.MODEL.assumptions.requirements} A follower must catch up with its leader "
             f"within {ELECTION_TIME + CATCH_UP_TIME:g} s of the last fault, even if no further "
