@@ -34,7 +34,6 @@ def valid(value: str) -> bool:
     """Whether a value is a well-formed block. Every client's value is."""
     return value.startswith("B")
 
-
 class Hasty(Node):
     drawn = {"label": "decision", "badge": "round"}
 
@@ -70,7 +69,6 @@ class Hasty(Node):
             voters.add(msg.signer)
             if len(voters) > self._size / 2 and self.decision is None:
                 self.decision = msg.value
-
 
 # Run this cell: the checks need it, but you do not.
 class Script(Message):

@@ -1,1 +1,3 @@
 """The given cells of choose.ipynb. `labkit release` generates this file."""
+
+

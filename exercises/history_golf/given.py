@@ -1,1 +1,3 @@
 """The given cells of history-golf.ipynb. `labkit release` generates this file."""
+
+
