@@ -181,8 +181,8 @@ def _why_server_is_silent(past: Past, id: RequestId, arrival_steps: list[Step]) 
         return Cause("done-too-high", hint, [_cite_done(release), silence])
     if answering_steps := [step for step in arrival_steps if step.sent]:
         hint = (
-            f"The server's reply to Request {number} was lost, and it does not reply to the "
-            "retries. Does it send the saved reply again?"
+            f"The server's reply to Request {number} was lost, "
+            "and it does not reply to the retries. Does it send the saved reply again?"
         )
         return Cause("silent-on-retry", hint, [silence, cite_arrival(answering_steps[0])])
     if later := _first_reaching(past, client, "number", number + 1, before=arrival_steps[0].seq):

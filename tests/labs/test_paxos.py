@@ -5,6 +5,7 @@ import pytest
 from labkit import Cluster, Message, Node
 from labkit.authoring.exercise import builder
 from labkit.check import Past
+from tests.harness.suites import lab_suite
 from exercises.paxos.checks import BROKEN, exercise, judge_schedule
 from exercises.paxos.rules import Ballots, _unsafe_proposal
 
@@ -114,3 +115,13 @@ def test_a_proposal_with_a_negative_number_is_cited_without_a_vote():
     past.memory.values[1][-2] = "tea"
     (accept,) = past.sent()
     assert len(_unsafe_proposal(past, accept).evidence) == 1
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_shared_number_is_not_blamed_if_half_of_the_servers_count_as_a_majority() -> None:
+    suite = lab_suite("paxos")
+    program = str(suite.wrong("two-servers-use-the-same-number"))
+    program = program.replace("2 * len(servers) >", "2 * len(servers) >=")
+    violation = suite.run(program, "majority", 3).violation
+    assert "with the same number" in violation.message
+    assert "had promises from 2 of 4 servers" in violation.hint

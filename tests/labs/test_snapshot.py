@@ -38,3 +38,14 @@ def test_a_shrunk_counterexample_keeps_the_channels_fifo():
     with pytest.raises(AssertionError, match="the channel from"):
         exec(counterexample.test, BANK.namespace(naive))
     exec(counterexample.test, BANK.namespace(BANK.solution))  # without the bug it passes
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_list_that_all_channels_share_is_not_blamed_on_a_transfer_of_the_same_amount() -> None:
+    program = BANK.solution.replace(
+        "{peer: [] for peer in self.peers}", "dict.fromkeys(self.peers, [])"
+    )
+    violation = BANK.run(program, "channels", 2).violation
+    assert violation.diagnosis == "mixed-channels"
+    payer, _ = violation.nodes
+    assert not any(fact.is_message and fact.node == payer for fact in violation.evidence)
