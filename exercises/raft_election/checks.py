@@ -62,11 +62,11 @@ OLD_SUCCESSIONS = 5
 # One of the adversary's runs in 11 consists of cold starts. The number is prime, so that they take
 # the place of every other kind of run equally often.
 HAS_COLD_STARTS = (*[False] * 10, True)
-# The cold starts in such a run. Timeouts that are drawn only at boot collide in about one in 60.
+# The cold starts in such a run. Timeouts that are drawn only at boot collide in about one in 120.
 COLD_STARTS = 40
 # Seconds that every message then takes, since random delays could make up for fixed timeouts. It is
-# below the usual mean, so that a correct program has no more split votes than otherwise.
-STEADY_LATENCY = 0.01
+# the least that a healthy link takes, so that even narrow random timeouts rarely split a vote.
+STEADY_LATENCY = 0.005
 POWER_CUT = 0.03  # seconds before a cold start, in which all messages in flight are lost
 
 MODEL = SystemModel(
