@@ -214,7 +214,7 @@ MUTANTS = (
         "forgets its vote",
         ForgetsItsVote,
         {"adversary": ("One vote per term", "vote-not-durable")},
-        seed=5,
+        seed=11,
     ),
     Mutant("forgets its term", ForgetsItsTerm, {"adversary": ("Monotonic terms", "not-durable")}),
     Mutant("votes for all", VotesForAll, {"adversary": ("One vote per term", "votes-again")}),

@@ -146,7 +146,7 @@ class LetsDecisionsChange(Participant):
 
 MUTANTS = (
     Mutant(
-        "tells before it writes", TellsBeforeItWrites, {"adversary": "AC1, one decision"}, seed=31
+        "tells before it writes", TellsBeforeItWrites, {"adversary": "AC1, one decision"}, seed=55
     ),
     Mutant(
         "commits with a majority",
@@ -154,11 +154,11 @@ MUTANTS = (
         {"adversary": "AC3, commit needs every Yes"},
     ),
     Mutant("presumes commit", PresumesCommit, {"adversary": "AC1, one decision"}),
-    Mutant("forgets too soon", ForgetsTooSoon, {"adversary": "AC1, one decision"}, seed=31),
+    Mutant("forgets too soon", ForgetsTooSoon, {"adversary": "AC1, one decision"}, seed=32),
     Mutant("tells once", TellsOnce, {"one client": "AC5, all decide"}, seed=2),
     Mutant("aborts alone", AbortsAlone, {"adversary": "AC1, one decision"}, seed=10),
     Mutant("commits alone", CommitsAlone, {"adversary": "AC3, commit needs every Yes"}),
-    Mutant("forgets its vote", ForgetsItsVote, {"adversary": "AC1, one decision"}, seed=5),
+    Mutant("forgets its vote", ForgetsItsVote, {"adversary": "AC1, one decision"}, seed=18),
     Mutant("promises nothing", PromisesNothing, {"adversary": "AC1, one decision"}, seed=10),
     Mutant(
         "aborts without a record", AbortsWithoutARecord, {"adversary": "AC1, one decision"}, seed=54
