@@ -33,12 +33,12 @@ _MEASURES = (
     "gradually."
 )
 _LIMITS = (
-    "A limit applies to every single run. If a run exceeds it, the part after the limit's name "
-    "earns nothing. No other part loses points for it, not even the one that made the run."
+    "A limit applies to every single run, and belongs to one part. If any run exceeds it, that "
+    "part earns nothing. No other part loses points for it, not even the one that made the run."
 )
 _LIMITS_OF_THE_TASK = (
-    "A program could avoid the point of this lab by ignoring what follows. So here, as with a "
-    "safety rule, every part that finds a violation earns nothing."
+    "Some limits define the task itself, because a program could avoid the point of this lab by "
+    "ignoring them. As with a safety rule, every part that finds a violation earns nothing."
 )
 
 
