@@ -126,8 +126,9 @@ MODEL = SystemModel(
     any_requests=True,
     epoch=("view", "role"),
     leader=_primary,
+    joining="Clerk",
     assumptions=Assumptions(
-        cluster="More clerks may join later, and a user may move from one clerk to another.",
+        cluster="A user may move from one clerk to another.",
         nodes=(
             "The view service never crashes, and no server of the first view crashes before that "
             "view is acknowledged. The `boot` in a Ping says how often its sender has started, as "

@@ -89,8 +89,8 @@ MODEL = SystemModel(
     asynchronous=True,
     any_requests=True,
     epoch=("raft.term", "raft.role"),
+    joining="Clerk",
     assumptions=Assumptions(
-        cluster="More clerks may join later.",
         requirements=(
             "A clerk must make progress only while it can reach a connected majority of the "
             "servers. A new clerk must be able to read all data, even if the earlier clerks are "

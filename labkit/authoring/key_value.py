@@ -147,7 +147,7 @@ def add_clerks(s: Scenario, count: int, model: SystemModel) -> SystemModel:
     Args:
         s: The scenario.
         count: How many to add. Their ids continue "client1", "client2", and so on.
-        model: The lab's model.
+        model: The lab's model, which should have `joining="Clerk"`.
 
     Returns:
         The model to attack with. The new clerks reach both sides of its partitions, which would

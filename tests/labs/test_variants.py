@@ -106,6 +106,16 @@ def test_the_untouched_stub_gets_nothing_and_is_told_why(name: str) -> None:
     assert any(said in result.parts[0].message for said in told)
 
 
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("lab", ["primary-backup", "replicated-store"])
+def test_the_clerks_that_an_adversary_adds_are_within_its_model(lab: str) -> None:
+    suite = lab_suite(lab)
+    run = suite.run(suite.solution, "adversary", 6)
+    additions = [fault for fault in run.faults if fault.action == "add"]
+    assert additions
+    assert not any(map(suite.part("adversary").model.forbids, additions))
+
+
 def test_the_capstone_does_not_keep_restarting_servers_that_cannot_boot() -> None:
     run = lab_suite("sharded-store").run(lab_suite("sharded-store").stub, "together", 0)
     assert len(list(run.trace.select("start"))) < 200

@@ -285,6 +285,7 @@ class SystemModel:
             The adversary aims at such changes. By default it goes by names such as "term".
         leader: Returns the node that matters most at the moment, if any. The adversary aims at it.
         assumptions: Further sentences for the model's text.
+        joining: The name of a class of which the workload adds further nodes, if it does.
         long_fault: The virtual seconds of one further partition or crash, which follows an attack.
             It occurs only if `faults` allows one of any length, and ends early in a very busy run.
 
@@ -307,6 +308,7 @@ class SystemModel:
     leader: Callable[[Scenario], str | None] = Scenario.leader
     assumptions: Assumptions = NO_ASSUMPTIONS
     long_fault: float = 0.0
+    joining: str = ""
 
     def __post_init__(self) -> None:
         is_single_layout = isinstance(self.clusters, int | Mapping)
@@ -451,6 +453,8 @@ class SystemModel:
         """Return what a program may assume, by heading. A topic without content is left out."""
         assumed = self.assumptions
         size = f"A cluster has {describe_layouts(self.clusters)}."
+        if self.joining:
+            size += f" More {noun_for(self.joining)}s may join later."
         timing = "Safety must not depend on timing." if self.asynchronous else ""
         topics = {
             "Nodes": [size, assumed.cluster, *self._describe_faults("Nodes"), assumed.nodes],
@@ -482,6 +486,8 @@ class SystemModel:
     def forbids(self, fault: Fault) -> set[str]:
         """Return the kinds of a fault that this model does not allow."""
         allowed_kinds = {kind for nemesis in self.faults for kind in nemesis.kinds}
+        if self.joining:
+            allowed_kinds.add("add")
         return fault_kinds(fault, self.max_latency) - allowed_kinds
 
     def _describe_links(self) -> str:
