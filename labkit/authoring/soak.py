@@ -124,8 +124,6 @@ def _problem_with(run: Run, model: SystemModel | None) -> str | None:
         return f"undecided: {run.undecided}"
     if model is not None:
         forbidden_kinds = {kind for fault in run.faults for kind in model.forbids(fault)}
-        # A new node, such as a wide run's clerk, belongs to the workload: no nemesis adds one.
-        forbidden_kinds.discard("add")
         if forbidden_kinds:
             return (
                 f"the system model does not allow these faults: "

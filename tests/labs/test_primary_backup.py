@@ -5,7 +5,6 @@ from dataclasses import replace
 
 import pytest
 
-from labkit.authoring.soak import _problem_with
 from labkit.check import Past
 from tests.harness.suites import lab_suite
 
@@ -50,13 +49,6 @@ def test_a_view_that_is_announced_after_its_backup_has_restarted_may_be_replaced
     assert run.violation is None
     first_view, late_view, last_view = _announced_views(run.trace)[-3:]
     assert first_view["backup"] != late_view["backup"] == last_view["backup"]
-
-
-@pytest.mark.usefixtures("slow")
-def test_the_audit_takes_the_added_clerks_for_no_fault():
-    run = PRIMARY_BACKUP.run(PRIMARY_BACKUP.solution, "adversary", 6)
-    assert run.faults.only("add")
-    assert _problem_with(run, PRIMARY_BACKUP.part("adversary").model) is None
 
 
 def _announced_views(trace):
