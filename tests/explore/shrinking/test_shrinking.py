@@ -97,8 +97,8 @@ def test_removing_any_fault_or_delivery_from_a_shrunk_run_makes_it_pass():
 @pytest.mark.usefixtures("slow")
 def test_shrinking_stops_at_its_limit_and_keeps_the_best():
     run = first_failing_run()
-    shrunk = shrink(ELECTION, run, model=ELECTION.model, budget=3_000)
-    assert not shrunk.is_complete and 3_000 <= shrunk.spent < 3_100 + 2 * len(run.trace)
+    shrunk = shrink(ELECTION, run, model=ELECTION.model, budget=2_000)
+    assert not shrunk.is_complete and 2_000 <= shrunk.spent < 2_100 + 2 * len(run.trace)
     assert shrunk.run.violation.cause == run.violation.cause
     assert len(shrunk.run.faults) < len(run.faults)
 
