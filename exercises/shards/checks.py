@@ -498,7 +498,8 @@ def store_rules(within: float, settled: float) -> tuple[Rule, ...]:
         *CONTROLLER_RULES,
         key_value.linearizability(diagnose.why_wrong),
         rules.progress(within, settled, diagnose.why_unanswered),
-        rules.garbage_collection(settled, diagnose.unfinished_move),
+        rules.hand_over(settled, diagnose.unfinished_move),
+        rules.garbage_collection(settled),
         rules.few_queries,
         CONTROLLER_TRAFFIC,
     )
@@ -550,7 +551,7 @@ exercise = Exercise(
             scenario=moves,
             rules=(*RULES, UNAFFECTED_SHARDS),
             runs=6,
-            pays_for=(rules.garbage_collection(MOVE_TIME, diagnose.unfinished_move),),
+            pays_for=(rules.garbage_collection(MOVE_TIME),),
         ),
         part(
             "large",

@@ -5,7 +5,7 @@ The lab sharded-store uses them too; there, an owner is a group of servers.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from hashlib import sha256
@@ -470,10 +470,11 @@ class Leftover(NamedTuple):
     text: str
     fact: Evidence
     hint: str = ""
+    is_missing_at_owner: bool = False
 
 
-def _describe_hand_over(past: Past, server: str, key: str, location: str) -> tuple[str, str]:
-    """Return the verdict and the hint on a key that a former owner still has."""
+def _leftover_key(past: Past, server: str, key: str, location: str, fact: Evidence) -> Leftover:
+    """Describe a key that a former owner still has."""
     shard = shard_of(key)
     new_owner = owner(past, shard)
     kept = f"{server} still has {key!r} {location}"
@@ -482,12 +483,13 @@ def _describe_hand_over(past: Past, server: str, key: str, location: str) -> tup
             f"{new_owner} has that key too. Does {server} learn that the hand-over is complete, "
             "even after a lost message or a restart, and does it then delete its copy?"
         )
-        return f"{kept}, although it no longer owns that shard", hint
+        return Leftover(f"{kept}, although it no longer owns that shard", fact, hint)
     text = (
         f"the hand-over of shard {shard} has not finished in time: {kept}, and the new owner "
         f"{new_owner} shows no copy of it"
     )
-    return text, "What is the hand-over waiting for, and what makes it try again?"
+    hint = "What is the hand-over waiting for, and what makes it try again?"
+    return Leftover(text, fact, hint, is_missing_at_owner=True)
 
 
 def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | None:
@@ -498,14 +500,13 @@ def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | Non
         for key in foreign_keys:
             if not any(key in dictionary for dictionary in dictionaries):
                 continue
-            text, hint = _describe_hand_over(past, server, key, location)
             for name, value in past.state[server].items():
                 if _has_key(value, key):
                     fact = past.cite(server, name, f"{server}'s `{name}` holds {key!r}")
-                    return Leftover(text, fact, hint)
+                    return _leftover_key(past, server, key, location, fact)
             write = _last_write(past, server, key)
             fact = cite(write, f"After this step, {server}'s disk holds {key!r}")
-            return Leftover(text, fact, hint)
+            return _leftover_key(past, server, key, location, fact)
 
     # An encoded copy escapes that search, but not the limit on size. The limit includes half the
     # size of a large value for the server's other state.
@@ -518,21 +519,47 @@ def _find_leftover(past: Past, server: str, owners: list[Any]) -> Leftover | Non
     return None
 
 
-def garbage_collection(settled: float, explain: Callable[[Past], Cause | None]) -> Rule:
+def _leftovers(past: Past) -> Iterator[tuple[str, Leftover]]:
+    owners = [owner(past, shard) for shard in SHARDS]
+    for server in filter(is_server, past.nodes):
+        if leftover := _find_leftover(past, server, owners):
+            yield server, leftover
+
+
+def _report_leftover(
+    past: Past, server: str, leftover: Leftover, cause: Cause | None = None
+) -> Violation:
+    cause = cause or Cause("kept", leftover.hint, cite_last_exchange(past, server))
+    return cause.violation(leftover.text, [server], [leftover.fact, *cite_last_order(past)])
+
+
+def hand_over(settled: float, explain: Callable[[Past], Cause | None]) -> Rule:
+    """Make the rule that a shard reaches its new owner within `settled` seconds of its move.
+
+    It must precede `garbage_collection`, which would take a stalled move for a mere cost.
+    """
+    statement = f"A shard reaches its new owner within {settled:g} s of its move."
+    rule = Rule("Hand-over", statement, "liveness")
+
+    def has_stalled(past: Past) -> Violation | None:
+        for server, leftover in _leftovers(past):
+            cause = explain(past)
+            if cause or leftover.is_missing_at_owner:
+                return _report_leftover(past, server, leftover, cause)
+        return None
+
+    _when_settled(rule, settled, has_stalled)
+    return rule
+
+
+def garbage_collection(settled: float) -> Rule:
     """Make the rule that a server deletes a shard within `settled` seconds of its move."""
-    rule = Rule(
-        "Hand-over and garbage collection",
-        f"Within {settled:g} s of a move, the old owner has handed the shard over and deleted it.",
-        "cost",
-    )
+    statement = f"A server deletes a shard within {settled:g} s of its move."
+    rule = Rule("Garbage collection", statement, "cost")
 
     def keeps_moved_shard(past: Past) -> Violation | None:
-        owners = [owner(past, shard) for shard in SHARDS]
-        for server in filter(is_server, past.nodes):
-            if leftover := _find_leftover(past, server, owners):
-                text, fact, hint = leftover
-                cause = explain(past) or Cause("kept", hint, cite_last_exchange(past, server))
-                return cause.violation(text, [server], [fact, *cite_last_order(past)])
+        for server, leftover in _leftovers(past):
+            return _report_leftover(past, server, leftover)
         return None
 
     _when_settled(rule, settled, keeps_moved_shard)
