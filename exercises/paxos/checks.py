@@ -784,11 +784,12 @@ COST = Measure(
     full=13,
     none=MAX_MESSAGES,
     statement=(
-        "Every message from one server to another counts, including heartbeats and messages to the "
-        "two of the five servers that are down. Clients propose values for 25 slots, each as soon "
-        "as the previous one is answered. If a decision takes one round trip between servers, that "
-        "is about 15 decisions per second. After every eight slots, the clients ask another server "
-        "about an old slot, pause for 0.1 s, and choose a server for the next eight."
+        "This part runs five servers, two of which are down. Every message from one server to "
+        "another counts, including heartbeats and messages to those two. Clients propose values "
+        "for 25 slots, each as soon as the previous one is answered. If a decision takes one round "
+        "trip between servers, that is about 15 decisions per second. After every eight slots, the "
+        "clients ask another server about an old slot, pause for 0.1 s, and choose a server for "
+        "the next eight."
     ),
 )
 COST_AFTER_FAULTS = steady_state_cost(
