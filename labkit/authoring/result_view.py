@@ -183,6 +183,9 @@ def _call_for_part(part: PartResult, result: ExerciseResult) -> str:
 def _how_to_go_on(part: PartResult, result: ExerciseResult) -> str:
     if not result.has_stopped:
         return ""
+    if any(other.name == part.charged_by and other.is_open for other in result.parts):
+        call = f'check("{result.exercise}", part="{part.charged_by}", all_parts=True)'
+        return f"To check `{part.charged_by}` in spite of this cost: `{call}`."
     return (
         f"To check one part: `{_call_for_part(part, result)}`. "
         f'For all parts: `check("{result.exercise}", all_parts=True)`.'

@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from labkit.authoring.charges import payers_of
 from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.labs import load, place_in_lab
@@ -157,12 +158,27 @@ def check(
 
     if part is None:
         result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
+    elif result.score and (note := _open_charge_note(exercise, retrials)):
+        return replace(result, notes=(*result.notes, note))
     record_lab(result, notebook)
     if part is not None or result.score < result.max:
         return result
     if note := save_passing_answer(lab, exercise.nodes, notebook):
         result = replace(result, notes=(*result.notes, note))
     return _with_next_link(result, lab)
+
+
+def _open_charge_note(exercise: Exercise, retrials: Retrials) -> str:
+    """Say why a single part's points are not recorded, if it pays for another part's failure."""
+    payers = payers_of(exercise.parts)
+    for failure in retrials.failures:
+        if failure.rule in payers and failure.part != payers[failure.rule].name:
+            return (
+                f"these points are not recorded, because this part also pays for a run of "
+                f"`{failure.part}` that has violated “{failure.rule}”. "
+                f'`check("{exercise.name}")` tries that run again'
+            )
+    return ""
 
 
 def _remember(
