@@ -61,7 +61,7 @@ def shard_of(key: str) -> int:
 
 def shards_of(call: Call) -> list[int]:
     """Return the shards that a request or a transaction needs."""
-    commands = call.request["commands"] or [call.request]
+    commands = call.request["commands"] if call.kind == "Transact" else [call.request]
     return sorted({shard_of(command["key"]) for command in commands})
 
 
