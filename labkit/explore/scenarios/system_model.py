@@ -32,6 +32,8 @@ Layout = int | Mapping[str, str]
 # The smallest cluster in which a majority survives the loss of a node.
 DEFAULT_CLUSTERS = (3,)
 NO_ASSUMPTIONS = Assumptions()
+# What the faults of links count as, in the terms of `fault_kinds`.
+NETWORK_KINDS = ("partition", "loss", "duplicate", "delay")
 
 # The probability that a run uses a given nemesis at all. See `SystemModel.nemeses`.
 NEMESIS_PROBABILITY = 0.65
@@ -239,7 +241,7 @@ class Nemesis(ABC):
     def topic(self) -> str:
         """The heading of the paragraph that describes it."""
         first_kind = self.kinds[0] if self.kinds else ""
-        if first_kind in ("partition", "loss", "duplicate", "delay"):
+        if first_kind in NETWORK_KINDS:
             return "Network"
         return "Clocks" if first_kind == "clock" else "Nodes"
 
