@@ -1,5 +1,6 @@
 """The diagrams that a learner sees without running a cell: how they are released and updated."""
 
+import json
 from contextlib import closing
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from labkit.catalog import Unit, cells, use_course
 from labkit.course.program.definitions import Cell
 from labkit.course.program.skipped_cells import needed_names
 from labkit.course.publish.diagrams import missing_diagrams
+from labkit.course.publish.trust import has_only_inert_outputs
 from labkit.course.updates.merging import merge_notebook
 from tests.harness.courses import labkit, replace_in
 from tests.harness.suites import COURSE
@@ -98,6 +100,31 @@ def test_jupyter_trusts_a_notebook_only_as_it_was_handed_out(tmp_path: Path, mon
     assert is_trusted_after_start()
     replace_in(file, "<table>", "<script>")
     assert not is_trusted_after_start()
+
+    replace_in(unit.solved, "<table>", "<script>")
+    assert labkit("release").exit_code == 0
+    file.unlink()
+    assert not is_trusted_after_start()
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        {"application/javascript": "alert(1)"},
+        {"image/svg+xml": "<svg/>"},
+        {"text/html": ["<scr", "ipt>alert(1)"]},
+        {"text/html": '<img src="x" onerror="alert(1)">'},
+        {"text/html": '<style><p title="</style><script>alert(1)</script>">'},
+        {"text/html": '<iframe src="x">'},
+    ],
+)
+def test_an_output_that_may_run_a_script_is_not_inert(data: dict) -> None:
+    assert not has_only_inert_outputs({"cells": [{"outputs": [{"data": data}]}]})
+
+
+def test_the_stock_notebooks_have_only_inert_outputs() -> None:
+    for entry in COURSE.entries:
+        assert has_only_inert_outputs(json.loads(entry.notebook.read_bytes())), entry.name
 
 
 @pytest.mark.usefixtures("slow")
