@@ -114,7 +114,7 @@ def _reports(promise: Envelope) -> list[Report]:
 
 def _abbreviate(value: Any) -> str:
     text = show(value)
-    return text if len(text) <= 24 else f"{text[:12]}…"
+    return text if len(text) <= 24 else f"{text[:12]}…{text[-1]}"
 
 
 def _quorum(past: Past) -> int:
@@ -259,7 +259,10 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
     if len(last_vote) < quorum:
         if not any(isinstance(message["n"], int) and message["n"] < n for message in past.sent()):
             return None  # the lowest number needs no promises
-        text = f"{fact}, but has promises only from {id_list(list(last_vote))}"
+        text = (
+            f"{fact}, but has promises from at most {len(last_vote)} of {len(past.nodes)} servers "
+            f"({id_list(list(last_vote))})"
+        )
         hint = f"Phase 1 needs {quorum} promises for this number"
         evidence = [_cite_accept(accept), *map(_cite_promise, promises.values())]
         return Violation(text, [node], hint, "too-few-promises", evidence=evidence)
@@ -328,11 +331,14 @@ def _incomplete_promise(past: Past, message: Envelope) -> Violation | None:
 
     for (slot, n), voters in ballots.votes.items():
         if node in voters and ballots.is_live(slot) and promise.excludes(slot, n):
-            text = (
-                f"{node} accepted proposal {n} for slot {slot}, "
-                f"but its Promise to {message.receiver} omits it"
-            )
             cause = _why_vote_omitted(past, voters[node], slot, reported.get(slot, 0))
+            # Without what came in between, the code that builds the Promise would seem to be wrong.
+            history = f"{node} accepted proposal {n} for slot {slot}"
+            if _restart_since(past, voters[node]):
+                history += " before a restart"
+            if cause.diagnosis == "accepted-lower":
+                history += f", and later the lower proposal {reported.get(slot, 0)}"
+            text = f"{history}; its Promise to {message.receiver} does not report proposal {n}"
             evidence = [
                 cite(message, f"{node}'s Promise for number {promise.n} omits proposal {n}"),
                 _cite_vote(voters[node], slot, n),
@@ -352,7 +358,8 @@ def _hint_if_unwritten(message: Envelope, what: str) -> str:
 def _why_vote_omitted(past: Past, vote: Envelope, slot: int, reported_number: int) -> Cause:
     """Explain why an acceptor has reported a lower number for a slot than that of its vote."""
     for message in past.sent(vote.sender):
-        if message.seq > vote.seq and message["slot"] == slot and message["n"] == reported_number:
+        is_later_vote = message.seq > vote.seq and message.kind in ("Accept", "Accepted")
+        if is_later_vote and message["slot"] == slot and message["n"] == reported_number:
             hint = (
                 f"It later accepted proposal {reported_number}. "
                 "Is that safe once it has accepted a higher-numbered proposal?"
