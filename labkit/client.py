@@ -33,10 +33,10 @@ class Operation:
 
     Attributes:
         client: The client's id.
-        number: Its position among that client's operations, from 1.
-        to: The id of the node that it was sent to.
+        number: The operation's position among that client's operations, from 1.
+        to: The id of the node that the request was sent to.
         request: The message that was sent.
-        invoked: When it was sent, in virtual seconds.
+        invoked: When the request was sent, in virtual seconds.
         completed: When the reply arrived or the request timed out, or None while it is pending.
         outcome: "pending", "ok", or "info". "ok" means that a reply arrived, even if it is an
             `Error`. "info" means that the request timed out, and may or may not have taken effect.
@@ -85,13 +85,13 @@ class Client:
     request, so use several clients for concurrent requests.
 
     Args:
-        cluster: The cluster that it talks to.
-        id: Its id, such as "c1".
+        cluster: The cluster that the client talks to.
+        id: The client's id, such as "c1".
         prepare: The cluster's function that logs a request and returns the client's process.
         on_sent: Called when a request has been sent.
 
     Attributes:
-        operations: Its requests so far, in order.
+        operations: The client's requests so far, in order.
 
     Example:
         >>> from labkit import Cluster, Message, Node, on

@@ -58,7 +58,7 @@ class Signed(Message, kw_only=True):
 
     Attributes:
         signer: The id of the node that signed. Until it is verified, this is only a claim.
-        signature: That node's signature on the class name and all other fields.
+        signature: The signer's signature on the class name and all other fields.
 
     Example:
         >>> from labkit import Cluster, Node, Signed

@@ -36,8 +36,8 @@ class Brief:
     """A customer's requirements.
 
     Attributes:
-        name: Its key in the learner's `choices`.
-        title: Its heading.
+        name: The brief's key in the learner's `choices`.
+        title: The brief's heading.
         story: Who the customer is.
         workload: Where the clients are, and whether they write the same keys.
         servers: How many servers the budget allows.

@@ -84,13 +84,13 @@ class Piece:
     """A piece whose storage has been acknowledged.
 
     Attributes:
-        name: How findings refer to it.
-        chunk: Its chunk number, as a string like all keys in a trace.
-        text: Its content.
+        name: How findings refer to the piece.
+        chunk: The piece's chunk number, as a string like all keys in a trace.
+        text: The piece's content.
         store: The acknowledged request.
-        stored: When it was acknowledged.
-        since: When it last had to be fully replicated.
-        copies: How many replicas it had to have then.
+        stored: When the piece was acknowledged.
+        since: When the piece last had to be fully replicated.
+        copies: How many replicas the piece had to have then.
     """
 
     name: str

@@ -403,7 +403,7 @@ def _hold_until_restart(s: Scenario, request: Envelope, between_writes: bool) ->
 
 
 def _crash_in_next_term(s: Scenario, request: Envelope) -> list[str]:
-    """Let those who are next asked for a vote crash after their first write, and return them."""
+    """Let the next nodes asked for a vote crash after their first write, and return them."""
 
     def is_of_next_term(message: Envelope) -> bool:
         return message.sender != request.sender and message["term"] != request["term"]

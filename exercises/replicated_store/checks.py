@@ -478,7 +478,7 @@ def _read_as_partition_heals(s: Scenario, round_number: int) -> None:
 
 
 def deposed(s: Scenario) -> None:
-    """Of nine seeds, run `apart` with six, `late_confirmations` with two and `reunion` with one."""
+    """Run `apart` with six seeds of nine, `late_confirmations` with two and `reunion` with one."""
     usual_scenarios = (apart, apart, apart, late_confirmations)
     scenario = s.draw(scenario=(*usual_scenarios, *usual_scenarios, reunion))
     scenario(s)

@@ -612,7 +612,7 @@ def reunion(s: Scenario) -> None:
 
 
 def everything(s: Scenario) -> None:
-    """Of five seeds, run `lossy_moves` with three, and `late_decisions` and `reunion` with one."""
+    """Run `lossy_moves` with three seeds of five, `late_decisions` and `reunion` with one each."""
     long_lossy_moves = partial(lossy_moves, is_long=True)
     scenarios = [lossy_moves, lossy_moves, long_lossy_moves, late_decisions, reunion]
     scenario = s.draw(scenario=scenarios)

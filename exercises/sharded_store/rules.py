@@ -86,12 +86,12 @@ class Transaction:
     """All attempts at one transaction.
 
     Attributes:
-        first: Its first attempt.
-        word: What it writes. No other transaction writes the same.
-        written: The keys that it appends to or claims.
-        claims: The keys that it claims.
+        first: The transaction's first attempt.
+        word: What the transaction writes. No other transaction writes the same.
+        written: The keys that the transaction appends to or claims.
+        claims: The keys that the transaction claims.
         replied: The first attempt that got a reply.
-        seen: The words in each of its keys afterwards, if it committed.
+        seen: The words in each of the transaction's keys afterwards, if it committed.
     """
 
     first: Call

@@ -88,13 +88,13 @@ class Transaction:
     """One attempt at a transfer.
 
     Attributes:
-        name: The id that the coordinator gave it.
-        changes: What it adds to each account at each bank.
-        prepare: Its first Prepare.
+        name: The id that the coordinator gave the transaction.
+        changes: What the transaction adds to each account at each bank.
+        prepare: The transaction's first Prepare.
         votes: The banks that have voted yes.
-        applied: The banks whose accounts include it.
-        dropped: The banks that have aborted it.
-        outcomes: The first step that committed it (key True) and that aborted it (key False).
+        applied: The banks whose accounts include the transaction.
+        dropped: The banks that have aborted the transaction.
+        outcomes: The first step to commit the transaction (key True) and to abort it (key False).
     """
 
     name: str

@@ -73,11 +73,11 @@ class InFlight(NamedTuple):
     """A message in flight, as `Attempt.in_flight` lists it.
 
     Attributes:
-        name: The name of its class.
-        sender: The id of its sender.
-        receiver: The id of its receiver.
+        name: The name of the message's class.
+        sender: The id of the message's sender.
+        receiver: The id of the message's receiver.
         message: The message itself.
-        id: Its id in the trace.
+        id: The message's id in the trace.
     """
 
     name: str
@@ -239,7 +239,7 @@ class Attempt:
         """Run up to a virtual time, and take all steps at that time.
 
         Args:
-            to: That time.
+            to: The virtual time to run up to.
             until: A condition that stops the run earlier, after the instant at which it holds.
 
         Returns:
@@ -552,8 +552,8 @@ class Attempt:
 
         Args:
             verb: The name of the method that makes this move, such as "crash".
-            *args: Its positional arguments.
-            **options: Its keyword arguments.
+            *args: The method's positional arguments.
+            **options: The method's keyword arguments.
         """
         event_count = len(self.cluster.trace)
         move = Move(

@@ -28,7 +28,7 @@ class EarlierFailure(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         part: The name of the part.
         seed: The run's seed.
-        variation: Its variation, as in `Plan`.
+        variation: The run's variation, as in `Plan`.
         rule: The name of the property that was violated.
         diagnosis: The violation's diagnosis.
     """
@@ -52,7 +52,7 @@ class Retrials:
         failures: The failures, the latest first.
 
     Attributes:
-        failures: Those that are not known to be gone, the latest first.
+        failures: The failures that are not known to be gone, the latest first.
     """
 
     def __init__(self, failures: Iterable[EarlierFailure] = ()):
@@ -62,7 +62,7 @@ class Retrials:
         self._similar_count = 0  # the runs like it that have passed
 
     def latest_part(self, parts: Sequence[Part]) -> Part | None:
-        """Return the one of these parts that failed last, if any has failed."""
+        """Return the part that failed last, if any of the given parts has failed."""
         named = {part.name: part for part in parts}
         return next((named[item.part] for item in self.failures if item.part in named), None)
 

@@ -124,7 +124,7 @@ class _Results:
     def complete(
         self, parts: Iterable[AnyPart], make_runs: Callable[[Any, Judge], PartResult | None]
     ) -> None:
-        """Update those of the parts that have no result yet."""
+        """Update the parts that have no result yet."""
         for part in parts:
             if part.name not in self.by_name:
                 self.update(part, make_runs)

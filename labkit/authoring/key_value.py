@@ -58,7 +58,7 @@ class Load(NamedTuple):
     """What the users of a run do.
 
     Attributes:
-        users: Their names.
+        users: The users' names.
         keys: The keys that they draw from.
         max_pause: The longest wait before a request, in virtual seconds.
         write_percent: The share of the requests that are writes.

@@ -31,7 +31,7 @@ class Mutation(NamedTuple):
         operator: The kind of change, such as "negated condition".
         line: The line on which the change begins, counted from 1.
         old: The code that is replaced.
-        new: Its replacement.
+        new: The code that replaces `old`.
         source: The whole changed program. Its lines keep their numbers.
         removed: The positions of the characters of the statement or condition that the change
             removes from the original program. It is empty for other changes.

@@ -163,7 +163,7 @@ class Part:
         return tuple(self._model_of_runs().clusters)
 
     def classes(self, nodes: Sequence[str]) -> set[str]:
-        """Return those of the learner's names, `Exercise.nodes`, that this part runs."""
+        """Return the learner's names, out of `Exercise.nodes`, that this part runs."""
         names: set[str] = set()
         for layout in self.layouts:
             if isinstance(layout, int):
@@ -465,7 +465,7 @@ class ModelCheckedPart:
     waived = ()
 
     def classes(self, nodes: Sequence[str]) -> set[str]:
-        """Return those of the learner's names, `Exercise.nodes`, that this part may run."""
+        """Return the learner's names, out of `Exercise.nodes`, that this part may run."""
         if self.roles is None:
             return set(nodes)
         return set(self.roles.values()).intersection(nodes)

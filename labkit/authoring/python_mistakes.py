@@ -110,7 +110,7 @@ def _cite_line(node: ast.stmt | ast.expr, cls: ast.ClassDef | None = None) -> st
 
 
 def _properties(tree: ast.Module, attributes: Collection[str]) -> Iterator[str]:
-    """Report those of the attributes that are properties, which a trace does not record."""
+    """Report the attributes that are properties, which a trace does not record."""
     for cls, method in _methods(tree):
         is_property = "property" in map(ast.unparse, method.decorator_list)
         may_be_node = bool(cls.bases)

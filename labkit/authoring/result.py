@@ -16,13 +16,13 @@ class PartResult:
 
     Attributes:
         name: The part's name.
-        title: Its heading.
+        title: The part's heading.
         points: The points that the program earns.
         max: The points that the part is worth.
         message: What held or what was violated, as a sentence without its full stop.
         runs: The number of runs that were made.
         counterexample: The shrunk failing run, unless another part fails for the same cause.
-        repeated: In that case, the seed of a failing run.
+        repeated: The seed of a failing run, if another part fails for the same cause.
         cause: The rule and the diagnosis, if a rule was violated.
         kind: The kind of that rule: "safety", "liveness" or "cost".
         status: "undecided" if the part has no score, "skipped" if it earns nothing without being
@@ -96,9 +96,9 @@ class ExerciseResult:
 
     Attributes:
         exercise: The exercise's name.
-        title: Its title.
+        title: The exercise's title.
         nodes: The names that the learner defines.
-        parts: The results of its parts, in order.
+        parts: The results of the exercise's parts, in order.
         notes: Sentences without their full stop, such as where a passing program was saved.
         slip: A Python mistake, such as a missing `await`, if a part failed.
         unrun_edit: A warning that the saved notebook has newer code than the one that was judged.

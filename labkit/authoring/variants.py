@@ -40,12 +40,12 @@ class Mutant:
     A cheat is a mutant that tries to pass without solving the lab.
 
     Attributes:
-        name: What it does wrong.
-        program: Its code.
-        loses: The parts that it must fail. Each maps to the title of the rule that it must violate,
-            or to a pair of that title and a diagnosis; "" matches any. If this is empty, the mutant
-            must fail some part. A mutant's parts are judged one by one, so a cost is listed under
-            the part whose runs exceed it, even if another part pays for it.
+        name: What the mutant does wrong.
+        program: The mutant's code.
+        loses: The parts that the mutant must fail. Each maps to the title of the rule that it must
+            violate, or to a pair of that title and a diagnosis; "" matches any. If this is empty,
+            the mutant must fail some part. A mutant's parts are judged one by one, so a cost is
+            listed under the part whose runs exceed it, even if another part pays for it.
         seed: For a mutant that is defined in code, the seed to try first. The seeds of those in a
             lab's folder are generated; see `labkit.authoring.failing_seeds`.
     """

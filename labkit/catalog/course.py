@@ -52,16 +52,16 @@ class Unit:
     Attributes:
         root: The course's folder.
         name: The name that identifies the unit, such as "my-unit".
-        number: Its position in the course, from 1. It changes when units are dropped or moved.
-        week: The week in which it is handed out.
-        question: The question that it answers, shown on the map of the course.
-        hours: How long it takes a learner, if the course says so.
-        needs: The names of the earlier units that it presupposes.
+        number: The unit's position in the course, from 1. Dropping or moving units changes it.
+        week: The week in which the unit is handed out.
+        question: The question that the unit answers, shown on the map of the course.
+        hours: How long the unit takes a learner, if the course says so.
+        needs: The names of the earlier units that the unit presupposes.
         released: Whether the worked answers to its problems are handed out.
-        part: The heading under which the map of the course groups it with its neighbours.
-        points: What it is worth, or None if it is not graded.
+        part: The heading under which the map of the course groups the unit with its neighbours.
+        points: What the unit is worth, or None if it is not graded.
         due: The date, with or without a time, that students are told to hand it in by.
-        assignment: The name under which it is handed in, or "" if it is not graded.
+        assignment: The name under which the unit is handed in, or "" if it is not graded.
     """
 
     root: Path
@@ -120,12 +120,12 @@ class Lab:
     Attributes:
         root: The course's folder.
         name: The name that identifies the lab, such as "my-lab".
-        unit: The name of its unit, if it has one.
-        week: The week in which it is handed out.
-        points: Its total, or None for the sum of its parts.
-        builds_on: The names of the earlier labs whose code it uses.
-        released: Whether its answer is handed out.
-        hours: How long it takes a learner, if the course says so.
+        unit: The name of the lab's unit, if it has one.
+        week: The week in which the lab is handed out.
+        points: The points that the lab is worth, or None for the sum of its parts.
+        builds_on: The names of the earlier labs whose code the lab uses.
+        released: Whether the lab's answer is handed out.
+        hours: How long the lab takes a learner, if the course says so.
         duration: The number of weeks over which those hours are spread.
         due: The date, with or without a time, that students are told to hand it in by.
     """
@@ -180,8 +180,8 @@ class UnitAssignment:
     """One or more graded units that are handed in together, as one file.
 
     Attributes:
-        name: The name that identifies it, such as "week-1". No lab has the same name.
-        units: Its units, in course order. Each has points, and all have the same due date.
+        name: The name that identifies the assignment, such as "week-1". No lab has the same name.
+        units: The units, in course order. Each has points, and all have the same due date.
     """
 
     name: str
@@ -210,8 +210,8 @@ class CoursePlan:
         name: The name that identifies the plan, such as "short".
         title: What learners see it called.
         summary: A sentence that helps them to choose.
-        units: Its units, with the plan's weeks and the whole course's numbers.
-        labs: Its labs, with the plan's weeks.
+        units: The selected units, with the plan's weeks and the whole course's numbers.
+        labs: The selected labs, with the plan's weeks.
     """
 
     name: str
@@ -231,8 +231,8 @@ class Course:
     Attributes:
         root: The folder that contains the file.
         title: The course's title.
-        units: Its units, in course order.
-        labs: Its labs, in course order.
+        units: The course's units, in course order.
+        labs: The course's labs, in course order.
         include: Further files and folders that belong in a handout.
         plans: Other schedules, each for a part of the course.
         summary: What the course covers and leaves out, for the syllabus.

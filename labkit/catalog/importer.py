@@ -50,7 +50,7 @@ def find_course() -> Course | None:
     directory or the notebook.
 
     Raises:
-        CourseError: Its `course.toml` is invalid.
+        CourseError: The course's `course.toml` is invalid.
     """
     root = _find_root()
     if root is None:

@@ -13,7 +13,7 @@ class Week:
     """A week of a course.
 
     Attributes:
-        number: Its position in the term, from 1.
+        number: The week's position in the term, from 1.
         entries: What learners work on, in order. A long lab is in each of its weeks.
     """
 

@@ -56,7 +56,7 @@ class Diagnosis:
     Attributes:
         name: The component that was checked.
         status: Only a "problem" keeps labkit from working.
-        found: Its version, or what is wrong with it.
+        found: The component's version, or what is wrong with it.
         remark: An explanation.
         command: The shell command that fixes it.
     """

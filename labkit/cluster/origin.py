@@ -28,7 +28,7 @@ class Origin:
         inputs: Everything that was done to that cluster.
         programs: The classes of its nodes.
         schedule: The exhaustive search's `Schedule`, if the nodes ran under one.
-        requests: In that case, each client's requests.
+        requests: Each client's requests, if the nodes ran under a schedule.
         definitions: What `keep_definitions` has kept: each namespace, with a copy of a part of it.
     """
 

@@ -54,7 +54,7 @@ class DistributedSystem:
 
         Args:
             id: A unique id, such as "a".
-            node: Its class.
+            node: The node's class.
 
         Raises:
             LabkitError: The id is taken, or the system has started.

@@ -104,7 +104,7 @@ class _Stopper:
     Args:
         steps: The steps of the run.
         number: The first step in which it may stop.
-        origin: Whose code it stops in. It gives up after a step that has only given code.
+        origin: The origin of the code to stop in. A step with only given code ends the attempt.
         end: The virtual time after which it ends the run.
 
     Attributes:

@@ -39,7 +39,7 @@ class Case:
 
     Attributes:
         trace: The original run.
-        counterexample: Its counterexample, if it has one.
+        counterexample: The run's counterexample, if it has one.
         steps: The numbered steps of a counterexample.
         endless_step: The step that never ended, if that is the violation.
 

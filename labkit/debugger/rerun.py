@@ -43,8 +43,8 @@ class Intervention(NamedTuple):
 
     Attributes:
         action: A fault's action, "invoke" for a request, or "choose" to let an `Option` happen.
-        args: Its arguments. A fault of one message may have the message's id as its only argument.
-        options: Its keyword arguments.
+        args: The action's arguments. A fault of one message may have only the message's id.
+        options: The action's keyword arguments.
     """
 
     action: str
@@ -56,9 +56,9 @@ class RerunMove(NamedTuple):
     """The record of one move.
 
     Attributes:
-        time: Its virtual time.
-        events: The length of the trace after it.
-        woken: The node whose coroutine it resumed, if any. That may leave no event.
+        time: The move's virtual time.
+        events: The length of the trace after the move.
+        woken: The node whose coroutine the move resumed, if any. That may leave no event.
         wakeup: What that node did, as in "wakes up in replicate".
         intervention: What the learner did, or None if the run went on by itself.
         label: The intervention in a few words.
@@ -81,7 +81,7 @@ class Option:
         time: When it is due, in virtual seconds. It is infinite if it never happens by itself.
         is_next: Whether it is what happens next if nothing is chosen.
         sent_at: For a message, when it was sent, if that is known.
-        key: Identifies it within its rerun and the copies of that.
+        key: Identifies the option within its rerun and the copies of that rerun.
     """
 
     text: str

@@ -38,7 +38,7 @@ class Session:
 
     Args:
         case: The recorded run.
-        rerun: Its repetition, at the moment at which the session opens.
+        rerun: The repetition of the run, at the moment at which the session opens.
 
     Example:
         >>> from labkit import Node

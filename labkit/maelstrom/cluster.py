@@ -36,7 +36,7 @@ class NodeProblem:
         what: A description of the problem.
         breach: Whether it makes the test invalid. Other problems are only reported.
         lines: The first few offending lines of output.
-        times: How often it happened.
+        times: How often the problem happened.
         stderr: The last lines that the node had logged when it first happened.
     """
 

@@ -60,15 +60,15 @@ class RunningProgram:
 
     Args:
         id: The id of the node.
-        log: The file in which its stderr is saved.
-        on_line: Is called with each line of its stdout.
-        on_exit: Is called when it exits without having been stopped.
-        on_problem: Is called with a description when its output cannot be read.
-        echo: Is called with each line of its stderr, prefixed with the id.
+        log: The file in which the program's stderr is saved.
+        on_line: Is called with each line of the program's stdout.
+        on_exit: Is called when the program exits without having been stopped.
+        on_problem: Is called with a description when the program's output cannot be read.
+        echo: Is called with each line of the program's stderr, prefixed with the id.
 
     Attributes:
-        stderr_tail: The last lines of its stderr.
-        status: Its exit status, once it has exited.
+        stderr_tail: The last lines of the program's stderr.
+        status: The program's exit status, once it has exited.
     """
 
     def __init__(

@@ -23,7 +23,7 @@ def as_counterexample(run: Execution, rerun: Callable[[], Execution]) -> Counter
 
     Args:
         run: The execution.
-        rerun: Executes its schedule again.
+        rerun: A function that executes the same schedule again.
     """
     assert run.violation is not None
     # A counterexample's violation refers to an event of the trace, and not to a step.

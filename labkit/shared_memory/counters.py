@@ -145,7 +145,7 @@ class _Flows:
 
     Attributes:
         program: The program.
-        targets: For each variable, those that are computed from it.
+        targets: For each variable, the variables that are computed from it.
         used: The variables that are used for more than bookkeeping.
         mutated: The variables whose value is changed in place, as by `append`.
         aliased: The variables whose value another variable may hold too.

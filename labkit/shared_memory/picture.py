@@ -14,7 +14,7 @@ def draw_memory(node: str, state: Mapping[str, Any]) -> list[Element]:
 
     Args:
         node: The id of a process, or "memory".
-        state: Its public attributes.
+        state: The public attributes of the process or the memory.
 
     Returns:
         The elements, for `Focus.draw`.

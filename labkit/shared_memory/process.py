@@ -140,10 +140,10 @@ class LocalState(NamedTuple):
     """The state of one process between two steps.
 
     Attributes:
-        step: Its next step, or None if it has stopped.
-        phase: Its phase, such as `TRYING` or `DONE`.
-        result: Its return value, if it is done.
-        error: A description of the exception that it raised, if it has failed.
+        step: The process's next step, or None if it has stopped.
+        phase: The process's phase, such as `TRYING` or `DONE`.
+        result: The process's return value, if it is done.
+        error: A description of the exception that the process raised, if it has failed.
         key: A hashable snapshot of its position in the code and its variables. Two states of a
             process with equal keys behave alike.
         is_comparable: Whether its variables could be compared. If not, `key` consists of the

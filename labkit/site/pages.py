@@ -103,7 +103,7 @@ class Page:
     Attributes:
         entry: The unit or lab.
         path: The path of its notebook in the course.
-        title: Its first heading.
+        title: The page's first heading.
         markdown: The text of the page.
         figures: The figures that were written.
     """

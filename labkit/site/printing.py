@@ -33,11 +33,11 @@ class Chapter:
     """A page of the site, as a chapter of the PDF.
 
     Attributes:
-        page: Its path in the site.
+        page: The page's path in the site.
         part: The heading under which the contents list it.
         number: The number of its unit, or None for an appendix.
-        title: Its first heading, as text.
-        body: Its text, without what only "try it" shows.
+        title: The page's first heading, as text.
+        body: The page's text, without what only "try it" shows.
     """
 
     page: str

@@ -139,7 +139,7 @@ class Outputs:
     Args:
         unit_number: The first part of each figure's number.
         media: The folder for the figures' files.
-        media_url: That folder's address, relative to the unit's page.
+        media_url: The address of `media`, relative to the unit's page.
     """
 
     def __init__(self, unit_number: int, media: Path, media_url: str):

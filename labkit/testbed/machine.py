@@ -102,7 +102,7 @@ class Machine:
             id: The node that is waited for.
             what: What it should do, to complete the error message "n1 did not …".
             condition: The function.
-            *arguments: Its arguments.
+            *arguments: The function's arguments.
 
         Raises:
             EngineError: A minute has passed. The message has the end of the node's log.

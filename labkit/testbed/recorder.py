@@ -92,8 +92,8 @@ class RealClient:
 
         Args:
             f: The name of the operation, such as "write".
-            key: The key that it operates on.
-            value: Its argument.
+            key: The key that the operation operates on.
+            value: The operation's argument.
 
         Returns:
             The event that completes it. Its "type" is "ok", "fail" (it had no effect) or "info"

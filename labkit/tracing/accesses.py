@@ -34,7 +34,7 @@ class Hop(NamedTuple):
 
     Attributes:
         key: The attribute's name, or the expression of the key.
-        is_membership: Whether it is a test with `in`.
+        is_membership: Whether the hop is a test with `in`.
     """
 
     key: str | ast.expr

@@ -38,7 +38,7 @@ def is_resumable(frame: FrameType) -> bool:
 
 
 class Progress:
-    """How far one frame has got. That of a coroutine lasts from step to step.
+    """How far one frame has got. A coroutine's progress lasts from step to step.
 
     Attributes:
         definition: The frame's function.

@@ -25,10 +25,10 @@ class SourceFiles:
     """The cells and files whose code has run.
 
     Args:
-        known_sources: Those of an earlier recording of the run, which keep their indices.
+        known_sources: The sources of an earlier recording of the run, which keep their indices.
 
     Attributes:
-        sources: Those that are shown, in the order in which they first ran.
+        sources: The sources that are shown, in the order in which they first ran.
     """
 
     def __init__(self, known_sources: Sequence[Source] = ()):
@@ -55,7 +55,7 @@ class SourceFiles:
         return file
 
     def path(self, positions: tuple[_Position, ...]) -> tuple[Line, ...]:
-        """Return those of some lines that are shown. Most steps take one of a few paths."""
+        """Return the shown lines among the positions. Most steps take one of a few paths."""
         if positions not in self._paths:
             lines = (self.line(*position) for position in positions)
             self._paths[positions] = tuple(filter(None, lines))
@@ -123,8 +123,8 @@ class LineTracer:
         """Restore the previous trace function, such as a debugger's.
 
         Raises:
-            Exception: The one that the trace function itself has raised, if any. Raised there, it
-                would have looked like an error of the program, which could even have caught it.
+            Exception: The trace function itself has raised an exception. Raised there, it would
+                have looked like an error of the program, which could even have caught it.
         """
         self.was_cut = sys.gettrace() != self._on_call
         self._is_tracing = False

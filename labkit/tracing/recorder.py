@@ -63,7 +63,7 @@ class Recorder:
     Args:
         detail: How much to record of every step of a node, or a `DetailOfStep` that says so.
             That function can rely on the step's number, kind, node, time and `first_seq`.
-        sources: Those of an earlier recording of the same run, so that both refer to one list.
+        sources: The sources of an earlier recording of this run, so that both refer to one list.
         keys: The result of `cited_keys`. A long loop keeps the rounds that use one of them.
         until: The last virtual time to record. The first later step raises `Finished`.
         has_texts: Whether the outlines write messages out, which takes as long as the run itself.

@@ -21,7 +21,7 @@ class Source(msgspec.Struct, frozen=True, kw_only=True):
 
     Attributes:
         label: Where the reader finds it, such as "In [3]" or "the given code".
-        lines: Its lines, without line breaks.
+        lines: The source's lines, without line breaks.
         is_given: Whether it is the course's code, and not the learner's.
     """
 
@@ -115,7 +115,7 @@ class Value(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         is_alias: Whether a write only gives that place a local name, and does not change it.
         writer: For a value that is read, the earlier step that last wrote it, if that is known.
             A local variable has one if it was assigned before an `await`.
-        line: In a statement of several lines, that of the expression, unless it is the first.
+        line: The expression's line in a statement of several lines, unless it is the first.
     """
 
     name: str
@@ -156,11 +156,11 @@ class Invocation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     Attributes:
         name: The function's name.
         source: An index into `Recording.sources`.
-        first_line: Where its definition begins, decorators included.
-        last_line: Where its definition ends.
+        first_line: Where the function's definition begins, decorators included.
+        last_line: Where the function's definition ends.
         caller: The index of the calling invocation in the step, if there is one.
         call_visit: The index of the caller's visit that made the call.
-        arguments: Its parameters except `self`, or all its locals if it is resumed.
+        arguments: The function's parameters except `self`, or all its locals if it is resumed.
         visits: The statements that ran, in order. A loop has several for one line.
         omitted_visits: How many more ran, in the middle of long loops.
         resumed_from: For a coroutine, the step that ran it before, if one did.
@@ -180,7 +180,7 @@ class Invocation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     is_suspended: bool = False
 
     def values(self) -> list[Value]:
-        """Return its arguments, and the values of all its visits."""
+        """Return the invocation's arguments, and the values of all its visits."""
         return [*self.arguments, *(value for visit in self.visits for value in visit.values)]
 
 
@@ -188,30 +188,30 @@ class RecordedStep(msgspec.Struct, kw_only=True, omit_defaults=True):
     """One step of a node, one event of a client, or one fault.
 
     Attributes:
-        number: Its number in the run, from 1.
+        number: The step's number in the run, from 1.
         kind: What sort of step it is.
         fault: For a fault, the kind of its event, such as "crash" or "drop".
-        node: The node or client that takes it, or "network".
+        node: The node or client that takes the step, or "network".
         time: The virtual time, in seconds.
-        first_seq: The sequence number of its first event in the trace.
+        first_seq: The sequence number of the step's first event in the trace.
         end_seq: One more than that of its last event. It equals `first_seq` for a wakeup that left
             no event.
         text: What happens, without the subject: "receives Vote(term=1) from n2".
         cause: The step that sent its message, set its timer, or last ran its coroutine.
-        is_traced: Whether its code was observed. Otherwise `lines`, `reads` and `changes` are
-            unknown, and being empty does not mean that nothing ran or changed.
-        is_cut: Whether it ran so many lines or calls that only the first were recorded.
+        is_traced: Whether the step's code was observed. Otherwise `lines`, `reads` and `changes`
+            are unknown, and being empty does not mean that nothing ran or changed.
+        is_cut: Whether the step ran so many lines or calls that only the first were recorded.
         follows_gap: Whether an earlier step of its node was not traced. The writers of what it
             reads may then be unknown.
         lines: The lines that ran, each once, in the order in which they first did.
-        printed: What it printed or logged.
+        printed: What the step printed or logged.
         reads: The values that its lines refer to, in order, except those that it wrote itself.
             Then the messages that it took from the inbox, if they had been waiting there.
-        changes: What it changed in the node's own attributes and on its disk. Writing the value
-            that was there is no change.
-        sent: The messages that it sent.
-        timers: What it did to timers, such as "cancels <Timer retry #2>".
-        error: The exception that ended it, if one did. The last of `lines` raised it.
+        changes: What the step changed in the node's own attributes and on its disk. Writing the
+            value that was there is no change.
+        sent: The messages that the step sent.
+        timers: What the step did to timers, such as "cancels <Timer retry #2>".
+        error: The exception that ended the step, if one did. The last of `lines` raised it.
         needs: Maps each earlier step that it directly depends on to a distance. The distance is 1
             for its `cause` and for the writer of a value that it read, and more for a writer of one
             item of a collection that it read as a whole.

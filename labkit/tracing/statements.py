@@ -50,8 +50,8 @@ class Statement:
     """A simple statement, or the header of a compound one.
 
     Attributes:
-        node: Its syntax.
-        lines: Its lines, without those of the statements within it.
+        node: The statement's syntax tree.
+        lines: The statement's lines, without those of the statements within it.
         body: The lines of the block that it guards, if that begins on a later line.
         followers: The statements that share its last line, as in `if done: return`. Python does not
             report whether they run.
@@ -79,7 +79,7 @@ class Statement:
 
     @cached_property
     def parts(self) -> list[ast.AST]:
-        """Its syntax nodes, without those of the statements and lambdas within it."""
+        """The statement's syntax nodes, without those of the statements and lambdas within it."""
         return [part for clause in (self.node, *self.followers) for part in _parts_of(clause)]
 
     @cached_property
@@ -170,8 +170,8 @@ class Definition(NamedTuple):
     """A function or a lambda.
 
     Attributes:
-        lines: Its lines, decorators included.
-        parameters: The names of its parameters.
+        lines: The function's lines, decorators included.
+        parameters: The names of the function's parameters.
         variables: The names that occur in it, parameters first.
         statements: The statement that each of its lines belongs to.
         shared_variables: The variables that any function of its source declares `nonlocal`.

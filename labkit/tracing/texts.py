@@ -64,11 +64,11 @@ class _Layout(NamedTuple):
     Attributes:
         opening: What precedes the items, such as "[" or "Vote(".
         closing: What follows them.
-        size: How many items it has.
-        items: Its items. They can be iterated over once.
+        size: How many items the value has.
+        items: The value's items. They can be iterated over once.
         depth: How many levels the items may have.
         is_record: Whether the items are fields, which are all worth showing.
-        last_item: That of a sequence, which is often the one that has just been appended.
+        last_item: The last item of a sequence, which has often just been appended.
     """
 
     opening: str

@@ -43,8 +43,8 @@ class Location(NamedTuple):
 
     Attributes:
         name: As in `Change`. A value within an immutable one has the location of that.
-        writer: The step that last changed it, unless that is unknown or the running step.
-        place: Its place, if it can hold other values and can change.
+        writer: The step that last changed the value, unless that is unknown or the running step.
+        place: The value's place, if it can hold other values and can change.
     """
 
     name: str

@@ -80,7 +80,7 @@ class OpenVisit:
 
     Args:
         statement: The statement.
-        scope: That of its invocation.
+        scope: The scope of the invocation that runs the statement.
         can_open: Whether abbreviated values get their full texts.
     """
 
@@ -154,7 +154,7 @@ class OpenVisit:
 
         Args:
             variables: The variables after it.
-            has_assigned: Whether it has got as far as assigning its targets.
+            has_assigned: Whether the statement has got as far as assigning its targets.
         """
         writes = []
         for reading in self._readings:

@@ -22,10 +22,10 @@ def wait(coroutine: Coroutine[Any, Any, T]) -> T:
         coroutine: The coroutine, as in `%timeit wait(ask("tea"))`.
 
     Returns:
-        Its result.
+        The coroutine's result.
 
     Raises:
-        LabkitError: It was called in a simulated node, which has nothing real to wait for.
+        LabkitError: `wait` was called in a simulated node, which has nothing real to wait for.
     """
     try:
         loop = asyncio.get_running_loop()

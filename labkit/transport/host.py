@@ -166,7 +166,7 @@ class Host:
 
     Args:
         program: The node's class.
-        id: Its id.
+        id: The node's id.
         peers: The ids of the other nodes.
         transmit: Sends a message to another host, which passes it to its own `deliver`.
         time: The clock.

@@ -47,7 +47,7 @@ class BodyCodec:
         """Return the body of a message.
 
         Raises:
-            MessageError: It has a field with a name that the protocol reserves.
+            MessageError: The message has a field with a name that the protocol reserves.
         """
         kind = type(message)
         wire_names = self._wire_names(kind)

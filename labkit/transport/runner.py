@@ -32,13 +32,13 @@ def run(
 
     Args:
         program: The node's class.
-        id: Its id.
+        id: The node's id.
         address: The address to listen at.
-        others: The addresses of its peers, by id.
-        data: The directory of its disk. Without one, the disk is in memory.
-        tls: The directory of its certificates.
+        others: The addresses of the node's peers, by id.
+        data: The directory of the node's disk. Without one, the disk is in memory.
+        tls: The directory of the node's certificates.
         trace: A file to write the trace to.
-        seed: The seed of its random numbers.
+        seed: The seed of the node's random numbers.
 
     Returns:
         The exit status.

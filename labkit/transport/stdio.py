@@ -42,7 +42,7 @@ def serve(program: str, data: Path | None = None) -> int:
     """Run a node on stdin and stdout until stdin ends.
 
     Args:
-        program: Its class, as "module:Class" or "file.py:Class".
+        program: The node's class, as "module:Class" or "file.py:Class".
         data: A folder with a subfolder for each node's disk. Without it, the disk is in memory.
 
     Returns:

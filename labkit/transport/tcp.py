@@ -128,7 +128,7 @@ class Endpoint:
         """Accept connections at an address, and return it. With port 0, the system chooses one.
 
         Raises:
-            LabkitError: That is not possible, for example because another program has the port.
+            LabkitError: Listening fails, for example because another program has the port.
         """
         host, port = address
         try:

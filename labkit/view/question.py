@@ -98,7 +98,7 @@ class Question:
     """An open question.
 
     Attributes:
-        html: Its text.
+        html: The question's text.
         options: The answers to choose from. There are none if the answer is a number.
         static: What takes the place of the buttons where there are no widgets.
         picture: An SVG picture whose nodes can be clicked.

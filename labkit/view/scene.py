@@ -30,7 +30,7 @@ class SceneNode:
     """One node at a moment.
 
     Attributes:
-        crash_reason: Why it is down, unless it is up or has never started.
+        crash_reason: Why the node is down, unless it is up or has never started.
         changed: The attributes that changed in the current step.
         drawn: The `drawn` attribute of its class.
     """
@@ -66,7 +66,7 @@ class SceneNode:
 
     @property
     def status(self) -> str:
-        """Its role, or a word for its condition, such as "crashed"."""
+        """The node's role, or a word for its condition, such as "crashed"."""
         if self.look == "new":
             return "not started"
         if self.look == "down":

@@ -36,7 +36,7 @@ def register(offer: Offer, page: str) -> str:
 
     Args:
         offer: The replay.
-        page: Its HTML page.
+        page: The replay's HTML page.
 
     Returns:
         The key, or "" if there is no kernel or the run cannot be made again.

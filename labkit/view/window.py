@@ -42,7 +42,7 @@ def last(trace: Trace, events: int) -> dict[str, Any]:
 
 
 def _events_in_effect(columns: dict[str, list[Any]]) -> list[dict[str, Any]]:
-    """Return those of the events that determine the state after the last one, in order."""
+    """Return the events that determine the state after the last one, in order."""
     values = _merged_values(columns)
     events = []
     for seq in _seqs_in_effect(columns):

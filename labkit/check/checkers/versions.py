@@ -38,10 +38,10 @@ class Txn:
     """One transaction.
 
     Attributes:
-        number: Its position in order of invocation, from 1.
-        op: Its operation in the history.
-        committed: Whether it committed, or None if that is unknown.
-        steps: Its reads and writes as (f, key, value), where f is "r", "w" or "append".
+        number: The transaction's position in order of invocation, from 1.
+        op: The transaction's operation in the history.
+        committed: Whether the transaction committed, or None if that is unknown.
+        steps: The reads and writes as (f, key, value), where f is "r", "w" or "append".
     """
 
     number: int

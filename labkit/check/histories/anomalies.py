@@ -100,11 +100,11 @@ class Anomaly:
     """A pattern of transactions that an isolation level forbids.
 
     Attributes:
-        name: Its formal name, which is Adya's where he has one, such as "G-single".
-        known_as: Its common name, such as "lost update", or "".
+        name: The anomaly's formal name, which is Adya's where he has one, such as "G-single".
+        known_as: The anomaly's common name, such as "lost update", or "".
         transactions: The names of the transactions involved.
         words: A description of what happened.
-        steps: The edges of its cycle, if it is a cycle.
+        steps: The edges of the anomaly's cycle, if it is a cycle.
         exhaustive: Whether it was found by trying all executions, so that it involves no
             transaction in particular.
     """

@@ -76,8 +76,8 @@ class Specification:
         Args:
             state: The state before the operation.
             op: The operation's name.
-            value: Its argument.
-            result: What it returned. If its outcome is unknown, this equals everything.
+            value: The operation's argument.
+            result: What the operation returned. If its outcome is unknown, this equals everything.
 
         Returns:
             The state afterwards, or None if the operation cannot return `result` in `state`.
@@ -418,8 +418,8 @@ def resolve_model(model: Any, operations: Iterable[Op], history: History | None 
     Args:
         model: The name of a built-in model, or a model, or a model's class.
         operations: The operations to be checked.
-        history: Their history, which provides the initial value of a built-in model, and the
-            positions in error messages.
+        history: The history of the operations, which provides the initial value of a built-in
+            model, and the positions in error messages.
 
     Raises:
         LabkitError: The model is invalid, or does not support an operation.

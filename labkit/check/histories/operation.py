@@ -87,13 +87,13 @@ class Op:
     Attributes:
         process: The client.
         f: The name of the operation, such as "read".
-        key: The object that it applies to, or None.
-        value: Its argument.
-        result: Its response. Unless `type` is "ok", this is a special value that equals everything.
+        key: The object that the operation applies to, or None.
+        value: The operation's argument.
+        result: The response. Unless `type` is "ok", this is a special value that equals everything.
         type: "ok", "fail" (it did not take effect) or "info" (its outcome is unknown).
-        invoked: The index of its invocation among the history's events.
-        completed: The index of its completion. None if the outcome is unknown, in which case the
-            operation may take effect at any later time, or never.
+        invoked: The index of the operation's invocation among the history's events.
+        completed: The index of the operation's completion. None if the outcome is unknown, in which
+            case the operation may take effect at any later time, or never.
         time: The time of the invocation, or None if the history has no times.
         end: The time of the completion, or None.
 

@@ -378,10 +378,10 @@ class _Finding(NamedTuple):
 
     Attributes:
         violation: The violation, with its rule and its moment.
-        at: Its attribute `at`, as the handler gave it.
+        at: The violation's attribute `at`, as the handler gave it.
         rule_index: The index of the handler's rule.
         handler: The handler, or the deferred check.
-        arguments: What it was called with.
+        arguments: What the handler was called with.
     """
 
     violation: Violation

@@ -85,17 +85,17 @@ class Envelope(msgspec.Struct, eq=False):
         kind: The name of the message's class.
         sender: The sender's id.
         receiver: The receiver's id.
-        time: When it was sent, in virtual seconds.
-        seq: The sequence number of the event that sent it.
+        time: When the message was sent, in virtual seconds.
+        seq: The sequence number of the event that sent the message.
         message: The message as the trace holds it, which may be a dict.
-        step: The step that sent it, or None for a client's request.
-        id: Its number in the trace's events. A duplicate has a number of its own.
+        step: The step that sent the message, or None for a client's request.
+        id: The message's number in the trace's events. A duplicate has a number of its own.
         original: If this is a duplicate, the envelope that the network copied.
         request: If this is the reply to a `call` or to a client, the envelope of that request.
-        delivered: When it arrived, or None if it has not arrived so far.
-        dropped: Why it was lost, such as "loss", "partition", "cut" or "down". Empty if it has not
-            been lost so far.
-        due: When it was to arrive, as planned at the time of sending.
+        delivered: When the message arrived, or None if it has not arrived so far.
+        dropped: Why the message was lost, such as "loss", "partition", "cut" or "down". Empty if it
+            has not been lost so far.
+        due: When the message was to arrive, as planned at the time of sending.
         uncorrupted: The message as it was sent, if the network has altered it since.
         form: The form in which it gives its fields, as in `Trace.form`.
 
@@ -183,7 +183,7 @@ class Step(msgspec.Struct, eq=False):
         node: The node's id.
         time: The virtual time, in seconds.
         first: The sequence number of the step's first event.
-        seq: The sequence number of its last event.
+        seq: The sequence number of the step's last event.
         cause: "boot", "message", "timer", or "wakeup" (the end of a sleep or of a call's timeout).
         before: The public attributes before the step. For a boot, those at the last crash.
         after: The public attributes after the step.
@@ -191,9 +191,9 @@ class Step(msgspec.Struct, eq=False):
         timer: The name of the timer's method, if a timer fired.
         changed: The new values of the attributes that changed. A deleted one has None.
         sent: The messages that the node sent.
-        written: Its durable writes, by key. None means that the key was deleted.
-        notes: The texts that it passed to `self.note`.
-        error: The data of its "error" event, if an exception ended it.
+        written: The step's durable writes, by key. None means that the key was deleted.
+        notes: The texts that the node passed to `self.note`.
+        error: The data of the step's "error" event, if an exception ended it.
         interrupted: Whether the node crashed during the step. It may have sent and written, but
             `after` lacks its changes. A step that changed no attribute and is followed by a crash
             at the same instant also counts as interrupted.

@@ -33,7 +33,7 @@ class Vocabulary:
 
     Attributes:
         messages: The names of the message classes.
-        requests: Those that the nodes can handle, which are all that a client can ask for.
+        requests: The messages that the nodes can handle, which are all that a client can ask for.
         fields: The names of the messages' fields.
         attributes: The names that are assigned to, on any object.
         strings: The other identifiers that can occur in a dotted name, such as a part's name.

@@ -97,7 +97,7 @@ def with_manifest(
 
     Args:
         files: The handout's files.
-        description: Its manifest, in which `files` and `created` are still to be filled in.
+        description: The handout's manifest, with `files` and `created` still to be filled in.
         previous: The manifest of the last release. It is reused if nothing has changed.
 
     Raises:

@@ -14,7 +14,7 @@ class Opening(NamedTuple):
 
     Attributes:
         html: The moving picture.
-        text: What it shows, in words.
+        text: What the opening shows, in words.
         thumbnail: The HTML of the small picture for the map of the course.
         code_digest: Identifies the code whose run they show.
     """

@@ -123,7 +123,7 @@ def answers_version(course: Course, lab: Lab) -> str:
 
 
 def lab_files(course: Course, lab: Lab, paths: Collection[str] | None = None) -> dict[str, bytes]:
-    """Read those of the `deciding_paths` that exist."""
+    """Read the files at the `deciding_paths` that exist."""
     files = {path: course.root / path for path in deciding_paths(course, lab, paths)}
     return {path: file.read_bytes() for path, file in files.items() if file.is_file()}
 

@@ -35,7 +35,7 @@ class Reading(NamedTuple):
     """What the view shows besides the picture, from a virtual time on.
 
     Attributes:
-        time: That time.
+        time: The virtual time from which the reading holds.
         status: The status line.
         prompt: The prompt, if there is one.
         enabled: Whether each of the attempt's actions can be pressed.
@@ -59,7 +59,7 @@ class Stop(NamedTuple):
             learner's fix has withstood an attack.
         time: The virtual time.
         heading: The verdict, in a few words.
-        text: Its reason.
+        text: The reason for the verdict.
     """
 
     kind: StopKind
@@ -92,8 +92,8 @@ class Game:
 
     Attributes:
         attempt: The attempt on screen. It runs ahead of the picture.
-        readings: Its readings so far, in order.
-        is_helped: Whether it began as "Show me", so that it is not the learner's own.
+        readings: The attempt's readings so far, in order.
+        is_helped: Whether the attempt began as "Show me", so that it is not the learner's own.
         script: The moves that "Show me" has yet to make.
         explanation: Why the goal is impossible, once that may be said, or else "".
         notice: What the learner should know about the latest move, or "".

@@ -50,9 +50,9 @@ class Replayed(NamedTuple):
     """What has come of the learner's attack on their fix.
 
     Attributes:
-        kind: It still "works", the fix "raises" an exception, a move is "outdated", the fix has
-            "stopped" it, it is "unplayable", or there is "nothing" to replay.
-        headline: That in a few words.
+        kind: The attack still "works", the fix "raises" an exception, a move is "outdated", the fix
+            has "stopped" it, it is "unplayable", or there is "nothing" to replay.
+        headline: The outcome in a few words.
         reason: The sentences that follow.
         attempt: The replay, if there is one.
         shown_until: The virtual time up to which it is worth watching.

@@ -278,7 +278,7 @@ def _is_unwritten(check: StepCheck, notebook: Mapping[str, Any]) -> bool:
 
 
 def _stand_ins(check: StepCheck, notebook: Mapping[str, Any]) -> list[str]:
-    """Return those of a step's names that now stand for the reference code in the notebook."""
+    """Return the names of a step that now stand for the reference code in the notebook."""
     installed = notebook.get(STAND_INS_VARIABLE, {}).get(check.name, {})
     return [name for name, value in installed.items() if notebook.get(name) is value]
 

@@ -48,7 +48,7 @@ class Participation(msgspec.Struct):
     """The part of a learner's progress that they hand in.
 
     Attributes:
-        votes: Their first answer to each prediction, by its question.
+        votes: The learner's first answer to each prediction, by its question.
         challenges: The names of the challenges that they have tried.
     """
 

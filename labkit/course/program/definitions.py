@@ -45,12 +45,12 @@ class Statement:
     """A top-level statement of a cell.
 
     Attributes:
-        code: Its syntax tree.
-        text: Its source, with the comments directly above it.
+        code: The statement's syntax tree.
+        text: The statement's source, with the comments directly above it.
         lines: The lines of its cell that `text` occupies, counted from 0.
-        binds: The global names that it assigns.
-        reads: The global names that it reads anywhere, including the bodies of its functions.
-        eager: The subset of `reads` that it reads as soon as it runs.
+        binds: The global names that the statement assigns.
+        reads: The global names that the statement reads anywhere, even in its functions' bodies.
+        eager: The subset of `reads` that the statement reads as soon as it runs.
     """
 
     code: ast.stmt
@@ -99,10 +99,10 @@ class Cell:
     """A code cell.
 
     Attributes:
-        label: Its name in messages and tracebacks, such as "In [3]".
-        source: Its text, as plain Python.
-        statements: Its top-level statements. There are none if it does not compile.
-        error: Why it does not compile, or "" if it does.
+        label: The cell's name in messages and tracebacks, such as "In [3]".
+        source: The cell's text, as plain Python.
+        statements: The cell's top-level statements. There are none if it does not compile.
+        error: Why the cell does not compile, or "" if it does.
     """
 
     label: str

@@ -19,7 +19,7 @@ class UnitProgram:
     """A program of which only those statements run that the names which are looked up depend on.
 
     Attributes:
-        namespace: Its globals.
+        namespace: The program's globals.
     """
 
     def __init__(self, sources: Sources):

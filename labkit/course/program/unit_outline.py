@@ -37,11 +37,11 @@ class UnitTask:
     """A coding task in a unit.
 
     Attributes:
-        check: How it is judged.
+        check: How the task is judged.
         stub: The cell in which the learner writes, as it is handed out.
         reference: The reference code for that cell.
         end: How many of the unit's code cells precede the one that calls `step`.
-        has_points: False if it is optional, or needs real servers.
+        has_points: False if the task is optional, or needs real servers.
     """
 
     check: StepCheck
@@ -56,10 +56,10 @@ class UnitOutline:
     """A unit as it is handed out.
 
     Attributes:
-        cells: Its code cells. That of a prediction includes its sealed code.
-        tasks: All of its tasks.
-        questions: The questions of its predictions, except those in optional sections.
-        challenges: The names of its challenges, except those in optional sections.
+        cells: The unit's code cells. A prediction's cell includes its sealed code.
+        tasks: All of the unit's tasks.
+        questions: The questions of the unit's predictions, except those in optional sections.
+        challenges: The names of the unit's challenges, except those in optional sections.
     """
 
     cells: list[Cell] = field(default_factory=list)
@@ -83,7 +83,7 @@ def outline_of(unit: Unit, *, needs_original: bool = True) -> UnitOutline:
         needs_original: If False, the learner's own copy stands in for a missing original.
 
     Raises:
-        CourseError: Its notebook or the check of one of its steps is missing or invalid.
+        CourseError: The unit's notebook or the check of one of its steps is missing or invalid.
     """
     checks = {check.name: check for check in steps_of(unit)}
     outline = UnitOutline()
@@ -242,7 +242,7 @@ class TaskAnswer:
     """The statements of a learner's notebook that answer a task.
 
     Attributes:
-        sources: Their cells, without any other statements.
+        sources: The cells that hold the answer, without any other statements.
         is_stub: Whether the learner has changed nothing.
         edited_given: The given names that the notebook defines otherwise, to no effect.
         outdated: Says which class was built from something that has been redefined since, or "".
@@ -333,8 +333,8 @@ def program_of(
 
     Args:
         task: The task, or None for the whole unit, in which a challenge finds its classes.
-        outline: Its unit.
-        answers: The learner's answers to it and to the earlier tasks that have passed, by name.
+        outline: The outline of the task's unit.
+        answers: The learner's answers to the task and to earlier tasks that have passed, by name.
     """
     end = task.end if task else len(outline.cells)
     task_of_stub = {other.stub: other for other in outline.tasks if other.end <= end}

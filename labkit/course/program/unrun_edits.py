@@ -71,11 +71,11 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file
 
 
 def code_cells(file: Path) -> list[Cell]:
-    """Return the code cells of a saved notebook. That of a prediction includes its sealed code.
+    """Return the code cells of a saved notebook. A prediction's cell includes its sealed code.
 
     Raises:
         OSError: The file cannot be read.
-        CourseError: It is not a notebook.
+        CourseError: The file is not a notebook.
     """
     return [Cell.parse("", sealed.with_sealed_code(source)) for source in code_sources(file)]
 

@@ -21,7 +21,7 @@ def add_diagrams(owner: Unit | Lab, solved: Any, notebook: Any) -> None:
 
     Args:
         owner: The unit or lab.
-        solved: Its solved notebook.
+        solved: The solved notebook of the unit or lab.
         notebook: The learner's notebook, which is changed in place.
 
     Raises:

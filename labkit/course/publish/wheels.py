@@ -87,7 +87,7 @@ def new_wheel(
 
     Args:
         name: The distribution's name, as a file name spells it.
-        version: Its version.
+        version: The distribution's version.
         files: The files to install, by path.
         headers: Further lines of its metadata.
         info_files: The texts of further files in its `.dist-info` folder, by name.

@@ -15,7 +15,7 @@ class UpdateReport:
     Attributes:
         is_first: Whether the folder had no course before. Nothing is listed as new then.
         added: The new units and labs.
-        changed: Those whose notebook or code the course has changed.
+        changed: The units and labs whose notebook or code the course has changed.
         rescored: The labs whose checks, given code or points have changed.
         removed: The units and labs that are no longer in the handout.
         answers: The units and labs whose answers have been released.

@@ -39,7 +39,7 @@ def fetch(source: str) -> Files:
 
     Raises:
         CourseError: The handout is unavailable, damaged or unsafe.
-        OSError: One of its files cannot be read.
+        OSError: One of the handout's files cannot be read.
     """
     if is_url(source):
         return unpack(_download(source))
@@ -146,7 +146,7 @@ def _read_folder(folder: Path) -> Files:
 
 
 def _read_files(folder: Path, paths: list[str]) -> Files:
-    """Read those of the paths that are regular files."""
+    """Read the regular files among the paths."""
     files: Files = {}
     byte_count = 0
     for path in paths:

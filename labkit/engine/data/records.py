@@ -31,7 +31,7 @@ def from_text(type_name: str, text: str) -> Any:
     """Reverse `to_text`.
 
     Raises:
-        ValueError: This is not the text form of such a value.
+        ValueError: `text` is not the text form of such a value.
     """
     try:
         value: Any = msgspec.convert(text, TEXT_TYPES_BY_NAME[type_name])

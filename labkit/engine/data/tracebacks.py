@@ -36,7 +36,7 @@ class SourceLocation(NamedTuple):
 
     Attributes:
         file: The name under which its code was compiled, or "" if its source must not be shown.
-        line: Its number, from 1.
+        line: The line's number, from 1.
         function: The name of the function or class that it belongs to.
     """
 

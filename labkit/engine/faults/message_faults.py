@@ -28,10 +28,10 @@ class PendingDelivery(NamedTuple):
 
     Attributes:
         kind: The name of the message's class.
-        number: Its position among the messages in flight with the same sender, receiver and kind.
-            The oldest is 1.
-        entry: Its entry on the heap, or None if a link holds it.
-        link: The link that holds it, or None if it is on the heap.
+        number: The message's position among the messages in flight with the same sender, receiver
+            and kind. The oldest is 1.
+        entry: The message's entry on the heap, or None if a link holds it.
+        link: The link that holds the message, or None if it is on the heap.
     """
 
     sender: str

@@ -24,9 +24,9 @@ class Delivery(NamedTuple):
 
     Attributes:
         sender: The id of the message's sender.
-        receiver: The id of its receiver.
-        kind: The name of its class.
-        number: Its position among the messages with this sender, receiver and kind, from 1.
+        receiver: The id of the message's receiver.
+        kind: The name of the message's class.
+        number: The message's position among those with this sender, receiver and kind, from 1.
         seconds: How long after its sending it arrives, in virtual seconds. None loses it.
 
     Example:

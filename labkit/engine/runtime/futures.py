@@ -25,7 +25,7 @@ class Waiter:
     future.
 
     Attributes:
-        finished: Whether it has been woken, failed or cancelled.
+        finished: Whether the waiter has been woken, failed or cancelled.
         reply: The reply to a call, once it has arrived.
         result: Called by the task when it resumes. The task only cares whether it raises.
     """

@@ -22,7 +22,7 @@ class Timer:
 
     Args:
         process: The process of the node or part.
-        delay: Seconds until it first fires, on the node's local clock.
+        delay: Seconds until the timer first fires, on the node's local clock.
         method: What to call.
         args: The arguments of the method.
         interval: Seconds between the calls of a periodic timer, or None.

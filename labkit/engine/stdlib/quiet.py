@@ -34,8 +34,8 @@ class Muted:
     """What a program did to no effect. It is true if there was anything.
 
     Attributes:
-        output: Whether it printed or logged.
-        breakpoint: Whether it called `breakpoint()` or `pdb.set_trace()`.
+        output: Whether the program printed or logged.
+        breakpoint: Whether the program called `breakpoint()` or `pdb.set_trace()`.
         seed: The seed of the first run in which it did either.
     """
 
@@ -60,7 +60,7 @@ class _ThreadState(threading.local):
     Attributes:
         notices: One record for each `noticing`.
         quiet_seeds: One seed for each `quietly`.
-        is_aloud: Whether it is in `aloud`.
+        is_aloud: Whether the thread is in `aloud`.
     """
 
     def __init__(self) -> None:

@@ -35,7 +35,7 @@ def describe(event: Event, trace: Trace | None = None) -> str:
 
     Args:
         event: The event.
-        trace: Its trace. With it, the text names the message that was delivered, dropped or held.
+        trace: The event's trace. With it, the text names a delivered, dropped or held message.
     """
     return reword_twins(_describe(event, trace))
 

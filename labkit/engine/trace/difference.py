@@ -25,8 +25,8 @@ class Difference:
 
     Attributes:
         seq: The number of the event.
-        first: That event in the first run, or None if the run had ended.
-        second: The same for the second run.
+        first: The event in the first run, or None if the run had ended.
+        second: The event in the second run, or None if the run had ended.
     """
 
     seq: int

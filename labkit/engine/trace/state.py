@@ -17,11 +17,11 @@ class Event(NamedTuple):
     table.
 
     Attributes:
-        seq: Its position in the trace, from 0.
-        time: When it happened, in virtual seconds.
+        seq: The event's position in the trace, from 0.
+        time: When the event happened, in virtual seconds.
         kind: What happened, such as "send", "deliver", "timer", "state" or "crash".
-        node: The node at which it happened.
-        peer: The other node that it concerns, such as the receiver of a send.
+        node: The node at which the event happened.
+        peer: The other node that the event concerns, such as the receiver of a send.
         id: The number of the message, timer, boot or operation.
         due: The virtual time at which a message is to arrive, or a timer is to fire.
         data: The details, such as the message or the changed attributes.
@@ -67,7 +67,7 @@ class ClusterState(Displayable):
     """The state of the cluster just after an event, reconstructed from the trace.
 
     Attributes:
-        event: That event, or None for the initial state.
+        event: The last event that the state includes, or None for the initial state.
         state: Maps each running node to its public attributes, with the values that it held.
         sides: The ids on each side of the partition, if there is one. A bridge is on several.
         is_one_way: Whether the partition blocks messages only from an earlier side to a later one.

@@ -65,7 +65,7 @@ class _Chunk:
         start_time: The time of its first event.
         values: The events' values, or None if they are encoded in the archive.
         offset: The position of the encoded values in the archive, in bytes.
-        length: Their length in bytes.
+        length: The length of the encoded values, in bytes.
         lossy_data: The data that the archive would abbreviate, by its index in the values.
     """
 

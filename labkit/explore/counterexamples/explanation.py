@@ -67,12 +67,12 @@ class ListedStep:
     """One step of a counterexample, as a report lists it.
 
     Attributes:
-        number: Its number in the run, from 1. The replay and `debug` use the same numbers.
+        number: The step's number in the run, from 1. The replay and `debug` use the same numbers.
         time: The virtual time in seconds, or None in shared memory, which has only an order.
         node: The node, client or process that takes the step, or "network".
         text: What it does, such as "receives Vote(term=1) from n2".
         is_fault: Whether the step is a fault or a repair.
-        reason: Its link to the failure, as a fact without a final period.
+        reason: The step's link to the failure, as a fact without a final period.
 
     Example:
         >>> from labkit.explore import ListedStep

@@ -43,7 +43,7 @@ class FailingRun:
 
     Attributes:
         trace: The run's trace.
-        violation: Its violation.
+        violation: The run's violation.
         is_overdue: Whether the violation comes later than the last event before it.
         steps: The steps up to the violation.
         cited_steps: The steps of the evidence, the most telling first.

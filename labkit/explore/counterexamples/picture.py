@@ -74,8 +74,8 @@ def debugger_picture(
 
     Args:
         recording: The steps of the run.
-        trace: Its trace.
-        violation: Its violation.
+        trace: The run's trace.
+        violation: The run's violation.
         explanation: The listed steps, which are always shown.
     """
     writer = _Writer(recording, trace, violation, explanation)

@@ -34,8 +34,8 @@ def presentation_of(
 
     Args:
         run: The run.
-        violation: Its violation.
-        recording: Its steps, if it was traced.
+        violation: The run's violation.
+        recording: The run's steps, if it was traced.
         original: The run from which it was shrunk, if it was.
     """
     recording = recording or recording_of(run.trace)

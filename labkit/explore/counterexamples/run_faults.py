@@ -34,10 +34,10 @@ class RunFault:
 
     Attributes:
         step: The step that shows it.
-        effect: What it does, as a reason for listing that step.
+        effect: What the fault does, as a reason for listing that step.
         state: If it is still in effect at the violation, a clause that says so.
         until: The time of its repair, if it has lasted and has been repaired.
-        is_of_one_message: Whether it affects only one message.
+        is_of_one_message: Whether the fault affects only one message.
     """
 
     step: RecordedStep

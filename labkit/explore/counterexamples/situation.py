@@ -38,7 +38,7 @@ def describe_world(run: FailingRun, faults: list[RunFault], *, has_cut: bool) ->
 
     Args:
         run: The run.
-        faults: Its faults.
+        faults: The run's faults.
         has_cut: Whether a timetable separates some nodes, so that they do not count as connected.
     """
     members = _members(run)

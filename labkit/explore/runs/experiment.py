@@ -138,15 +138,15 @@ class Run:
     """The result of a run.
 
     Attributes:
-        plan: Its inputs.
+        plan: The run's inputs.
         trace: What happened.
         faults: All faults that were injected.
-        seconds: Its length in virtual seconds.
+        seconds: The run's length in virtual seconds.
         violation: The earliest violation, if there is one.
         ended: Why the workload ended early, if it did: the name of an exception, `ENDLESS` or
             `TOO_LONG`.
         undecided: Why a property could not be decided, if none was violated.
-        longest_attack: The length of its longest attack, in virtual seconds.
+        longest_attack: The length of the run's longest attack, in virtual seconds.
         applied_rules: The titles of the `Rule`s that had something to check.
         unfinished: The names of the workload's activities that had an end, and did not reach it.
     """

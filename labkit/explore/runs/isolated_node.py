@@ -53,8 +53,8 @@ class Alarm(NamedTuple):
 
     Attributes:
         delay: The seconds between its setting and its due time.
-        due: Its due time on the node's clock.
-        due_in_run: Its due time in the trace of the whole run.
+        due: The alarm's due time on the node's clock.
+        due_in_run: The alarm's due time in the trace of the whole run.
         callback: The method of the process to call, with `argument`.
     """
 
@@ -108,7 +108,7 @@ class Harness:
         time: The time on the node's clock.
         run_time: The time of the whole run, which the caller sets.
         last_call: The number of the node's latest call, or 0.
-        alarms: Its pending wake-ups, in the order in which they were set.
+        alarms: The node's pending wake-ups, in the order in which they were set.
         error: A description of the exception that ended the process in the last step, if any.
         sent: The messages of the last step.
         crash_points: The points of the last step at which the node could have crashed.

@@ -64,12 +64,12 @@ class Rehearsal:
     Attributes:
         attacks_with: The model that the workload passed to `s.attack`, if it called that.
         attack_seconds: The length that it gave that attack, if any.
-        injects_faults: Whether it attacked, or injected a fault in another way.
+        injects_faults: Whether the workload attacked, or injected a fault in another way.
         bypasses_scenario: Whether it let time pass without the scenario, as `s.cluster.run` does.
         blocking_seconds: When the workload's function returned.
         busy_seconds: The time of the last change of a node's state or reply to a client.
         timers: The delays of the nodes' timers, sleeps and timeouts.
-        reads_clock: Whether their code reads a clock.
+        reads_clock: Whether the nodes' code reads a clock.
         workload_seconds: The longest pause or timeout of a client. If the clients came to an end,
             it is at least a quarter of their life, so that the longest attack covers that.
         events_per_second: How busy the cluster was in the end.

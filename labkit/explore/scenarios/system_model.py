@@ -181,8 +181,8 @@ class Nemesis(ABC):
     Attributes:
         of: The nodes that it affects, as patterns for `Scenario.nodes`. By default it affects all.
             A link fault affects only the links between two such nodes.
-        statement: Replaces its sentences in the model's text, for example if a lab's scenarios go
-            beyond its limits. Pass "" if the statement of another nemesis covers it.
+        statement: Replaces the nemesis's sentences in the model's text, as when a lab's scenarios
+            go beyond its limits. Pass "" if the statement of another nemesis covers it.
         kinds: The kinds of fault that it allows, as `fault_kinds` names them.
     """
 
@@ -200,7 +200,7 @@ class Nemesis(ABC):
 
         Args:
             setting: The name of one of this nemesis's attributes.
-            is_valid: Whether its value is valid.
+            is_valid: Whether the setting's value is valid.
             valid_values: What to pass instead, such as "a number above 0".
         """
         if not is_valid:
@@ -505,7 +505,7 @@ def _is_layout(layout: Any) -> bool:
 
 
 def _count_matches(layout: Layout, patterns: Sequence[str]) -> int:
-    """Count a layout's nodes that match a pattern. Those of an unknown class may all match."""
+    """Count a layout's nodes that match a pattern. Nodes of an unknown class may all match."""
     if isinstance(layout, int):
         return layout
     return sum(not patterns or matches(*node, patterns) for node in layout.items())

@@ -79,7 +79,7 @@ def _namespace_of(module: str) -> dict[str, Any]:
 
 
 def _attributes(module: str, attributes: dict[str, Any]) -> dict[str, Any]:
-    """Return those attributes of something from this module that are compared."""
+    """Return the attributes to compare, out of all that an object from `module` has."""
     # Python adds some special attributes on their first use, and labkit has private caches.
     prefix = "_" if _is_labkit(module) else "__"
     return {

@@ -140,9 +140,9 @@ class LocalTeam:
     """Workers of the pool, as the `Team` of one search. A thread talks to each.
 
     Args:
-        recipe: What they run.
+        recipe: What the workers run.
         digests: The digests of some runs in this process, by seed.
-        size: Their number.
+        size: The number of workers.
 
     Raises:
         Unusable: The recipe cannot be sent, or no thread can be started.

@@ -73,7 +73,7 @@ class Search:
 
     Attributes:
         max_runs: The search ends when this many runs have passed.
-        max_events: It also ends when its runs have this many events in all.
+        max_events: The search also ends when its runs have this many events in all.
         passed: The number of runs in which all rules held.
         undecided: For each undecided run, the reason.
         failed: The run that violated a rule, if one did.

@@ -31,9 +31,9 @@ class Job:
     Attributes:
         packed_recipe: The task's `Recipe`, for `unpack`.
         copied_modules: The modules of which it contains classes.
-        fingerprints: Those of the parent's modules, by name.
+        fingerprints: The fingerprints of the parent's modules, by name.
         digests: The digests of some of the parent's runs, by seed.
-        recursion_limit: The parent's.
+        recursion_limit: The parent's recursion limit.
     """
 
     packed_recipe: bytes

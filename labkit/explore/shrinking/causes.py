@@ -100,7 +100,7 @@ class CausalPast:
         trace: The trace.
         violation: The violation.
         happenings: Everything that may have had a part in it, in order.
-        steps: Those that count towards the counterexample's length.
+        steps: The happenings that count towards the counterexample's length.
         loop: After a missed deadline, the steps that follow the last change of state.
     """
 

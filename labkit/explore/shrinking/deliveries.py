@@ -36,7 +36,7 @@ class Arrival:
 
     Attributes:
         seq: The sequence number of its event.
-        time: When it was delivered, in virtual seconds.
+        time: When the message was delivered, in virtual seconds.
         message: The message that was sent, even if this is a copy of it.
         seconds: How long after its sending it reached the receiver.
     """

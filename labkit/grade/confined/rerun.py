@@ -21,7 +21,7 @@ class Traced(msgspec.Struct, forbid_unknown_fields=True):
 
     Attributes:
         digest: The digest of the run's trace.
-        recording: Its recording. The sources have labels, but no lines.
+        recording: The run's recording. The sources have labels, but no lines.
     """
 
     digest: str

@@ -25,7 +25,7 @@ def write(course: Course, lab: Lab, key: str, target: Path) -> None:
     Raises:
         CourseError: A notebook that grading needs is missing.
         LabkitError: `target` is not named like a zip file.
-        OSError: It cannot be written.
+        OSError: The zip cannot be written.
     """
     if target.suffix != ".zip":
         raise LabkitError(f"{target} is not the name of a zip file. Give a name that ends in .zip.")

@@ -147,8 +147,8 @@ def start(program: Program, limits: SubmissionLimits) -> Server:
 
     Raises:
         LoadError: The cells raise an exception.
-        SubmissionError: They end the process.
-        BudgetSpent: They take too long.
+        SubmissionError: The cells end the process.
+        BudgetSpent: The cells take too long.
     """
     server = Server(limits)
     try:

@@ -22,7 +22,7 @@ def replacing(path: Path) -> Iterator[BinaryIO]:
     Only its owner can read it, because it may hold marks or secret seeds.
 
     Raises:
-        LabkitError: It cannot be written.
+        LabkitError: The file cannot be written.
     """
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -33,7 +33,7 @@ class Mark:
     """One student's mark for one assignment.
 
     Attributes:
-        submission: What they have handed in, if anything.
+        submission: What the student has handed in, if anything.
         result: The file of its result. The bulky evidence is read from there when it is needed.
         tokens: As in `GradingResult`.
         cluster: The number, from 1, of the cluster of similar code that this code is in.

@@ -68,7 +68,7 @@ def write_reports(
     """Write the tables and the pages about some marks, in place of any earlier ones.
 
     Args:
-        folder: Where they go.
+        folder: Where the reports go.
         course: The course.
         lab: The assignment.
         marks: The marks. What their code resembles is recorded on them.
@@ -119,7 +119,7 @@ def read_marks(folder: Path) -> list[RecordedMark]:
     """Return the marks that were last written into an assignment's folder, if any.
 
     Raises:
-        LabkitError: Their file is damaged.
+        LabkitError: The file of the marks is damaged.
     """
     file = folder / GRADES_JSON
     if not file.exists():

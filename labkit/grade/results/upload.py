@@ -31,8 +31,8 @@ class Score:
     """What one student has earned.
 
     Attributes:
-        student: Their id on the roster.
-        late: Whether the LMS calls their work late.
+        student: The student's id on the roster.
+        late: Whether the LMS calls the student's work late.
         earlier_shares: The shares of the total that the same work has earned before.
     """
 
@@ -64,9 +64,9 @@ class Sheets:
 
     Attributes:
         upload: The file of the marks that overwrite nothing.
-        count: How many those are.
-        differing: The file of the others.
-        differences: Its rows.
+        count: The number of marks in `upload`.
+        differing: The file of the marks that differ from the roster's.
+        differences: The rows of `differing`.
         maximum: What the marks are out of.
     """
 

@@ -44,7 +44,7 @@ class SimilarPrograms:
     """A cluster of programs, each of which is similar to at least one other.
 
     Attributes:
-        students: Their authors, beginning with the two whose programs are closest.
+        students: The programs' authors, beginning with the two whose programs are closest.
         share: How much those two have in common.
     """
 

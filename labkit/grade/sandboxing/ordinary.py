@@ -51,7 +51,7 @@ class OrdinaryProcess:
         seconds: The real time for which it has been waited for since it was ready.
 
     Raises:
-        SandboxError: It does not start.
+        SandboxError: The process does not start.
     """
 
     def __init__(self, module: str):

@@ -223,7 +223,7 @@ class Child:
 
         Raises:
             LoadError: The cells raise, or change a given message in a way that `check` refuses.
-            SubmissionError: Their process fails.
+            SubmissionError: The cells' process fails.
         """
         channel = self.start()
         load_only_boot = wire.Boot(

@@ -63,8 +63,8 @@ class Sandbox:
     """A way to confine a process.
 
     Attributes:
-        name: Its kind: one of `NAMES`, or `UNSAFE` for `NO_SANDBOX`.
-        detail: A description of its protection.
+        name: The sandbox's kind: one of `NAMES`, or `UNSAFE` for `NO_SANDBOX`.
+        detail: A description of the sandbox's protection.
         program: The path of the `bwrap` executable, for bubblewrap.
     """
 

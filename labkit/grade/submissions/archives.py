@@ -34,8 +34,8 @@ class File:
     """A file in a download.
 
     Attributes:
-        path: Its path within the download.
-        read: Returns its bytes, or raises `UnreadableFile`.
+        path: The file's path within the download.
+        read: Returns the file's bytes, or raises `UnreadableFile`.
     """
 
     path: PurePosixPath
@@ -92,7 +92,7 @@ def members(archive: Path | io.BytesIO, size: int) -> Iterator[File]:
     """The files in a zip of `size` bytes.
 
     Raises:
-        UnreadableFile: It is damaged, names a path outside its folder, or expands too much.
+        UnreadableFile: The zip is damaged, names a path outside its folder, or expands too much.
     """
     try:
         zip_file = zipfile.ZipFile(archive)

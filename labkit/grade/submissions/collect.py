@@ -46,7 +46,7 @@ class Collection:
     Attributes:
         lab: The assignment's name.
         submissions: The submission that counts for each student, by their id.
-        notebooks: Its notebook without outputs, by the same ids.
+        notebooks: The notebook of each submission, without outputs, by the same ids.
         unassigned: A sentence about each file that does not name exactly one student.
     """
 
@@ -62,10 +62,10 @@ class Candidate:
 
     Attributes:
         upload: The file in the download, which may be a zip that contains this one.
-        path: Its path in the download.
+        path: The file's path in the download.
         lab: The assignment that the notebook says it is for, if any.
         unit: The unit whose own notebook it is, if any. A file that `submit` wrote has none.
-        error: Why it cannot be graded, or "".
+        error: Why the file cannot be graded, or "".
     """
 
     upload: Upload
@@ -91,7 +91,7 @@ def collect(
         course: The course.
         lab: The assignment that they were handed in for. By default, the notebooks say.
         roster: The class list, if there is one.
-        authors: Whose the last of the sources are, whatever their paths say.
+        authors: The students who wrote the last sources, one each, whatever the paths say.
 
     Raises:
         LabkitError: A source is unreadable, has no student's work, or is for another assignment.

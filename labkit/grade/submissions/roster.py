@@ -283,8 +283,8 @@ class Roster:
         the lab "paxos". A plain table need not have the column yet.
 
         Raises:
-            LabkitError: That matches none or several of Canvas's assignments. Canvas would create
-                a new assignment for an unknown column.
+            LabkitError: The name matches none or several of Canvas's assignments. Canvas would
+                create a new assignment for an unknown column.
         """
         if self.kind == "moodle":
             return self._header[self._moodle_maximum_column() - 1]

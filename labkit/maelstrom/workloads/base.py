@@ -47,7 +47,7 @@ class Workload:
     """A kind of test.
 
     Attributes:
-        name: Its name on the command line.
+        name: The workload's name on the command line.
         read_only: The operations that change nothing. Their timeouts are "fail", not "info".
         refusable: The operations that a correct system may refuse every time.
         has_final: Whether the test ends with a recovery period and final reads.

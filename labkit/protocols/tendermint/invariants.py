@@ -55,10 +55,10 @@ class _MessageLogs:
         members: The validators, in the order in which they propose.
         quorum: The number of signers that form a quorum: 2f + 1 of 3f + 1.
         genuine: By node and statement, the signers whose valid signatures that node has.
-        forged: Likewise, the names on invalid signatures.
+        forged: By node and statement, the names on invalid signatures.
         signed: By node, its own statements in the order in which it signed them.
         new_statements: The statements that a correct node has signed in the current step.
-        unsigned_statement: One that a correct node has sent in this step without a valid signature.
+        unsigned_statement: A correct node's statement, sent in this step with no valid signature.
     """
 
     def __init__(self, past: Past):

@@ -52,8 +52,8 @@ class Blank:
     """Any object of matplotlib. Its attributes, elements and results are blanks too.
 
     Args:
-        figure: The figure that it belongs to.
-        shape: Its shape as an array, which says how many elements iterating over it yields.
+        figure: The figure that the object belongs to.
+        shape: The object's shape as an array, which says how many elements iteration yields.
     """
 
     def __init__(self, figure: Figure | None = None, shape: tuple[int, ...] = ()):

@@ -45,9 +45,9 @@ class Engine(ABC):
 
     Attributes:
         name: The system's name, for messages.
-        ids: Its nodes.
-        programs: Its executables, which are all in one folder. The first must accept --version.
-        library: The module of its client library.
+        ids: The ids of the system's nodes.
+        programs: The system's executables, all in one folder. The first must accept --version.
+        library: The module of the system's client library.
         elsewhere: Glob patterns of folders outside PATH, in which system packages install it.
     """
 
@@ -138,7 +138,7 @@ class Engine(ABC):
         """Return the name and the installed version, such as "etcd 3.4.16".
 
         Raises:
-            EngineError: It is not installed.
+            EngineError: The system is not installed.
         """
         folder = self.folder()
         if folder is None:

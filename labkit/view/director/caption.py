@@ -32,13 +32,13 @@ class Caption:
     Attributes:
         words: The sentence.
         why: A reason, which is shown below the sentence.
-        nodes: The nodes that it is about, the main one first.
-        weight: Its importance: `LABELS_ONLY`, `DETAIL`, `STEP` or `HEADLINE`.
-        kind: Its category: "step", "fault", "loss" or "violation".
+        nodes: The nodes that the caption is about, the main one first.
+        weight: The caption's importance: `LABELS_ONLY`, `DETAIL`, `STEP` or `HEADLINE`.
+        kind: The caption's category: "step", "fault", "loss" or "violation".
         labels: Texts to write on important messages, by message id.
         since: The virtual time at which it begins, if that is before its step. Usually this is
             when the message that caused the step was sent.
-        chapter: The chapter that it belongs to. It begins that chapter, unless it is already open.
+        chapter: The caption's chapter. The caption begins that chapter, unless it is already open.
         title: A new name for that chapter, now that the outcome is known.
         many: The template to use if several nodes do the same at the same instant. Its first value
             is the list of their ids.
@@ -82,10 +82,10 @@ class SendRecord(NamedTuple):
 
     Attributes:
         id: The message's id.
-        time: When it was sent, in virtual seconds.
+        time: When the message was sent, in virtual seconds.
         sender: The sender's id.
         receiver: The receiver's id.
-        due: When it will arrive, unless a fault intervenes.
+        due: When the message will arrive, unless a fault intervenes.
         data: The message, as an object or as JSON data.
     """
 
@@ -122,10 +122,10 @@ class NarratedStep(NamedTuple):
         flight: The message that arrived, if any.
         data: The event's data, such as the name of a timer.
         before: The old values of the public attributes that changed.
-        changed: Their new values.
+        changed: The new values of the public attributes that changed.
         sent: The messages that the node sent.
         notes: The texts that the node passed to `Node.note`.
-        seq: The sequence number of its last event. A loss has none, and says -1.
+        seq: The sequence number of the step's last event. A loss has none, and says -1.
         peer: For a fault, the other end of its link or message.
     """
 
@@ -160,7 +160,7 @@ class RunState:
         drawn: For each node, the `drawn` attribute of its class.
         clients: The ids of the clients that have sent something.
         is_composed: Whether an author has composed the picture of this run.
-        has_tables: Whether the cards show tables. Those of a composed picture usually do not.
+        has_tables: Whether the cards show tables. The cards of a composed picture usually do not.
         time: The virtual time of the latest step.
         started: The nodes that have started at least once.
         state: The public attributes of each running node.
@@ -335,7 +335,7 @@ class Narrator:
 
         Args:
             node: The id of the node that took the step.
-            state: Its public attributes, or, while it is down, the contents of its disk.
+            state: The node's public attributes, or, while it is down, the contents of its disk.
         """
         name = self.name(node, self.holds, state) if self.holds else None
         if name is None or self.run.has_tables:

@@ -60,7 +60,7 @@ class AttributeRanking:
         Args:
             node: The node.
             carry: The description of its main attribute, which may be empty.
-            label: Its longest label from a `watch` function, which replaces all but its term.
+            label: The node's longest label from `watch`, which replaces all but its term.
         """
         drawn = self._run.drawn.get(node, {})
 

@@ -41,7 +41,7 @@ def elements_data(elements: Any) -> list[ElementData]:
     """Check the result of a `draw` function, and convert it.
 
     Raises:
-        LabkitError: It is not a list of valid elements.
+        LabkitError: The result is not a list of valid elements.
     """
     if not isinstance(elements, list | tuple):
         raise LabkitError(
@@ -54,7 +54,7 @@ def tag_data(tag: Any) -> dict[str, Any]:
     """Check the result of a `messages` function, and convert it.
 
     Raises:
-        LabkitError: It is not a valid tag.
+        LabkitError: The result is not a valid tag.
     """
     if not isinstance(tag, Tag):
         raise LabkitError(f"it returned {tag!r}; return a Tag, or None")

@@ -27,11 +27,11 @@ class Drawings:
 
     Args:
         run: The state of the cluster.
-        focus: Its `draw` and `messages` take precedence over the narrators.
-        narrators: They draw the nodes for which the focus has nothing.
+        focus: The focus, whose `draw` and `messages` take precedence over the narrators.
+        narrators: The narrators, which draw the nodes for which the focus has nothing.
         call_focus: Calls a function on behalf of the option that is named first. If that fails,
             it reports the error and returns None.
-        cast: It reserves room for all that is drawn.
+        cast: The cast, which reserves room for all that is drawn.
         holdings: The tables that the cards show where nothing else is drawn.
 
     Attributes:

@@ -23,7 +23,7 @@ class Item:
         colour: One of the colours of docs/captions.md, or None.
         tentative: Whether it may still be undone. It then has a dashed outline.
         since: The virtual time at which it began to wait in a queue.
-        retry: Whether it repeats an earlier request.
+        retry: Whether the item repeats an earlier request.
 
     Example:
         >>> Item("hotel: held", tentative=True).text
@@ -43,12 +43,12 @@ class Records:
 
     Attributes:
         items: The records, oldest first. A string stands for an `Item` with that text.
-        title: What they are.
+        title: What the records are.
         stacked: Whether each has a line of its own. Otherwise they stand side by side.
         earlier: How many further records come before the `items`. They are only counted.
         capacity: The most records that there will be, if that is known. The picture shows that
             many slots from the start.
-        durable: Whether they stay, dimmed, while the node is down.
+        durable: Whether the records stay, dimmed, while the node is down.
 
     Example:
         >>> ledger = Records([Item("seat 1: Ann", colour="green"), "seat 2: Bob"], title="ledger")
@@ -74,7 +74,7 @@ class Queue:
         title: What the queue is called.
         patience: An item looks stale once it has waited this many virtual seconds.
         capacity: The most items that can wait, if there is a limit. The grid is made for them.
-        durable: Whether it stays, dimmed, while the node is down.
+        durable: Whether the queue stays, dimmed, while the node is down.
 
     Example:
         >>> Queue([Item(since=12.5), Item(since=13.0, retry=True)], patience=1.0).title
@@ -98,7 +98,7 @@ class Tally:
         needed: The size of a quorum.
         out_of: How many may vote.
         title: What the votes are for.
-        durable: Whether it stays, dimmed, while the node is down.
+        durable: Whether the tally stays, dimmed, while the node is down.
 
     Example:
         >>> Tally(["n1", "n3"], needed=3, out_of=5, title="votes for A").needed
@@ -120,11 +120,11 @@ class Gauge:
     Attributes:
         value: The number.
         maximum: The value at which the bar is full.
-        title: What it measures.
+        title: What the gauge measures.
         threshold: A value that is marked on the bar.
         unit: What follows the number, in place of the maximum. Use it if that is only a scale.
         colour: One of the colours of docs/captions.md, or None.
-        durable: Whether it stays, dimmed, while the node is down.
+        durable: Whether the gauge stays, dimmed, while the node is down.
 
     Example:
         >>> Gauge(2.5, maximum=10, title="retry budget", threshold=1).value
@@ -147,7 +147,7 @@ class Series:
 
     Attributes:
         name: What it measures.
-        values: Its value in each period, oldest first.
+        values: The quantity's value in each period, oldest first.
         colour: One of the colours of docs/captions.md, or None.
 
     Example:
@@ -168,9 +168,9 @@ class Chart:
         series: The quantities. Each is drawn in front of the one before, so put a total first.
         maximum: The value at the top.
         capacity: How many periods fit. Earlier ones are left out.
-        title: What it shows.
+        title: What the chart shows.
         threshold: A value that is marked by a line.
-        durable: Whether it stays, dimmed, while the node is down.
+        durable: Whether the chart stays, dimmed, while the node is down.
 
     Example:
         >>> Chart([Series("sent", [6, 12, 24])], maximum=30, capacity=20, threshold=10).capacity
@@ -196,7 +196,7 @@ class Countdown:
         end: The virtual time at which it is empty.
         timer: The name of the timer's method. The default is the node's next timer. While no
             such timer is set, nothing is drawn. The timeout of a `call` is not a timer.
-        durable: Whether it stays, dimmed, while the node is down.
+        durable: Whether the countdown stays, dimmed, while the node is down.
 
     Example:
         >>> Countdown("lease", start=3.0, end=5.0).end
@@ -218,7 +218,7 @@ class Tag:
     Attributes:
         text: What is written on it. Without a text, it is a large mark.
         colour: One of the colours of docs/captions.md, or None.
-        retry: Whether it repeats an earlier request.
+        retry: Whether the message repeats an earlier request.
         pictogram: The name of an icon from https://lucide.dev/icons, which precedes the text.
 
     Example:
@@ -237,8 +237,8 @@ class Log:
     """A node's copy of a replicated log, which `Narrator.log` returns.
 
     Attributes:
-        name: The attribute that holds it.
-        entries: Its entries as JSON data, by index.
+        name: The attribute that holds the log.
+        entries: The log's entries as JSON data, by index.
         committed: The last index that the node knows to be committed.
         applied: The last index that it has applied, if the program keeps track of that.
         discarded: The last index that a snapshot has replaced.

@@ -46,10 +46,10 @@ class _Program:
 
     Attributes:
         attributes: The structure of each attribute, in the order of assignment.
-        stored: Likewise for the keys of the disk.
-        is_about_machines: For each collection that has had contents.
+        stored: The structure of the value at each key of the disk.
+        is_about_machines: For each collection that has had contents, whether it is about machines.
         shown: The structure of each table, by name.
-        is_last_resort: Whether they were chosen for lack of anything that looks like data.
+        is_last_resort: Whether the tables were chosen for lack of anything that looks like data.
     """
 
     nodes: list[str] = field(default_factory=list)

@@ -84,8 +84,8 @@ class Occasion:
     """The step that a caption is about.
 
     Attributes:
-        time: Its virtual time.
-        seq: The sequence number of its last event. A loss or a mark has none, and says -1.
+        time: The step's virtual time.
+        seq: The sequence number of the step's last event. A loss or a mark has none, and says -1.
         cause_sent_at: When the message that caused it was sent, if there is one.
         last_due: When the last of the messages that it sent will arrive.
     """

@@ -46,7 +46,7 @@ class Holding:
     """What one node holds in a table.
 
     Attributes:
-        values: Its items, by key, index or member.
+        values: The node's items, by key, index or member.
         log: The log whose entries they are, if any.
         looks: How its narrators draw certain values.
     """

@@ -103,7 +103,7 @@ def event_diagram(
         phases: Periods to name above the diagram, as the start and the end for each name.
         cut: A virtual time for each node. A line is drawn through these points.
         since: The start of the period to draw, in virtual seconds.
-        until: Its end. The default is the end of the run.
+        until: The end of the period to draw. The default is the end of the run.
         height: The figure's height in inches.
 
     Returns:

@@ -76,7 +76,7 @@ def axes(ax: Axes | None, width: float, height: float) -> Axes:
     Args:
         ax: The caller's axes, or None to create a new figure.
         width: The new figure's width in inches.
-        height: Its height in inches.
+        height: The new figure's height in inches.
     """
     if ax is not None:
         return ax

@@ -212,7 +212,7 @@ export interface Caption {
   nodes?: string[];
   /** The messages that it concerns, each with the text of its label. */
   messages?: [id: number, label: string][];
-  /** Its importance, relative to other captions. */
+  /** The caption's importance, relative to other captions. */
   weight: number;
   /** The name of the chapter that it begins. */
   chapter?: Phrase;
@@ -273,10 +273,10 @@ export interface ItemLink {
 /** An element at one moment. Fields without a comment are those of its class in Python. */
 export interface DrawnElement {
   kind: "cells" | "records" | "queue" | "tally" | "gauge" | "chart" | "countdown";
-  /** Its kind and its number among the node's elements of that kind. */
+  /** The element's kind and its number among the node's elements of that kind. */
   slot: string;
   title?: string;
-  /** Its last recorded item. */
+  /** The element's last recorded item. */
   last?: ItemLink | null;
   /** The number of recorded items. */
   length?: number;
@@ -421,7 +421,7 @@ export interface Chapter {
   first: number;
   /** The index of its last caption. */
   last: number;
-  /** Its heading. */
+  /** The chapter's heading. */
   name: Phrase;
   /** When the event happens that its heading names. */
   at: number;
@@ -447,7 +447,7 @@ export interface NodeRecord {
   up: boolean;
   /** How many times it has started. */
   boot: number;
-  /** Its public attributes. */
+  /** The node's public attributes. */
   state: Values;
   /** For each attribute, the seq of its last change. */
   changedAt: Record<string, number>;
@@ -455,7 +455,7 @@ export interface NodeRecord {
   timers: Record<string, { name: string; set: number; due: number }>;
   /** The durable contents of its disk. */
   disk: Values;
-  /** Its latest `self.note(...)`. */
+  /** The node's latest `self.note(...)`. */
   note: { text: string; seq: number; time: number } | null;
   /** The exception that made it crash. */
   error: { error: string; where: string; seq: number } | null;
@@ -518,15 +518,15 @@ export interface SceneNode {
   paused: boolean;
   /** The style in which it is drawn. A "new" node has not started yet. */
   look: "leader" | "candidate" | "member" | "down" | "new";
-  /** Its role, if it has one. */
+  /** The node's role, if it has one. */
   role: string | null;
-  /** Its term, if it has one. */
+  /** The node's term, if it has one. */
   term: number | null;
   /** The text below its name, such as "term 3". */
   label: string;
   /** The text on its badge. */
   badge: string;
-  /** Its public attributes. */
+  /** The node's public attributes. */
   attributes: Values;
   /** The attributes that changed in this step or very recently. */
   changed: Set<string>;
@@ -538,7 +538,7 @@ export interface SceneNode {
   error: { error: string; where: string } | null;
   /** The index of its side in `Scene.groups`, or -1 if it is on none. */
   group: number;
-  /** Its full state. */
+  /** The node's full state. */
   record: NodeRecord;
 }
 
@@ -614,7 +614,7 @@ export interface Cause {
 export interface View {
   /** The name by which a reader asks for it: `cluster.view("table")`. */
   name: string;
-  /** Its heading, and its entry in the menu. */
+  /** The view's heading, and its entry in the menu. */
   title: string;
   /** Whether it is the main picture, with the caption beside it and the timeline below it. */
   isStage?: boolean;
@@ -634,7 +634,7 @@ export interface View {
 
 /** An instance of a view on a page. */
 export interface Panel {
-  /** Its root element. */
+  /** The panel's root element. */
   element: HTMLElement;
   /** Called before the first drawing, and whenever the width in pixels changes. */
   resize?: (width: number) => void;
@@ -885,7 +885,7 @@ export interface MoreMessage {
 /** A new run, which replaces the one on screen. */
 export interface ReplacedMessage {
   type: "replaced";
-  /** Its number, which is one more than that of the run before it. */
+  /** The new run's number, which is one more than the number of the run before it. */
   run: number;
   header: TraceHeader;
   /** How many events it shares with the run before it. */
@@ -950,7 +950,7 @@ export interface NextStep {
 export interface ChallengeParameter {
   name: string;
   label: string;
-  /** Its values, as the learner reads them. */
+  /** The parameter's values, as the learner reads them. */
   texts: string[];
   /** Whether a change restarts the cluster. */
   restarts: boolean;

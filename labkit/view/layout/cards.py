@@ -64,12 +64,12 @@ class Form(NamedTuple):
     """One way to arrange a card.
 
     Attributes:
-        elements: Whether they are stacked "below" the name or "beside" it, or stand "in line"
-            with it.
-        max_rows: Of each element.
-        radius: That of the emblem, or 0 for a row of a table.
-        margin: Above and below its contents. Two lines beside an emblem need only the least.
-        max_elements: How many are shown, if not all are.
+        elements: Whether the elements are stacked "below" the name or "beside" it, or stand "in
+            line" with it.
+        max_rows: The most rows that each element may have.
+        radius: The radius of the emblem, or 0 for a row of a table.
+        margin: The space above and below the contents. Two lines beside an emblem need the least.
+        max_elements: How many elements are shown, if not all are.
     """
 
     elements: Literal["below", "beside", "in line"]
@@ -315,9 +315,9 @@ def line_of_tables(
     The columns that a violation cites are the last to go.
 
     Args:
-        demands: Those of the tables, by slot.
-        max_width: It is exceeded only if each table is down to one column.
-        height: That of a cell.
+        demands: The demands of the tables, by slot.
+        max_width: The width limit, which is exceeded only if each table is down to one column.
+        height: The height of a cell.
         overhang: How far the first title may reach to the left, above the card's name.
     """
     columns = {slot: demand.count for slot, demand in demands.items()}

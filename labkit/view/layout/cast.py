@@ -38,7 +38,7 @@ class Demand:
 
     Attributes:
         count: The number of items, or of a tally's slots.
-        title_width: With the next two, the width in pixels of its longest text of each sort.
+        title_width: The longest title's width in pixels; likewise `item_width` and `note_width`.
         choice_count: On the card "you", the number of nodes to choose from.
         choice_width: The width of their longest name.
         cited_count: How many columns of a table it takes to show what a violation cites.
@@ -78,14 +78,14 @@ class Cast:
     Attributes:
         version: Increases whenever the plan may have changed.
         contacts: The pairs between which a message was sent, each in alphabetical order.
-        cut_links: Likewise, the single links that have been cut.
+        cut_links: The single links that have been cut, each as a pair in alphabetical order.
         partitions: The sides of each different partition, all in alphabetical order.
         programs: The names of each node's first attributes, which tell its kind.
-        demands: For each node or client, by slot.
+        demands: The most that each node or client has to show, by slot.
         tables: For each node, the slot and the id of each table that it has shown.
-        buttons: For each node or client, by slot, in a challenge.
-        log_marks: Those of "commit" and "term" that a log has shown.
-        pictograms: The names of those that the messages show.
+        buttons: The buttons of each node or client in a challenge, by slot.
+        log_marks: The marks that a log has shown, out of "commit" and "term".
+        pictograms: The names of the pictograms that the messages show.
     """
 
     def __init__(self, *, is_live: bool = False, is_challenge: bool = False):

@@ -36,9 +36,9 @@ class Room(TypedDict):
         box: The left, top, width and height of its cells, its marks, its bar or its plot.
         columns: How many cells or marks stand side by side.
         rows: How many stand below each other.
-        title: Where its title begins. That of a table ends there, on the line of the heads. Votes
-            beside a name have no title and no note.
-        note: Where its amount ends, such as "3 waiting" or "+12".
+        title: Where the element's title begins. A table's title ends there, on the line of the
+            heads. Votes beside a name have no title and no note.
+        note: Where the element's amount ends, such as "3 waiting" or "+12".
         has_key: Whether there is a line for a key below the box.
         node_columns: On the card "you", how many names of nodes stand side by side.
     """
@@ -57,11 +57,11 @@ class Shape(TypedDict):
     """The parts of a card, relative to the centre of its emblem. Similar nodes share one.
 
     Attributes:
-        radius: That of the emblem. It is 0 for a row of a table, whose emblem is on a `Ring`.
+        radius: The emblem's radius, or 0 for a row of a table, whose emblem is on a `Ring`.
         box: The card's left, top, width and height. A disc or a dot has none.
         name: The x and y of the name, and the width that it may take. On a card the name begins
             there, and at a disc it is centred. A dot has none.
-        status: The same for the status.
+        status: The x, y and width of the status, as for `name`.
     """
 
     radius: int
@@ -116,9 +116,9 @@ class Ring(TypedDict):
     """The emblems of nodes whose cards form a table. The links end at these discs.
 
     Attributes:
-        radius: That of a disc.
+        radius: The radius of a disc.
         discs: The centre of each node's disc.
-        splits: One for each partition of the run that has two sides.
+        splits: A split for each partition of the run that has two sides.
     """
 
     centre: list[int]

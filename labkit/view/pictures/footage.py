@@ -159,7 +159,7 @@ class Connectivity(NamedTuple):
         return bool(of_first and of_second) and of_first.isdisjoint(of_second)
 
     def unaffected(self, ids: Iterable[str]) -> list[str]:
-        """Return those that the partition separates from nobody, such as clients and bridges."""
+        """Return the ids that the partition separates from nobody, such as clients and bridges."""
         return [id for id in ids if not any(self.separates(id, node) for node in self.nodes)]
 
     def blocks(self, first: str, second: str) -> bool:

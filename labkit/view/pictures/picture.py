@@ -23,7 +23,7 @@ class Picture:
 
     Attributes:
         svg: The SVG document.
-        alt: What it shows, in words.
+        alt: What the picture shows, in words.
         outcome: How the run of a still ended. A book prints this as the caption.
         body: The part of a still between its heading and its outcome, as an SVG `viewBox`.
     """

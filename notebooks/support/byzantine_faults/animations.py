@@ -101,7 +101,7 @@ def decision_label(decision: str | None) -> Label:
 
 
 def tag_order(flight: SendRecord) -> Tag:
-    """Write its value on an order or a vote."""
+    """Tag an order or a vote with its value."""
     value = flight.message["value"]
     return Tag(value, colour=TINTS.get(value))
 

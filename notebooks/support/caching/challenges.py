@@ -40,7 +40,7 @@ HORIZON = 4 * LEASE  # lets a lease that was delayed twice arrive and run out
 
 
 class CallbackStore(LeaseStore):
-    """Its promises never expire, so it has to give up on a silent cache."""
+    """A store whose promises never expire, so it has to give up on a silent cache."""
 
     def grant(self, cache: str) -> None:
         self.holders[cache] = animations.NEVER

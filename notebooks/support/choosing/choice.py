@@ -62,7 +62,7 @@ class Choice:
             their own shard.
         write_quorum: How many replicas a write waits for, including the one that the client
             contacts.
-        read_quorum: The same for a read.
+        read_quorum: How many replicas a read waits for, counted as for `write_quorum`.
         local_reads: Whether any replica answers reads from its own copy, without asking the primary
             or leader.
         shards: The number of independent Raft groups that share the keys. Each has its own servers

@@ -54,7 +54,7 @@ class Outcome:
     """What the clients saw in one run across regions.
 
     Attributes:
-        history: Their operations.
+        history: The clients' operations.
         lost: The acknowledged writes that no surviving replica has in the end.
         fault: A key of `FAULTS`, or "lag", or "" for none.
         region: Where the fault struck. For "lag", the first replica that lags.

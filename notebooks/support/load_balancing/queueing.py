@@ -31,7 +31,7 @@ def simulate(choose: Policy, servers: int, load: float, orders: int, refresh: fl
     Args:
         choose: The policy.
         servers: The number of servers.
-        load: Their utilisation, such as 0.9.
+        load: The servers' utilisation, such as 0.9.
         orders: The number of orders. The first fifth is not measured, because the queues start
             empty.
         refresh: The seconds between two updates of the lengths that the policy sees. With 0, it

@@ -159,7 +159,7 @@ def _acceptances(past: Past, proposer: str) -> list[Step]:
 
 
 def _ahead_of(steps: list[Step], rivals: list[Step]) -> list[Step]:
-    """Return those steps that no rival step at the same clerk precedes."""
+    """Return the steps that no rival step at the same clerk precedes."""
     return [
         step
         for step in steps

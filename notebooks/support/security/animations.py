@@ -40,7 +40,7 @@ def draw_ledger(node: str, state: Mapping[str, Any]) -> list[Element]:
 
 
 def tag_packet(flight: SendRecord) -> Tag | None:
-    """Write its payload on Ann's order or a packet, and mark those that serve Mallory."""
+    """Tag Ann's order or a packet with its payload, and mark the packets that serve Mallory."""
     if flight.name == "Order":
         return Tag(flight.message["payload"] if flight.sender == "Ann" else "ok")
     if flight.name != "Packet":

@@ -86,7 +86,7 @@ def waits_forever(cluster: Cluster) -> str | None:
 
 
 def _highlight_late_attackers(cluster: Cluster) -> list[Highlight]:
-    """Mark those who have not chosen the earliest hour, and that hour if they still lack it."""
+    """Mark the generals who chose a later hour, and the earliest hour if they still lack it."""
     earliest = min(deciders(cluster))
     highlights = []
     for id, general in cluster.nodes.items():

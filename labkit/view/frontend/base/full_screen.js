@@ -35,7 +35,7 @@ export function isFullScreen(element) {
 
 /**
  * Enter or leave the full screen. The browser also leaves it on Esc.
- * @param {HTMLElement} element It must be focusable, and have a background.
+ * @param {HTMLElement} element The element to show, which must be focusable, and have a background.
  */
 export async function toggleFullScreen(element) {
   if (!document.fullscreenEnabled) return;

@@ -8,7 +8,7 @@ const PLAYING = "data-playing";
 
 /**
  * Play the run, and withhold the answer until it has ended or the learner skips it.
- * @param {HTMLElement} root It contains the prediction, or is about to.
+ * @param {HTMLElement} root The element that contains the prediction, or is about to.
  * @returns {() => void} A function that stops waiting.
  */
 export function playBeforeAnswer(root) {

@@ -9,7 +9,7 @@ const MARGIN = 8;
  */
 const HOLD_MILLISECONDS = 3000;
 
-/** These end the hold at once: the learner has taken over, or a newer output has. */
+/** These events end the hold at once: the learner has taken over, or a newer output has. */
 const NEWER_OUTPUT = "labkit-output";
 const TAKEOVER_EVENTS = ["wheel", "keydown", "pointerdown", "touchstart"];
 

@@ -266,7 +266,7 @@ function eventClause(trace, seq) {
 /**
  * Describe a step in one sentence. All sends of one message type share a clause.
  * @param {Trace} trace
- * @param {[number, number]} step Its first seq, and one past its last.
+ * @param {[number, number]} step The step's first seq, and one past its last.
  */
 export function describeStep(trace, [from, to]) {
   /** @type {string[]} */

@@ -57,7 +57,7 @@ function colourOf(value, knownValues) {
  * Return whether a node is drawn filled: its attribute equals or contains `carry.has`, or, if there
  * is no such value, is not empty.
  * @param {Values} attributes
- * @param {Carry} carry Of the kind "fill".
+ * @param {Carry} carry The description of the main attribute, of the kind "fill".
  */
 export function isFilled(attributes, { of, has }) {
   const value = attributes[of];

@@ -17,7 +17,7 @@ export class Drawings {
   /** @type {Map<string, Version[]>} By node, in order. */
   _versions = new Map();
 
-  /** @param {DrawingRow[]} rows They follow those added before. */
+  /** @param {DrawingRow[]} rows The new rows, which follow the rows added before. */
   add(rows) {
     for (const [seq, subject, content] of rows) {
       if (typeof subject === "number") {

@@ -52,7 +52,7 @@ export class Film {
   watched;
   /** @type {Plan | null} The layout of the picture. It is replaced only if it changes. */
   plan = null;
-  /** @type {Plan | null} That of the run on screen, from which this one has branched off. */
+  /** @type {Plan | null} The plan of the run on screen, from which this one has branched off. */
   planOfReplacedRun = null;
   /** @type {Story["offer"]} Undefined unless the view has `requests`. */
   offer;

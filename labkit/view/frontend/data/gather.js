@@ -18,7 +18,7 @@ export const CONVENTIONAL_NAMES = {
  * Return the name of a node's attribute with a given meaning, or null if it has none.
  * @param {Trace} trace
  * @param {string} id The node.
- * @param {Values} attributes Its attributes.
+ * @param {Values} attributes The node's attributes.
  * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "tokens".
  */
 export function attributeName(trace, id, attributes, meaning) {
@@ -31,7 +31,7 @@ export function attributeName(trace, id, attributes, meaning) {
  * Return the value of a node's attribute with a given meaning, or undefined if it has none.
  * @param {Trace} trace
  * @param {string} id The node.
- * @param {Values} attributes Its attributes.
+ * @param {Values} attributes The node's attributes.
  * @param {string} meaning A key of CONVENTIONAL_NAMES, such as "tokens".
  * @returns {Value}
  */

@@ -17,7 +17,7 @@ import { cardOf } from "./you.js";
 const MAX_FLIGHTS = 300;
 /** The search for recently lost messages stops once there are this many candidates for drawing. */
 const MAX_FLIGHT_CANDIDATES = 4 * MAX_FLIGHTS;
-/** Of the lost messages that a caption is about, only the latest stay, or they would pile up. */
+/** Only the latest of a caption's lost messages stay, or they would pile up. */
 const MAX_LINGERING_LOSSES = 2;
 /** The shortest flight time assumed for a message that has no planned arrival. */
 const MIN_ASSUMED_FLIGHT_TIME = 0.02;

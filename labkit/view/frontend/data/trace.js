@@ -330,7 +330,7 @@ export class Trace {
     this._addClients([this.node[seq], this.peer[seq]]);
   }
 
-  /** @param {(string | null)[]} ids Those that are known already are ignored. */
+  /** @param {(string | null)[]} ids The clients' ids. Known ids are ignored. */
   _addClients(ids) {
     for (const id of ids) {
       if (id != null && !this._knownIds.has(id)) {

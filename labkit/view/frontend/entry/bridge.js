@@ -105,7 +105,7 @@ class Bridge {
 
   /**
    * @param {HTMLElement} replay
-   * @param {Values} fields Those of the request.
+   * @param {Values} fields The fields of the request.
    * @param {(reply: BridgeReply) => void} onreply
    */
   _send(replay, fields, onreply) {

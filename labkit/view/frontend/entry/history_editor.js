@@ -28,7 +28,7 @@ const ARROW_KEY_STEPS = { ArrowLeft: -1, ArrowRight: 1 };
  * @property {string} key
  * @property {string} value
  * @property {boolean} isOpen Whether it never got a reply.
- * @property {number} from Its first column.
+ * @property {number} from The operation's first column.
  * @property {number} to The column after its last one.
  */
 

@@ -395,14 +395,14 @@ export class ChallengeSession extends Session {
     this._request({ message: { type: "move", verb, args, options }, thenPlay, action, isAfterWin });
   }
 
-  /** @param {number} action Its position among the goal's actions. */
+  /** @param {number} action The action's position among the goal's actions. */
   press(action) {
     this.move({ verb: "press", args: [this.offer.actions[action].label] }, true, action);
   }
 
   /**
    * @param {string} name
-   * @param {number} position That of the new value.
+   * @param {number} position The position of the new value.
    * @param {boolean} restarts Whether the change restarts the cluster.
    */
   setParameter(name, position, restarts) {

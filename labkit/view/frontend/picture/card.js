@@ -42,16 +42,16 @@ const COLOUR_BY_LOOK = { leader: "blue", candidate: "amber" };
  * @property {boolean} isPicked Whether the reader has picked it for one side of a new partition.
  * @property {boolean} isMarked Whether a violation is about it.
  * @property {boolean} isNamed Whether a film's outcome mentions it.
- * @property {Highlight[]} highlights Those that a reached goal gives it or its records.
+ * @property {Highlight[]} highlights The highlights that a reached goal gives it or its records.
  * @property {boolean} isCause Whether it took one of the steps that are shown as causes.
  * @property {string | undefined} pendingText Such as "crashing…".
- * @property {string} sideLetters Its sides of the partition, if they need names.
+ * @property {string} sideLetters The node's sides of the partition, if they need names.
  */
 
 export class Card {
   /** @type {Box | null} Where its speech bubble is, if that is visible. */
   bubbleBox = null;
-  /** @type {Disc | null} Its emblem, if that stands apart from it. */
+  /** @type {Disc | null} The card's emblem, if it stands apart from the card. */
   disc = null;
   /** @type {Map<string, {element: DrawnElement, key: string, shape: SVGElement, text: string}>} */
   _drawnBySlot = new Map();
@@ -415,7 +415,7 @@ function colourOf(node, { appearance, carry }) {
  * Say in a few words what a node or client is doing, the most important thing first.
  * @param {SceneNode | undefined} node
  * @param {CardContext} context
- * @param {boolean} hasElements They say what a badge would, such as the length of a queue.
+ * @param {boolean} hasElements Whether the card has elements, which say what a badge would.
  * @returns {string[]}
  */
 function detailsOf(node, { pendingText, carry, appearance, badgeName }, hasElements) {

@@ -63,7 +63,7 @@ export class Picture {
   _causesKey = null;
   /** @type {string | null} Identifies the dropped messages that are marked. */
   _dropsKey = null;
-  /** @type {Box[]} Their marks. */
+  /** @type {Box[]} The marks of the dropped messages. */
   _dropBoxes = [];
 
   /** @type {string[]} The nodes that a drawn line can separate. */

@@ -37,7 +37,7 @@ export class Disc {
 
   /**
    * @param {Seat} seat
-   * @param {SVGElement[]} parts Those that it takes over from the card, such as the timer.
+   * @param {SVGElement[]} parts The parts taken over from the card, such as the timer.
    */
   place(seat, parts) {
     this.seat = seat;

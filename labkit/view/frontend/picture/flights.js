@@ -194,7 +194,7 @@ export class Flights {
 /**
  * Return a message's symbol. A tagged message looks as it will in a queue: a diamond if it is a
  * retry, and otherwise a circle.
- * @param {Glyph} glyph That of the message's type.
+ * @param {Glyph} glyph The glyph of the message's type.
  * @param {Label | undefined} label
  * @returns {Glyph}
  */

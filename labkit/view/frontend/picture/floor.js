@@ -36,7 +36,7 @@ export class Floor {
   /**
    * @param {FloorPlan[]} plans The widest first.
    * @param {{width: number, height: number}} room In CSS pixels.
-   * @param {string[][] | null} [sides] Those of the partition, by which a ring groups its nodes.
+   * @param {string[][] | null} [sides] The partition's sides, by which a ring groups its nodes.
    */
   constructor(plans, room, sides) {
     const plan = plans.find(({ width }) => width * MIN_SCALE <= room.width) ?? plans.at(-1);
@@ -246,7 +246,7 @@ export class Route {
     return [this.at(from), ...inner, this.at(to)];
   }
 
-  /** Its SVG path. */
+  /** The SVG path through the points. */
   get path() {
     return `M${this.points.map(({ x, y }) => formatPoint(x, y)).join("L")}`;
   }
@@ -312,7 +312,7 @@ function wave(start, end) {
 
 /**
  * Return points along a Bézier curve, by de Casteljau's construction.
- * @param {Point[]} controls Its control points.
+ * @param {Point[]} controls The curve's control points.
  */
 function curve(...controls) {
   return Array.from({ length: CURVE_PIECES + 1 }, (_, piece) => {

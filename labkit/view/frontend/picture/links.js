@@ -11,16 +11,16 @@ import { linkSettings } from "../data/world.js";
 /** @import { Trace } from "../data/trace.js" */
 /** @import { Box, Cause, Scene, Values } from "../types.d.ts" */
 
-/** Of a mesh with more links than this, only those in the plan are drawn. */
+/** If a mesh has more links than this, only the links in the plan are drawn. */
 const MAX_LINKS = 130;
 /** A link with one of these settings is drawn as faulty. */
 const LINK_FAULTS = ["loss", "duplicate", "reorder", "corrupt", "clog"];
-/** These are faults only if the network has one speed, and a link differs from it. */
+/** These settings are faults only if the network has one speed, and a link differs from it. */
 const LINK_SPEEDS = ["latency", "bandwidth"];
 /** The pixels between a card and the outline of its side of a partition. */
 const HULL_MARGIN = 4;
 const HULL_TEXT = "cut off";
-/** That text stands this far from the outline, and its middle this far below its top. */
+/** HULL_TEXT stands this far from the outline, and its middle this far below its top. */
 const HULL_TEXT_GAP = 6;
 const HULL_TEXT_DEPTH = 9;
 /** The mark of a drop keeps this share of the link from each end, and its text is this far below. */
@@ -118,8 +118,8 @@ function unplannedPairs({ edges, nodes }) {
 }
 
 /**
- * @param {Values} settings Those of one direction of a link.
- * @param {Values} [common] Those of all links.
+ * @param {Values} settings The settings of one direction of a link.
+ * @param {Values} [common] The settings of all links.
  */
 function hasOwnSpeed(settings, common = {}) {
   return LINK_SPEEDS.some((name) =>

@@ -33,7 +33,7 @@ import { linkSettings } from "../data/world.js";
 /** @import { Child, DrawnElement, Scene, SceneNode, Selection, Value, Values } from "../types.d.ts" */
 
 const DISK_ROW = "on disk";
-/** Of a table that a card shows, the panel lists this many items, which are the last ones. */
+/** The panel lists this many of the last items of a table that a card shows. */
 const MAX_LISTED_ITEMS = 1000;
 const MAX_TIMERS = 4;
 /** A step has buttons for at most this many of the messages that it sent. */

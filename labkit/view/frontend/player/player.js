@@ -121,7 +121,7 @@ export class Player extends Playback {
       ],
       onchange: options.onviews,
     });
-    /** @type {Debugger | null} It replaces the caption, the timeline and the stepping toolbar. */
+    /** @type {Debugger | null} The debugger replaces the caption, timeline and stepping toolbar. */
     this.debugger = hasDebugger ? new Debugger(this, record) : null;
     /** The frame's bottom line. */
     this.footer = html("div", { class: "lk-footer" });

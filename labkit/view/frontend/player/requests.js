@@ -72,7 +72,7 @@ export class RequestCard {
     return { total: element?.count ?? 0, items: /** @type {ListedRequest[]} */ (itemsOf(element)) };
   }
 
-  /** @param {number} index That of the button. */
+  /** @param {number} index The index of the button. */
   _send(index) {
     const player = this._player;
     const to = this.askedNode;

@@ -20,7 +20,7 @@ const SENDING_CALL = /\.(send|broadcast|call|answer)\(/;
  * @typedef {object} WriteDetails
  * @property {string} [before] The old value, if it is known.
  * @property {Step["changes"]} [changes] The step's changes of which it is the last write.
- * @property {Step["changes"]} [soleChanges] Those of them that are in it, and have no other write.
+ * @property {Step["changes"]} [soleChanges] The `changes` within it that have no other write.
  */
 
 /** @typedef {Step["state"][number] & WriteDetails} LineValue A value beside a line. */
@@ -325,7 +325,7 @@ export function isAt(value, place) {
 }
 
 /**
- * Of several visits that send, guess the first whose message a key step receives. The nth visit is
+ * Guess the first sending visit whose message a key step receives. The nth visit is
  * taken to have sent the nth message, which is not so after a broadcast.
  * @param {Step[]} keySteps
  * @param {Visit[]} visits
@@ -393,7 +393,7 @@ export function hasLine({ first, last }, line) {
 /**
  * Return whether a write only sums up what a helper of its line did to an object.
  * @param {LineValue} value
- * @param {Visit[]} visits Those of its line.
+ * @param {Visit[]} visits The visits of the write's line.
  */
 export function isWrittenByHelper({ place, changes }, visits) {
   if (!place || changes) return false;

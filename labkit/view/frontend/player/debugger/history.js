@@ -60,7 +60,7 @@ export function usesOf(step, place) {
 
 /**
  * Return the history of a place. Between two writes, the readers that ran the same lines are alike.
- * @param {Step[]} steps Those of one node, in order.
+ * @param {Step[]} steps The steps of one node, in order.
  * @param {string} place
  * @returns {Step[][]} Groups, in the order of their first steps. A write, a crash and a boot each
  *   stand alone.

@@ -408,7 +408,7 @@ class Picker {
   /**
    * @param {string} noun
    * @param {string[]} labels
-   * @param {(index: number) => void} draw It must put `element` on the page again.
+   * @param {(index: number) => void} draw A function that must put `element` on the page again.
    */
   constructor(noun, labels, draw) {
     this.labels = labels;
@@ -565,9 +565,9 @@ function outcomeNote(visit) {
 /**
  * @param {Statement} statement
  * @param {object} options
- * @param {string} [options.kind] Its CSS classes.
+ * @param {string} [options.kind] The row's CSS classes.
  * @param {Child[][]} [options.notes] For each line, what stands beside it, or else below it.
- * @param {Child} [options.ending] It follows the code directly.
+ * @param {Child} [options.ending] The content that follows the code directly.
  * @param {boolean} [options.isMarked]
  * @param {boolean} [options.isSkipped]
  */

@@ -24,7 +24,7 @@ const TOKEN = new RegExp(
  * @property {number} last
  * @property {Token[][]} lines
  * @property {string} text Without its indentation.
- * @property {number} depth Its indentation.
+ * @property {number} depth The statement's indentation.
  * @property {boolean} isCode False for a comment or a blank line.
  */
 
@@ -124,7 +124,7 @@ export function blockAt(statements, index) {
 
 /**
  * Find the innermost function whose body has a line.
- * @param {Statement[]} statements Those of a whole source.
+ * @param {Statement[]} statements The statements of a whole source.
  * @param {number} line
  * @returns {{name: string, first: number, last: number}} With its decorators. Only the line
  *   itself, if it is in no function.

@@ -105,7 +105,7 @@ export function dependences(record, number) {
  * @param {string} subject.place
  * @param {Set<number>} subject.unfolded The steps whose groups are listed in full.
  * @param {number} subject.origin The step at which the reader asked, which has a row of its own.
- * @param {(place: string) => void} showHistory Shows that of another place of the node.
+ * @param {(place: string) => void} showHistory Shows the history of another place of the node.
  * @returns {Result}
  */
 export function history(record, { node, place, unfolded, origin }, showHistory) {

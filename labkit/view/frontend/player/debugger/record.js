@@ -109,7 +109,7 @@ export function runsCode({ kind }) {
 }
 
 export class StepRecord {
-  /** @type {Step[]} Those that are known, in order. The kernel fills the gaps in their numbers. */
+  /** @type {Step[]} The known steps, in order. The kernel fills the gaps in their numbers. */
   steps = [];
   /** @type {Map<number, Step>} A step that gains detail is replaced by a new object. */
   byNumber = new Map();

@@ -334,7 +334,7 @@ export class StepList {
 /**
  * Abbreviate a step's text between words, so that no number is cut.
  * @param {string} text
- * @param {number} maxLength It is exceeded rather than lose the name of the message.
+ * @param {number} maxLength The limit, which is exceeded rather than lose the message's name.
  */
 function withoutMiddle(text, maxLength) {
   if (text.length <= maxLength) return text;

@@ -17,7 +17,7 @@ const CAUSE_WORDS = new Map([
   ["timer", "set in"],
   ["wakeup", "waiting since"],
 ]);
-/** Of a longer message, the header shows only the class, so that it stays on one line. */
+/** The header shows only the class of a longer message, so that it stays on one line. */
 const MAX_MESSAGE_LENGTH = 20;
 /** How far down the panel the marked line opens. What led to it matters more than what follows. */
 const MARKED_LINE_POSITION = 0.6;

@@ -32,7 +32,7 @@ export function stepLink(owner, number, content, place) {
  * Create a button that opens and closes something.
  * @param {Child} content
  * @param {object} options
- * @param {string} options.kind Its CSS class.
+ * @param {string} options.kind The button's CSS class.
  * @param {string} options.title
  * @param {boolean} [options.isOpen]
  * @param {(isOpen: boolean) => void} options.ontoggle
