@@ -1,10 +1,11 @@
-"""Finds packed code that ruff has no rule for: `python -m tests.repo.readability [PATH ...]`.
+"""Finds unclear code that ruff has no rule for: `python -m tests.repo.readability [PATH ...]`.
 
 It checks the library and the course.
 """
 
 import ast
 import json
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -40,10 +41,16 @@ VARIADIC_FUNCTIONS = {
 MAX_COMPREHENSION_CLAUSES = 3
 # Most nodes are of these kinds, which no rule is about. Skipping them saves most of the time.
 SIMPLE_NODES = (ast.Name, ast.Attribute, ast.Constant, ast.expr_context)
+# A summary or description is often read alone, as in a tooltip, where a pronoun refers to nothing.
+PRONOUN_OPENING = re.compile(
+    r"(\A|^ +[*\w.]+: |^ *(Returns|Yields):\s+)"
+    r"(That|Those|These|Its?|They|Their|Of|Likewise|(Return|Yield) (those|that of))\b",
+    re.MULTILINE,
+)
 
 
 class Problem(NamedTuple):
-    """A piece of packed code, and how to write it instead."""
+    """A piece of unclear code, and how to write it instead."""
 
     line: int
     advice: str
@@ -130,6 +137,15 @@ def _long_positional_call(node: ast.AST) -> str | None:
     return None
 
 
+def _docstring_without_noun(node: ast.AST) -> str | None:
+    match node:
+        case ast.Expr(value=ast.Constant(value=str(docstring))):
+            if opening := PRONOUN_OPENING.search(docstring):
+                words = " ".join(opening[0].split())
+                return f'Name the noun where this docstring has "{words}".'
+    return None
+
+
 RULES = (
     _packed_assignment,
     _condition_as_number,
@@ -137,6 +153,7 @@ RULES = (
     _conditional_iterable,
     _long_comprehension,
     _long_positional_call,
+    _docstring_without_noun,
 )
 
 

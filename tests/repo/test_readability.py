@@ -16,6 +16,9 @@ PACKED = [
     "[c for a in rows for b in a for c in b if c]",
     "Failure(rule, message, seed, members, faults, seconds)",
     "run(first,\n    second)  # fmt: skip",
+    '"""Return those that are up."""',
+    '"""A network.\n\nAttributes:\n    causes: Those of the trace.\n"""',
+    '"""Run a coroutine.\n\nReturns:\n    Its result.\n"""',
 ]
 PLAIN = [
     "low, high = high, low",
@@ -27,6 +30,7 @@ PLAIN = [
     "print(a, b, c, d, e, f)",
     "TABLE = [1, 2,\n    3, 4]  # fmt: skip",
     "await cluster.run()",
+    '"""Items of a log.\n\nIts first index is 1.\n\nArgs:\n    log: The log. It may be empty.\n"""',
 ]
 
 
