@@ -41,6 +41,9 @@ MAX_SECONDS = 50
 RUN_OVERHEAD = 200
 # The share of the budget for the runs of the whole program. No note appears until they are over.
 SURVEY_SHARE = 0.12
+# A reader clicks many notes, and waits for each. Shrinking a longer run can take over ten seconds,
+# and the replay opens on the steps that matter anyway.
+MAX_EVENTS_TO_SHRINK_NOTE = 2_000
 
 _PROBE = "_labkit_probe"
 
@@ -144,8 +147,9 @@ class RemovalSearch:
                 self._try(number, passed_run)
                 progress()
 
+    @collector_paused()
     def counterexample(self, note: Note) -> Counterexample:
-        """Make a note's run again, shrink it, and trace it.
+        """Make a note's run again, shrink it unless it is long, and trace it.
 
         Raises:
             CourseError: The run does not repeat.
@@ -158,6 +162,8 @@ class RemovalSearch:
                 "global variable or a class attribute?"
             )
         judge = replace(self.exercise.judge(build), is_interactive=True)
+        if run.violation.seq > MAX_EVENTS_TO_SHRINK_NOTE:
+            judge = replace(judge, shrinking=0)
         # Without its experiment, the replay offers no debugger, which would mistake the variant for
         # the learner's code.
         return replace(part_counterexample(note.part, judge, run), experiment=None)
