@@ -236,7 +236,8 @@ class Script:
         if view is None:
             self.s.repair()
             view = self.wait_for_view(acknowledged, 2 * VIEW_TIMEOUT, is_due=True)
-        assert view is not None
+        if view is None:
+            raise RuntimeError("a wait for a view that is due has returned without one")
         return view.members
 
     def start_users(self, readers: Sequence[str] = ("joe",), pause: float = 0.1) -> None:

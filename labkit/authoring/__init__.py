@@ -48,6 +48,7 @@ from labkit.check.histories.semantics import refused
 from labkit.check.runs.plain_data import hash_key, nested_values
 from labkit.engine.data.values import plain
 from labkit.engine.trace.descriptions import brief, id_list
+from labkit.explore.runs.properties import invariant
 from labkit.explore.scenarios.draws import Range
 from labkit.explore.scenarios.nemeses import (
     ClockSkew,
@@ -128,6 +129,7 @@ __all__ = [
     "hash_key",
     "id_list",
     "initial_state",
+    "invariant",
     "is_old",
     "is_wide",
     "messages_in_flight",

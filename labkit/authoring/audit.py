@@ -24,6 +24,8 @@ from labkit.check.runs.vocabulary import read_vocabulary
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.runs.experiment import Experiment, Plan
+from labkit.explore.runs.properties import Invariant
+from labkit.explore.scenarios.assertions import PROPERTY as ASSERTION
 from labkit.explore.scenarios.requests import request
 from labkit.explore.scenarios.script import Script
 from labkit.explore.searches.gaps import shortfalls
@@ -113,7 +115,8 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
         _audit_stub(report, few_seeds)
     _audit_names(report, usage)
     for (title, handler), has_run in usage.handlers.items():
-        if not has_run:
+        # A failure of the reference ends its run, perhaps before the handler's turn.
+        if not has_run and not report.reference_failures:
             report.idle_handlers.append(f"the handler {handler} of the rule {title!r} never ran")
 
     report.seconds = time.perf_counter() - start_time
@@ -139,6 +142,8 @@ def _gaps_of_adversary(suite: MutationSuite, outcome: SoakResult) -> list[str]:
     """Say where the adversary's runs of the reference fall short of the lab's system model."""
     part = suite.part(outcome.part)
     if not isinstance(part, Adversary) or outcome.runs < MIN_RUNS_FOR_GAPS:
+        return []
+    if outcome.failures:  # A run that fails may end early, or be missing from the coverage.
         return []
     assert outcome.coverage is not None
     findings = shortfalls(part.model, outcome.coverage)
@@ -266,8 +271,14 @@ def _wrong_cause(mutant: Mutant, result: PartResult) -> str:
 
 def lacks_evidence(suite: MutationSuite, part: str, violation: Violation) -> bool:
     """Return whether a violation in a simulated part has no evidence that its rule has cited."""
-    is_simulated = isinstance(suite.part(part), Part)
-    return is_simulated and all(fact.is_inferred for fact in violation.evidence)
+    judged_part = suite.part(part)
+    if not isinstance(judged_part, Part):
+        return False
+    # An assertion or an invariant has no means of citing a step.
+    invariants = [rule.__name__ for rule in judged_part.rules if isinstance(rule, Invariant)]
+    if violation.property in (ASSERTION, *invariants):
+        return False
+    return all(fact.is_inferred for fact in violation.evidence)
 
 
 def reference_passes(suite: MutationSuite, part: str, counterexample: Counterexample) -> bool:

@@ -23,12 +23,11 @@ from labkit.check import (
 from labkit.check.runs.names import Kind, is_of_kind
 from labkit.engine.trace.descriptions import brief
 from labkit.errors import LabkitError
+from labkit.explore.runs.properties import REQUIRED_ATTRIBUTES
 
 NodeFilter = Callable[[str], bool]  # selects nodes by id
 ByteLimit = int | Callable[[Past], int]  # a constant, or a function of the run so far
 
-# The title of a rule about what the checks need to read, and not about the program's behaviour.
-REQUIRED_ATTRIBUTES = "Required attributes"
 
 # The classes of message that cost most. With one, the reader would have nothing to compare it with.
 _MAX_CITED_KINDS = 3

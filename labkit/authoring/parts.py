@@ -103,7 +103,8 @@ class Part:
         name: Identifies the part in `check(lab, part=name)` and in a mutant's `loses`.
         title: The heading that learners see.
         points: The part's weight. The parts are scaled if `course.toml` gives the lab a total.
-        scenario: A function that drives a run through its `Scenario`.
+        scenario: A function that drives a run through its `Scenario`. A failed `assert` in it, in
+            its activities or in their helpers is a violation of safety.
         rules: What is checked. The earliest violation is reported, and an exception in a node is
             always a violation.
         size: The number of nodes, all of the exercise's first class. Each run draws from a tuple.

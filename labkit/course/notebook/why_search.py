@@ -14,7 +14,6 @@ from itertools import chain, zip_longest
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from labkit.authoring.common_rules import REQUIRED_ATTRIBUTES
 from labkit.authoring.earlier_failures import EarlierFailure
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.failures import part_counterexample
@@ -29,6 +28,7 @@ from labkit.engine.stdlib.isolation import standard_library
 from labkit.engine.stdlib.quiet import quietly
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.runs.experiment import Plan, Run
+from labkit.explore.runs.properties import REQUIRED_ATTRIBUTES
 from labkit.explore.runs.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.searches.search import collecting_garbage
 

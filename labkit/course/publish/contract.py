@@ -12,6 +12,7 @@ from labkit.authoring import Adversary, Exercise, Measure, Part, Rule, SystemMod
 from labkit.authoring.charges import payers_of
 from labkit.catalog import cells
 from labkit.engine.trace.descriptions import join_names
+from labkit.explore.runs.properties import Invariant
 from labkit.explore.scenarios.system_model import Layout
 from labkit.explore.scenarios.wording import join_words
 
@@ -116,7 +117,11 @@ def _rules_of_kind(parts: Sequence[Part], kind: str) -> dict[str, _Statements]:
         for rule in part.rules:
             if isinstance(rule, Rule) and rule.kind == kind:
                 statements = rules.setdefault(rule.title, {})
-                statements.setdefault(rule.statement, set()).add(part.name)
+            elif isinstance(rule, Invariant) and kind == "safety":
+                statements = rules.setdefault(rule.__name__, {})
+            else:
+                continue
+            statements.setdefault(rule.statement, set()).add(part.name)
     return rules
 
 

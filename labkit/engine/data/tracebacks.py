@@ -201,6 +201,14 @@ def enclosing_loops(stack: Sequence[SourceLocation]) -> list[SourceLocation]:
     return sorted(ranks, key=lambda loop: ranks[loop])
 
 
+def asserted_condition(place: SourceLocation) -> str:
+    """Return the condition of the `assert` statement at a line, or "" if there is none."""
+    for node in _syntax_nodes(place.file):
+        if isinstance(node, ast.Assert) and node.lineno <= place.line <= (node.end_lineno or 0):
+            return ast.unparse(node.test)
+    return ""
+
+
 def _syntax_nodes(file: str) -> Iterator[Any]:
     try:
         return ast.walk(ast.parse("".join(linecache.getlines(file))))

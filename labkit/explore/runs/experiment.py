@@ -45,9 +45,10 @@ from labkit.explore.runs.runaway import (
 from labkit.explore.runs.schedule import Schedule
 from labkit.explore.runs.time_scales import SCALES_PER_RUN, TimeScales, choose_time_scales
 from labkit.explore.runs.workloads import Rehearsal, Workload
+from labkit.explore.scenarios.assertions import assertion_violation, is_scenario_assertion
 from labkit.explore.scenarios.comebacks import repeats_first_messages
 from labkit.explore.scenarios.expectations import PROPERTY as PROGRESS
-from labkit.explore.scenarios.expectations import UnmetExpectation, cite_last_call
+from labkit.explore.scenarios.expectations import UnmetExpectation
 from labkit.explore.scenarios.nemeses import (
     Crashes,
     Delays,
@@ -194,7 +195,8 @@ class Experiment:
         title: The title of the runs' animations. By default it is the first node's class.
         as_written: Whether the workload is the whole run, so that no attack or calm is added.
         strict: Whether exceptions in the workload and the rules propagate unchanged. A lab needs
-            that to tell its own bugs from the program's.
+            that to tell its own bugs from the program's. The workload's own failed `assert` is a
+            violation in either case.
 
     Raises:
         LabkitError: An attribute is invalid, or the program does not fit the model.
@@ -335,7 +337,8 @@ class Experiment:
             return self  # A `Rule` may rely on those before it.
 
         def reports_it(check: Property) -> bool:
-            with suppress(Undecided):
+            # A check may be undecided, or trip over a node that its own exception has crashed.
+            with suppress(LabkitError):
                 reported = judge(check, trace)
                 return reported is not None and reported.property == violation.property
             return False
@@ -552,14 +555,13 @@ class Experiment:
         except Exception as error:
             if _withholds(s.cluster.schedule):  # It may rely on a reply that is still on its way.
                 return type(error).__name__
+            if is_scenario_assertion(error, is_lab=self.strict):
+                violation = None if s.departs_from_script else assertion_violation(s, error)
+                raise UnmetExpectation(violation) from None
             if self.strict:
                 raise
             if isinstance(error, _ERRORS_FROM_FAULTS):
                 return type(error).__name__
-            if isinstance(error, AssertionError):
-                # It may rest on a fault of the workload's own, which a replay has omitted.
-                violation = None if s.cluster.ignored_faults else _failed_assertion(s, error)
-                raise UnmetExpectation(violation) from None
             raise _workload_error(s, error) from error
         return ""
 
@@ -586,7 +588,12 @@ class Experiment:
 
     def _broken_invariant(self, trace: Trace) -> Violation | None:
         """Check the invariants of a run that was cut short, which a broken one may explain."""
-        violations = [check(trace) for check in self.rules if isinstance(check, Invariant)]
+        try:
+            violations = [check(trace) for check in self.rules if isinstance(check, Invariant)]
+        except LabkitError as error:
+            if not _follows_from_node_error(error, trace):
+                raise
+            return None
         return min(filter(None, violations), key=lambda violation: violation.seq, default=None)
 
 
@@ -612,16 +619,6 @@ def _check_result(workload: Any, result: Any) -> None:
             f"{name_of(workload)} must be a plain function. To run generators as clients, spawn "
             "them in it, as in `s.spawn(client(s))`"
         )
-
-
-def _failed_assertion(s: Scenario, error: AssertionError) -> Violation:
-    return Violation(
-        f"an assertion in {s.name} failed: {describe_error(error)}",
-        evidence=cite_last_call(s.cluster.trace),
-        property="Assertion",
-        seq=max(0, len(s.cluster.trace) - 1),
-        time=s.now,
-    )
 
 
 def _workload_error(s: Scenario, error: Exception) -> LabkitError:

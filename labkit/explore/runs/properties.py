@@ -30,7 +30,36 @@ from labkit.errors import LabkitError, Undecided, Unreadable
 # a `Violation`, a history checker's `Verdict`, or None.
 Property = Callable[..., Any]
 
+# The title of the rule that a learner's node violates if it lacks an attribute that a lab reads.
+REQUIRED_ATTRIBUTES = "Required attributes"
+
 _INVARIANT_HINT = "If it is a condition on the nodes' states, decorate it with @invariant"
+
+
+class _MissingAttribute(KeyError):
+    """An invariant has read an attribute that a learner's node lacks."""
+
+    def __init__(self, step: Step, name: str):
+        text = f"{step.node} has no {name}"
+        self.violation = Violation(
+            text,
+            nodes=(step.node,),
+            evidence=[cite(step, text)],
+            hint=f"The checks read {name}. Set it in start",
+            diagnosis=name,
+            property=REQUIRED_ATTRIBUTES,
+        )
+
+
+class _LearnerState(NodeState):
+    """A node's attributes in a lab, where a missing one is the program's fault, not the lab's."""
+
+    def __init__(self, step: Step):
+        super().__init__(step.after)
+        self._step = step
+
+    def __missing__(self, name: str) -> Any:
+        raise _MissingAttribute(self._step, name)
 
 
 class Invariant:
@@ -42,6 +71,10 @@ class Invariant:
         self.condition = condition
         functools.update_wrapper(self, condition)
         self.__name__ = name_of(condition)
+        # A `partial` has the docstring of its class, which says nothing about the condition.
+        docstring = inspect.getdoc(condition) if inspect.isfunction(condition) else None
+        first_paragraph, _, _ = (docstring or "").partition("\n\n")
+        self.statement = first_paragraph.replace("\n", " ")
 
     def __repr__(self) -> str:
         return f"<Invariant {self.__name__}>"
@@ -59,18 +92,21 @@ class Invariant:
                 boots_awaited = 0  # The other nodes were crashed before the start.
                 if not item.changed:
                     continue
-                moment.state[item.node] = NodeState(item.after)
+                moment.state[item.node] = _state_after(item, trace)
             else:
                 boots_awaited -= 1
                 if item.interrupted:
                     continue  # The node crashed before it had set its attributes.
-                moment.state[item.node] = NodeState(item.after)
+                moment.state[item.node] = _state_after(item, trace)
 
             if boots_awaited <= 0 and (violation := self.check(moment)):
+                violation = replace(violation, seq=item.seq, time=item.time)
+                if violation.property == REQUIRED_ATTRIBUTES:
+                    return violation
+                violation = replace(violation, statement=violation.statement or self.statement)
                 watcher = ReadWatcher()
                 moment.state = watcher.watch_all(moment.state)
                 watcher.call(self.condition, moment)
-                violation = replace(violation, seq=item.seq, time=item.time)
                 past = Past.of(trace, until=item.seq)
                 return with_inferred_evidence(violation, past, item, watcher.reads)
         return None
@@ -83,6 +119,8 @@ class Invariant:
         """
         try:
             result = self.condition(moment)
+        except _MissingAttribute as missing:
+            return missing.violation
         except Unreadable as error:
             raise Unreadable(f"the invariant {self.__name__} failed: {error}") from error
         except Exception as error:
@@ -105,13 +143,18 @@ class Invariant:
         )
 
 
+def _state_after(step: Step, trace: Trace) -> NodeState:
+    is_lab = trace.form == "plain" and not trace.programs
+    return _LearnerState(step) if is_lab else NodeState(step.after)
+
+
 def invariant(condition: Callable[[ClusterState], Any]) -> Invariant:
     """Turn a function of a `ClusterState` into a rule that must hold after every step.
 
     Args:
         condition: Gets the state, whose attribute `state` maps each running node to its public
             attributes. It returns True or None if the invariant holds, and otherwise False, a
-            sentence that says what is wrong, or a `Violation`.
+            sentence that says what is wrong, or a `Violation`. Reports quote its docstring.
 
     Example:
         >>> from labkit import Node

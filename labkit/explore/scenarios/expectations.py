@@ -17,11 +17,11 @@ _MAX_STALLED_NODES = 3
 
 
 class UnmetExpectation(Exception):
-    """Ends a run in which `Scenario.wait_until` has timed out although it expected not to.
+    """Ends a run in which a scenario's `assert` has failed, or its wait has timed out unexpectedly.
 
     Attributes:
-        violation: The violation of "Progress". It is None in a replay that cannot blame the
-            program.
+        violation: The violation of "Assertion" or "Progress". It is None in a replay that cannot
+            blame the program.
     """
 
     def __init__(self, violation: Violation | None):
@@ -71,15 +71,6 @@ def timeout_violation(
         kind="liveness",
         statement="What a scenario expects of every correct program happens in time.",
     )
-
-
-def cite_last_call(trace: Trace) -> list[Evidence]:
-    """Cite the request that ended last, which a workload's failed assertion is usually about."""
-    past = Past.of(trace)
-    ended_calls = [call for call in past.calls if call.end_seq is not None]
-    if not ended_calls:
-        return []
-    return cite_stall(past, max(ended_calls, key=lambda call: call.end_seq or 0))
 
 
 def _cite_stalls(past: Past, start: float, waiting: Sequence[str]) -> list[Evidence]:

@@ -117,6 +117,7 @@ class Scenario:
         time_scale: The virtual seconds that a few of the program's timeouts take, by which attacks
             time their faults. `explore` measures it. In a lab it is 1, for every program.
         longest_attack: The length of the longest attack so far.
+        read_times: When `state` last read each node, in that order. A failed `assert` cites them.
 
     Example:
         >>> from labkit import Cluster
@@ -151,7 +152,9 @@ class Scenario:
         self.lost: set[str] = set()
         self.time_scale = 1.0
         self.longest_attack = 0.0
+        self.read_times: dict[str, float] = {}
         self._has_replayed_all_faults = False
+        self._do_faults_outlast_attack = False
         self._waiting: list[_WaitingActivity] = []
         self._checked_patterns: set[str] = set()
         self._names = NameChecker(cluster.trace)
@@ -163,6 +166,17 @@ class Scenario:
     def now(self) -> float:
         """The current time, in virtual seconds."""
         return self.cluster.now
+
+    @property
+    def departs_from_script(self) -> bool:
+        """Whether this is a replay in which a correct program may fail the scenario's expectations.
+
+        They rest on the scenario's own faults, on timely messages and on the calm after an attack,
+        which a replay may lack. They do not rest on an attack's faults, which are random anyway.
+        """
+        if self.cluster.ignored_faults or self.cluster.schedule is not None:
+            return True
+        return self._do_faults_outlast_attack
 
     def rng(self, name: str) -> random.Random:
         """Return a random generator for the activity `name`, independent of all others."""
@@ -267,6 +281,8 @@ class Scenario:
 
     def state(self, node: str) -> Fields:
         """Return a node's public attributes. They are empty while it is down."""
+        self.read_times.pop(node, None)
+        self.read_times[node] = self.now
         return self.log.state(node)
 
     def boots(self, node: str) -> int:
@@ -450,10 +466,8 @@ class Scenario:
         if value or expecting is None:
             return value
 
-        # An expectation rests on the scenario's own faults and on timely messages, which a replay
-        # may have omitted. It does not rest on an attack's faults, which are random anyway.
         may_have_faults_left = self.cluster.scripted and not self._has_replayed_all_faults
-        if may_have_faults_left or self.cluster.ignored_faults or self.cluster.schedule is not None:
+        if may_have_faults_left or self.departs_from_script:
             raise UnmetExpectation(None)
         raise UnmetExpectation(timeout_violation(self.cluster, expecting, start, hint, waiting))
 
@@ -806,8 +820,10 @@ class Scenario:
 
     def _attack(self, phases: Generator[float, None, None]) -> Generator[float, None, None]:
         self._has_replayed_all_faults = False
+        self._do_faults_outlast_attack = False
         yield from phases
         # If an attack begins when the program is ready, recorded faults may outlast it.
+        self._do_faults_outlast_attack = self.cluster.scripted and self.cluster.has_scheduled_faults
         if self.cluster.scripted and not self.cluster.has_scheduled_faults:
             self._has_replayed_all_faults = True
             self.lost.update(node for node in self.cluster.ids if not self.cluster.up(node))
