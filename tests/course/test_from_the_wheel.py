@@ -16,7 +16,7 @@ from labkit.course.publish.scaffold import TEMPLATE
 from tests.harness.suites import COURSE, LABS, REPOSITORY
 from tests.harness.wheel import Installation
 
-GUIDE = (REPOSITORY / "docs" / "write-a-course.md").read_text("utf-8")
+GUIDE = (REPOSITORY / "docs" / "write-a-lab.md").read_text("utf-8")
 ANSWER = """
 class Replica(Node):
     def start(self):
@@ -68,9 +68,9 @@ def test_the_wheel_carries_the_solved_course_without_mutants_or_cheats(
 
 
 def test_the_code_in_the_tutorial_matches_the_template() -> None:
-    tutorial = (REPOSITORY / "docs" / "write-a-lab.md").read_text("utf-8")
-    blocks = re.findall(r"^```python\n(.*?)^```", tutorial, re.DOTALL | re.MULTILINE)
-    assert "".join(blocks).split() == (TEMPLATE / "checks.py").read_text("utf-8").split()
+    first_block, *_ = re.findall(r"^```python\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)
+    _, _, code = (TEMPLATE / "checks.py").read_text("utf-8").partition("\n\n")
+    assert first_block == code
 
 
 def test_every_sandbox_works_from_the_wheel(sandbox_name: str, installed: Installation) -> None:
@@ -138,16 +138,14 @@ def test_an_instructor_writes_releases_and_grades_a_lab(
         )
         assert process.returncode == 0, process.stdout + process.stderr
 
-    start, audit, release, grade = re.findall(r"^```sh\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)
+    start, release, grade = re.findall(r"^```sh\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)
     course = tmp_path / "my-course"
     shell(start, tmp_path)
-    rule, part = re.findall(r"^```python\n(.*?)^```", GUIDE, re.DOTALL | re.MULTILINE)[:2]
-    checks = course / "exercises" / "largest" / "checks.py"
-    text = checks.read_text().replace("exercise = ", f"{rule}\n\nexercise = ")
-    checks.write_text(text.replace("        Adversary(", f"{part}        Adversary("))
-    shell(audit + release, course)
+    shell(release, course)
+    with zipfile.ZipFile(tmp_path / "handout.zip") as archive:
+        archive.extractall(tmp_path / "extracted")
 
-    handed_out = tmp_path / "handout" / "exercises" / "largest" / "largest.ipynb"
+    (handed_out,) = (tmp_path / "extracted").rglob("largest.ipynb")
     work = nbformat.read(handed_out, as_version=4)
     next(cell for cell in work.cells if cells.role(cell) == "solution").source = ANSWER
     work.cells.append(nbformat.v4.new_code_cell("import labkit; print(labkit.__file__)"))
@@ -156,7 +154,7 @@ def test_an_instructor_writes_releases_and_grades_a_lab(
     client.execute(env=environment)
     assert work.cells[-1].outputs[0].text.startswith(str(site))
     checked = next(cell for cell in work.cells if cells.role(cell) == "check")
-    assert "12 of 12" in checked.outputs[-1].data["text/plain"]
+    assert "10 of 10" in checked.outputs[-1].data["text/plain"]
 
     (tmp_path / "submissions").mkdir()
     nbformat.write(work, tmp_path / "submissions" / "ann.ipynb")
@@ -166,5 +164,6 @@ def test_an_instructor_writes_releases_and_grades_a_lab(
     shell(grade, course)
     (file,) = course.glob("grades/largest/**/grades.json")
     grades = json.loads(file.read_text())["grades"]
-    assert {grade["student"]: grade["score"] for grade in grades} == {"ann": 12, "bob": 6.5}
-    assert "Largest number" in (file.parent / "feedback" / "bob.html").read_text()
+    assert {grade["student"]: grade["score"] for grade in grades} == {"ann": 10, "bob": 0}
+    feedback = (file.parent / "feedback" / "bob.html").read_text()
+    assert "n1 lacks the largest number" in feedback and "<iframe" in feedback

@@ -136,9 +136,6 @@ def _files_from_template(lab: Lab) -> dict[Path, bytes]:
         lab.folder / "checks.py": TEMPLATE / "checks.py",
         lab.solved: TEMPLATE / "solved.ipynb",
     }
-    for folder in ("correct", "mutants", "cheats"):
-        for template in source_files(TEMPLATE / folder):
-            templates[lab.solved.parent / folder / template.name] = template
     return {
         target: template.read_bytes().replace(LAB_NAME_PLACEHOLDER, lab.name.encode())
         for target, template in templates.items()

@@ -11,7 +11,7 @@ from labkit.course.files.versions import lab_version, mark_version
 from labkit.course.publish import handout
 from tests.harness.courses import Notebook, labkit, notebook, replace_in
 
-ONE_RUN = "check('first', part='quiet', seed=0)"
+ONE_RUN = "check('first', part='restarts', seed=0)"
 
 
 def version_in(folder: Path, name: str = "first") -> str:
@@ -20,10 +20,10 @@ def version_in(folder: Path, name: str = "first") -> str:
 
 
 def correct_the_checks(course: Course) -> None:
-    replace_in(course.lab("first").folder / "checks.py", "SETTLE_TIME = 1.0", "SETTLE_TIME = 1.5")
+    replace_in(course.lab("first").folder / "checks.py", "s.wait(1.0)", "s.wait(1.5)")
 
 
-def replay_line(course: Course, copy: Course, part: str = "quiet") -> str:
+def replay_line(course: Course, copy: Course, part: str = "restarts") -> str:
     use_course(course.root)
     version = mark_version("first")
     use_course(copy.root)
@@ -59,8 +59,8 @@ def test_a_lab_has_one_version_in_the_source_and_in_a_handout_without_answers(co
 def test_prose_and_line_endings_do_not_change_a_version(course):
     before = version_in(course.root)
     checks = course.lab("first").folder / "checks.py"
-    replace_in(checks, "# virtual seconds", "\n\n# Seconds")
-    replace_in(checks, "Send ever larger numbers", "Send\n    growing numbers")
+    replace_in(checks, "\nMODEL", "\n\n# The faults\nMODEL")
+    replace_in(checks, "Every replica holds", "Each\n    replica has")
     checks.write_bytes(checks.read_bytes().replace(b"\n", b"\r\n"))
     checks.with_name("notes.md").write_text("Read this first.")
     assert version_in(course.root) == before

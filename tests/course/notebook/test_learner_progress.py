@@ -31,8 +31,8 @@ def check_solution(course: Course, *calls: str) -> None:
 def test_the_points_of_each_part_are_recorded_unless_the_seeds_were_chosen(course: Course) -> None:
     check_solution(course, "check('first', seeds=1)")
     assert overview().text.startswith("Begin → Lab: The largest number")
-    check_solution(course, "check('first', part='quiet')")
-    assert "Continue →" in overview().text and "4.5 of 10 points" in overview().text
+    check_solution(course, "check('first', part='restarts')")
+    assert "Continue →" in overview().text and "7.5 of 10 points" in overview().text
     check_solution(course, "check('first')")
     assert "1 of 1 lab complete · 10 of 10 points" in overview().text
     reset_progress("first")
@@ -89,9 +89,9 @@ def test_a_folder_that_cannot_be_written_is_reported_once(
 ) -> None:
     # A path below a file cannot be written even by root, whom permissions would not stop.
     monkeypatch.setenv("LABKIT_PROGRESS", str(course.file / "progress"))
-    check_solution(course, "check('first', part='quiet')", "check('first', part='quiet')")
+    check_solution(course, "check('first', part='restarts')", "check('first', part='restarts')")
     assert capsys.readouterr().out.count("Your progress is not being saved") == 1
-    assert "4.5 of 10 points" in overview().text
+    assert "7.5 of 10 points" in overview().text
 
 
 @pytest.mark.usefixtures("slow")
@@ -124,9 +124,9 @@ def test_the_start_page_stores_the_progress_without_running_the_courses_code(
     labkit("start", tmp_path / "course" / "work", "--no-lab")
     copy = use_course(tmp_path / "course" / "work")
     (copy.lab("first").folder / "checks.py").write_text("raise SystemExit")
-    progress.save(PartScore(1, name="first", key="quiet"))
+    progress.save(PartScore(1, name="first", key="restarts"))
     show_progress(copy)
-    assert "4.5 of 10 points" in (copy.root / START).read_text("utf-8")
+    assert "7.5 of 10 points" in (copy.root / START).read_text("utf-8")
 
     replace_in(course.lab("first").solved, "largest number", "greatest number")
     assert START not in labkit("start", copy.root, "--no-lab").output
@@ -141,14 +141,14 @@ def test_the_start_page_keeps_the_learners_cells_and_follows_new_points(course: 
     page.cells.insert(1, nbformat.v4.new_code_cell("my_notes = 1"))
     nbformat.write(page, folder / START)
     copy = use_course(folder)
-    progress.save(PartScore(1, name="first", key="quiet"))
+    progress.save(PartScore(1, name="first", key="restarts"))
     show_progress(copy)
 
     replace_in(course.file, "\nreleased = false", "\npoints = 20")
     labkit("start", folder, "--no-lab")
     show_progress(use_course(folder))
     text = (folder / START).read_text("utf-8")
-    assert "my_notes = 1" in text and "9 of 20 points" in text
+    assert "my_notes = 1" in text and "15 of 20 points" in text
 
 
 @pytest.mark.usefixtures("slow")

@@ -18,7 +18,7 @@ from tests.harness.pool import workers_at_once
 LAB_NAMES = [lab.name for lab in current_course().labs]
 # With a seed that no worker repeats, only the fingerprints can show that this has been edited.
 FAILS_LATE = """
-def adversary(s: Scenario) -> None:
+def under_attack(s):
     if s.cluster.seed == FAILING_SEED:
         s.wait_until(lambda: False, timeout=0.1, expecting="the impossible")
 """
@@ -99,7 +99,7 @@ def test_workers_never_judge_by_other_checks_than_the_kernel(
     course: Course, session: Notebook, seeds_given
 ) -> None:
     file = course.lab("first").folder / "checks.py"
-    replace_in(file, "\ndef adversary(s: Scenario) -> None:\n", f"FAILING_SEED = 4\n{FAILS_LATE}")
+    replace_in(file, "\ndef under_attack(s):\n", f"FAILING_SEED = 4\n{FAILS_LATE}")
     del sys.modules["exercises.first.checks"]
     call = "globals().pop('_labkit_failures', None); check('first', part='adversary', seeds=6)"
     result = session.run(call)
@@ -116,15 +116,14 @@ def test_workers_never_judge_by_other_checks_than_the_kernel(
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("command", ["check", "submit"])
 def test_an_interrupted_check_is_provisional(session: Notebook, monkeypatch, command) -> None:
-    interrupt_at(monkeypatch, "restarts", 2)
+    interrupt_at(monkeypatch, "adversary", 2)
     result = session.run(f"{command}('first')")
     assert [part.message for part in result.parts] == [
         "no violation in 4 runs",
         "interrupted after 2 runs without a violation",
-        "not checked",
     ]
     for shown in result._repr_mimebundle_().values():
-        assert "Provisional result: 1 of 3 parts passed" in shown
+        assert "Provisional result: 1 of 2 parts passed" in shown
         assert "hand in" not in shown and "is saved" not in shown
         assert ("nothing was sent" in shown.lower()) == (command == "submit")
     assert result.next_link is None
@@ -141,8 +140,8 @@ def test_an_interrupted_check_keeps_a_violation_that_it_has_seen(
     monkeypatch.setattr(failures, "counterexample_of", interrupt)
     session.run("class Replica(Node):\n    def start(self):\n        1 / 0")
     text = session.run("check('first')")._repr_mimebundle_()["text/plain"]
-    assert "0 of 3 parts passed" in text
-    assert "FAIL 0/4.5" in text and "ZeroDivisionError" in text
+    assert "0 of 2 parts passed" in text and "not checked" in text
+    assert "FAIL 0/7.5" in text and "ZeroDivisionError" in text
 
 
 @pytest.mark.usefixtures("slow")

@@ -103,7 +103,7 @@ def test_a_lab_that_fails_to_import_is_reported_and_does_not_break_others(
 def test_the_audit_names_the_line_at_which_a_scenario_raises(
     course: Course, tmp_path: Path
 ) -> None:
-    replace_in(course.lab("first").folder / "checks.py", "s.wait(0.1)", "s.wiat(0.1)")
+    replace_in(course.lab("first").folder / "checks.py", "s.wait(1.0)", "s.wiat(1.0)")
     use_course(COURSE.root)  # so that the edited file is imported anew
     assert re.search(
         r"wiat.*checks\.py, line \d+", labkit("audit", "--course", course.root, "--seeds", 1).output
@@ -128,7 +128,7 @@ def test_switching_courses_reimports_a_lab_of_the_same_name(course: Course, tmp_
 def test_the_points_in_the_course_file_scale_the_parts(course: Course) -> None:
     before = mark_version("first")
     replace_in(course.file, "\nreleased = false", "\npoints = 33.33")
-    assert [part.points for part in load("first").parts] == [15, 10, 8.33]
+    assert [part.points for part in load("first").parts] == [25, 8.33]
     assert mark_version("first") == before  # so that nothing is regraded
     with notebook() as session:
         session.run_cells(course.lab("first").solved, "given", "solution")
@@ -175,13 +175,12 @@ def test_a_hunk_applies_at_the_match_nearest_to_its_stated_line() -> None:
 
 
 def test_a_diff_that_no_longer_matches_is_reported(course: Course) -> None:
-    replace_in(
-        course.lab("first").solved, "self.largest = msg.number", "self.largest = int(msg.number)"
-    )
+    mutants = course.lab("first").solved.parent / "mutants"
+    mutants.mkdir()
+    (mutants / "stale.diff").write_text("--- solution\n+++ variant\n@@ -12,2 +12,1 @@\n a\n-b\n")
     result = labkit("audit")
     assert (
-        result.exit_code == 3
-        and "does-not-use-its-disk.diff: the hunk at line 12 does not match" in result.output
+        result.exit_code == 3 and "stale.diff: the hunk at line 12 does not match" in result.output
     )
 
 

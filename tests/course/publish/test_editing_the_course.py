@@ -166,7 +166,7 @@ def test_new_points_reach_the_notebook_and_the_released_answer(course: Course) -
     replace_in(course.file, "points = 10", "points = 20\nreleased = true")
     files = handout.build(use_course(course.root), week=1)
     for folder in ("exercises", "solutions/labs"):
-        assert b"| quiet | 9 |" in files[f"{folder}/first/first.ipynb"]
+        assert b"| restarts | 15 |" in files[f"{folder}/first/first.ipynb"]
 
 
 @pytest.mark.usefixtures("subprocesses")
