@@ -1,6 +1,6 @@
 # labkit's commands: `make` lists them. Everything is installed into .venv, nothing outside this folder.
 .DEFAULT_GOAL := help
-.PHONY: help lab install dev lock test test-all first-tier second-tier lint frontend types tests audit bench bench-view notebooks readme check-notebooks clean
+.PHONY: help lab install dev lock test test-all first-tier second-tier lint frontend types tests audit bench bench-view notebooks check-notebooks readme clean
 
 # Another Python needs another environment: make test VENV=.venv-3.13 PYTHON=python3.13
 VENV := .venv
@@ -114,14 +114,17 @@ bench: $(BENCH) ## Measure labkit beside its peers, grading, the search for publ
 bench-view: $(DEV) ## Measure the picture in headless Chromium: frames a second, opening, scrubbing; BENCH_ARGS="--json FILE"
 	@$(RUN) bench.view $(BENCH_ARGS)
 
-notebooks: $(DEV) ## Execute the notebooks in solutions/ and write their outputs
-	@$(RUN) tests.notebooks.executor
+# A solved notebook reads the sealed.json or given.py of the first release. The second release copies the diagrams that the notebook has drawn.
+notebooks: readme ## Execute the notebooks in solutions/, and regenerate what learners get; ONLY=quorums executes one unit or lab
+	@$(VENV)/bin/labkit release $(if $(ONLY),,--redraw)
+	@$(RUN) tests.notebooks.executor $(ONLY)
+	@$(VENV)/bin/labkit release
+
+check-notebooks: $(DEV) ## Execute them, and compare with the outputs written; it takes ONLY too
+	@$(RUN) tests.notebooks.executor --check $(ONLY)
 
 readme: $(DEV) ## Regenerate the README's table of units from course.toml
 	@$(RUN) tests.repo.unit_table
-
-check-notebooks: $(DEV) ## Execute them and compare with the outputs written
-	@$(RUN) tests.notebooks.executor --check
 
 clean: ## Remove .venv and the caches
 	@rm -rf $(VENV) .mypy_cache .pytest_cache .ruff_cache .hypothesis

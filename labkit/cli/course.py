@@ -167,8 +167,15 @@ def new_lab(name: str, unit: str | None) -> None:
 @click.option(
     "--check", is_flag=True, help="Write nothing; exit with 1 if a generated file is out of date."
 )
+@click.option(
+    "--redraw",
+    is_flag=True,
+    help="Draw the opening pictures of unchanged units too, as after a change to labkit itself.",
+)
 @reporting_errors()
-def release(target: Path | None, week: int | None, self_study: bool, check: bool) -> None:
+def release(
+    *, target: Path | None, week: int | None, self_study: bool, check: bool, redraw: bool
+) -> None:
     """Generate the learners' notebooks from the solved ones in solutions/.
 
     With --handout, also build a zip or a folder for students, which contains no unreleased answer.
@@ -184,7 +191,9 @@ def release(target: Path | None, week: int | None, self_study: bool, check: bool
     if target is not None:
         handout.check_target(source, target)
 
-    course_changes = release_in_place(source, dry_run=check, redraw=target is None)
+    # Only drawing a picture again shows whether code outside its unit has changed it.
+    checks_pictures = check and target is None
+    course_changes = release_in_place(source, dry_run=check, redraw=redraw or checks_pictures)
     for warning in missing_diagrams(source):
         click.echo(f"Warning: {warning}", err=True)
     course_status = 0
@@ -208,6 +217,7 @@ def _report_changes(folder: Path, changes: Changes, check: bool) -> int:
             f"{folder}: {len(changes.written)} files written, {len(changes.removed)} removed"
         )
         return 0
+    advice = "run `labkit release` with --redraw instead of --check"
     for path in (*changes.written, *changes.removed):
-        click.echo(f"{folder / path} is out of date: run `labkit release`", err=True)
+        click.echo(f"{folder / path} is out of date: {advice}", err=True)
     return 1 if any(changes) else 0

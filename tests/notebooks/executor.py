@@ -238,13 +238,25 @@ def _drawn_by_matplotlib(data: NotebookNode) -> bool:
     return "image/png" in data or "matplotlib" in data.get("image/svg+xml", "")
 
 
+def notebooks_called(name: str) -> list[Path]:
+    """Return the notebook with a path, or the solved notebooks of the unit and lab with a name."""
+    if name.endswith(".ipynb"):
+        return [Path(name)]
+    paths = [path for path in SOLVED if name in (path.stem, path.parent.name)]
+    if not paths:
+        known_names = ", ".join(sorted({path.stem for path in SOLVED}))
+        sys.exit(f"course.toml has no unit or lab {name!r}. Choose from: {known_names}.")
+    return paths
+
+
 def main(arguments: list[str]) -> int:
     """Execute the named notebooks, or all solved ones, and return the exit status.
 
     The notebooks are written with their new outputs. With --check they are only compared.
     """
     check = "--check" in arguments
-    paths = [Path(name) for name in arguments if name != "--check"] or SOLVED
+    names = [name for name in arguments if name != "--check"]
+    paths = [path for name in names for path in notebooks_called(name)] or SOLVED
     failed = False
     for path in paths:
         print(f"{path.name}: ", end="", flush=True)

@@ -10,7 +10,15 @@ from nbformat import NotebookNode
 from labkit import Cluster, Node
 from labkit.view import Replay
 from labkit.view.director import Records
-from tests.notebooks.executor import complaints, differences, execute, main, read, tidy
+from tests.notebooks.executor import (
+    complaints,
+    differences,
+    execute,
+    main,
+    notebooks_called,
+    read,
+    tidy,
+)
 
 STILL = "<div><svg><title>five nodes</title></svg>{player}</div>"
 PLAYER = """<iframe sandbox="allow-scripts" srcdoc="<p title='>'>x</p>"></iframe>"""
@@ -155,3 +163,10 @@ def test_two_prints_compare_equal_however_they_were_delivered() -> None:
     ]
     second.cells[0].outputs = [nbformat.v4.new_output("stream", text="one\ntwo\n")]
     assert differences(tidy(first), tidy(second)) == ""
+
+
+def test_a_name_selects_the_unit_and_the_lab_that_have_it() -> None:
+    for name in ("raft-log", "raft_log"):
+        assert {path.parents[1].name for path in notebooks_called(name)} == {"units", "labs"}
+    with pytest.raises(SystemExit, match=r"no unit or lab 'raft'.*raft-log"):
+        notebooks_called("raft")

@@ -109,7 +109,8 @@ def test_a_solved_notebook_prints_what_is_committed(
     assert not complaints(fresh)
     difference = differences(executed(path).committed, fresh)
     assert not difference, (
-        f"{path.name} prints something else now; if it should, run `make notebooks`:\n{difference}"
+        f"{path.name} prints something else now. If it should, run "
+        f"`make notebooks ONLY={path.stem}`:\n{difference}"
     )
 
 

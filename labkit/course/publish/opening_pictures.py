@@ -20,7 +20,7 @@ def add_opening_picture(unit: Unit, notebook: Any, *, redraw: bool) -> None:
         unit: A unit of the current course.
         notebook: The learner's notebook, which is changed in place.
         redraw: Whether to draw even if the last release has a picture of the same code. Drawing a
-            whole course takes seconds, which is too long for every `labkit start`.
+            whole course takes longer than all the rest of a release.
 
     Raises:
         CourseError: The challenge is not the unit's, or its preview is unusable.

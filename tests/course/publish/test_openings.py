@@ -141,6 +141,15 @@ def test_a_handout_reuses_the_picture_of_unchanged_code(unit: Unit, monkeypatch)
     assert stored_opening(files["notebooks/01-pings.ipynb"]) == opening_of(unit.notebook)
 
 
+def test_a_change_outside_the_unit_is_drawn_on_request(unit: Unit, monkeypatch) -> None:
+    new_opening = opening_of(unit.notebook)._replace(text="drawn by a newer labkit")
+    monkeypatch.setattr("labkit.course.publish.opening_pictures._draw", lambda *_: new_opening)
+    assert "0 files written" in labkit("release").output
+    assert "--redraw" in labkit("release", "--check").output
+    labkit("release", "--redraw")
+    assert opening_of(unit.notebook) == new_opening
+
+
 def test_a_release_restores_the_picture_of_a_notebook_that_was_run(unit: Unit) -> None:
     run_opening(unit.notebook)
     assert labkit("release").exit_code == 0
