@@ -7,10 +7,23 @@ from xml.etree import ElementTree
 from tests.harness.frontend import FRONTEND
 from tests.harness.suites import REPOSITORY
 
+PAGE = (REPOSITORY / "docs" / "architecture.md").read_text("utf-8")
+NAMED_PATHS = {REPOSITORY / path for path in re.findall(r"`(labkit/[\w./]+)`", PAGE)}
 # A folder of the frontend imports only from those before it.
 FRONTEND_LAYERS = ["base", "data", "picture", "charts", "views", "player", "live", "entry"]
 # This leaves out the imports of types, which are in comments.
 JAVASCRIPT_IMPORT = re.compile(r'^(?:import|export) [^;]*?"(?:\.\./)+(\w+)/', re.MULTILINE)
+
+
+def test_every_path_on_the_page_exists() -> None:
+    assert not [path for path in NAMED_PATHS if not path.exists()]
+
+
+def test_the_page_names_every_module_that_imports_ctypes() -> None:
+    for file in (REPOSITORY / "labkit").rglob("*.py"):
+        source = file.read_bytes()
+        if b"import ctypes" in source or b"from ctypes" in source:
+            assert NAMED_PATHS & {file, file.parent}, file
 
 
 def test_the_picture_shows_the_packages_in_the_order_of_the_import_contract() -> None:

@@ -1,6 +1,7 @@
 """Pictures of a run that need no script: stills, openings and thumbnails, as SVG.
 
-All are drawn from a `Footage`, which reads the same data as the player.
+All are drawn from a `Footage`, which reads the same data as the player. `labkit.view` defines the
+terms.
 """
 
 from labkit.view.pictures.footage import Footage
