@@ -55,7 +55,24 @@ class _NodeError(NamedTuple):
     traceback: str
 
 
-class Cluster(FaultInjection, display.Displayable):
+# The members of `Cluster` that serve labkit's other packages, and so have no underscore. Tab
+# completion and `help` leave them out. All other members are in docs/node-reference.md.
+_INTERNAL_NAMES = frozenset({
+    "advance", "arguments", "check_id", "do", "endless", "follow", "forget_errors",
+    "has_scheduled_faults", "ignored_faults", "inputs", "limit", "loop", "network", "observe",
+    "observer", "pending_times", "programs", "schedule", "scripted", "start", "started", "title",
+    "watch",
+})  # fmt: skip
+
+
+class _ClusterType(type):
+    """Hides the internal names from `help` and IPython, which call `dir` on an object's class."""
+
+    def __dir__(cls) -> Iterable[str]:
+        return set(super().__dir__()) - _INTERNAL_NAMES
+
+
+class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
     """A set of nodes and the simulated network between them.
 
     Give the nodes in one of three ways: as a class and a `size`, as `nodes`, or as a `topology`.
@@ -77,14 +94,10 @@ class Cluster(FaultInjection, display.Displayable):
 
     Attributes:
         ids: The ids of the current members, whether they are up or down.
-        programs: Maps each id to the node's class.
+        nodes: The running nodes, by id.
         faults: The faults that have been injected so far.
-        schedule: The schedule that was passed to `follow`, or None.
-        observer: The observer that was passed to `observe`, or None.
-        started: Whether the nodes have been booted.
-        scripted: If True, the fault methods do nothing, so that only the faults that were
-            scheduled before take effect.
-        ignored_faults: How many faults have been ignored for that reason.
+        seed: The seed of the run.
+        trace: The events that have been recorded so far.
 
     Raises:
         LabkitError: An argument is invalid. The methods raise it too, and for an unknown node id
@@ -157,8 +170,8 @@ class Cluster(FaultInjection, display.Displayable):
         self.schedule: Timetable | None = None
         self.observer: StepObserver | None = None
         self.started = False
-        self.scripted = False
-        self.ignored_faults = 0
+        self.scripted = False  # If True, only the faults that are already scheduled take effect.
+        self.ignored_faults = 0  # how many others have been ignored for that reason
         self.endless = False  # whether a step never ended, in a run with a budget
 
         self._launch = launch or _launch_in_this_process
@@ -691,6 +704,9 @@ class Cluster(FaultInjection, display.Displayable):
         from labkit.view import show_live
 
         return show_live(self, *views, **options)
+
+    def __dir__(self) -> Iterable[str]:
+        return set(super().__dir__()) - _INTERNAL_NAMES
 
     def __repr__(self) -> str:
         text = f"Cluster of {len(self.ids)} {self.title}, {self.now:g} s, seed {self.seed}"

@@ -2,9 +2,11 @@
 
 import ast
 import inspect
+import pydoc
 import re
 
 import pytest
+from IPython.core.completer import Completer
 
 from labkit import Client, Cluster, Node, Timer
 from tests.harness.suites import COURSE, REPOSITORY
@@ -40,6 +42,22 @@ def test_every_attribute_exists_and_every_call_fits_its_signature() -> None:
             inspect.signature(member).bind(
                 *code.args, **{str(word.arg): None for word in code.keywords}
             )
+
+
+def test_tab_completion_and_help_show_exactly_the_documented_names_of_a_cluster() -> None:
+    documented = set(re.findall(r"`cluster\.(\w+)", TABLES))
+    cluster = Cluster(Node, size=1)
+    cluster.run(0)
+
+    # Jedi completes from `dir`. IPython's own completer also looks at the class.
+    assert {name for name in dir(cluster) if not name.startswith("_")} == documented
+    completions = " ".join(Completer({"cluster": cluster}).attr_matches("cluster."))
+    assert set(re.findall(r"\.([a-z]\w*)", completions)) == documented
+
+    text = pydoc.plain(pydoc.render_doc(Cluster))
+    members = re.findall(r"^ \|  ([a-z]\w*)(?:\(|$)", text, re.MULTILINE)
+    attribute_section = text.partition("Attributes:")[2].partition("Raises:")[0]
+    assert {*members, *re.findall(r"(\w+): ", attribute_section)} == documented
 
 
 def test_the_page_is_handed_out() -> None:
