@@ -10,38 +10,47 @@ import click
 # For each command's name: its location as "module:attribute", and its line in the help.
 Commands = dict[str, tuple[str, str]]
 
-COMMANDS: Commands = {
-    "audit": ("labkit.cli.audit:command", "Test labs with correct solutions, mutants and cheats."),
-    "call": (
-        "labkit.cli.transport:call",
-        "Send a request to a node in another process, and print the reply.",
-    ),
-    "certificates": ("labkit.cli.transport:certificates", "Create TLS certificates for nodes."),
-    "check": ("labkit.cli.check:check", "Check a history: linearizable, serializable, causal, ..."),
-    "course": ("labkit.cli.course:course", "Start a course, empty or as a copy of another."),
-    "doctor": (
-        "labkit.cli:doctor_command",
-        "Check the installation, and say how to fix what is missing.",
-    ),
-    "explore": ("labkit.cli.explore:explore", "Search for a run that violates a property."),
-    "export": ("labkit.cli.export:export", "Package the grader for Gradescope or a container."),
-    "grade": ("labkit.cli.grade:grade", "Grade a class, from the LMS's download to its upload."),
-    "lab": ("labkit.cli.course:lab", "Add a lab to a course."),
-    "maelstrom": (
-        "labkit.cli:maelstrom",
-        "Test node programs in any language, or run as a Maelstrom node.",
-    ),
-    "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
-    "release": (
-        "labkit.cli.course:release",
-        "Generate the learners' notebooks, or a handout for a class.",
-    ),
-    "site": ("labkit.cli.site:site", "Build the course as a static site: a book, and JupyterLite."),
+FOR_LEARNERS: Commands = {
     "start": (
         "labkit.cli.start:start",
         "Copy the course into your own folder, and open it in JupyterLab.",
     ),
+    "doctor": (
+        "labkit.cli:doctor_command",
+        "Check the installation, and say how to fix what is missing.",
+    ),
+}
+FOR_INSTRUCTORS: Commands = {
+    "course": ("labkit.cli.course:course", "Start a course, empty or as a copy of another."),
+    "release": (
+        "labkit.cli.course:release",
+        "Generate the learners' notebooks, or a handout for a class.",
+    ),
+    "grade": ("labkit.cli.grade:grade", "Grade a class, from the LMS's download to its upload."),
+    "export": ("labkit.cli.export:export", "Package the grader for Gradescope or a container."),
+    "site": ("labkit.cli.site:site", "Build the course as a static site: a book, and JupyterLite."),
+}
+FOR_AUTHORS: Commands = {
+    "lab": ("labkit.cli.course:lab", "Add a lab to a course."),
+    "audit": ("labkit.cli.audit:command", "Test labs with correct solutions, mutants and cheats."),
+}
+FOR_DEVELOPERS: Commands = {
+    "explore": ("labkit.cli.explore:explore", "Search for a run that violates a property."),
     "trace": ("labkit.cli.trace:trace", "Inspect a recorded run, or export it as an HTML page."),
+    "check": ("labkit.cli.check:check", "Check a history: linearizable, serializable, causal, ..."),
+    "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
+    "call": ("labkit.cli.transport:call", "Send a request to such a node, and print the reply."),
+    "certificates": ("labkit.cli.transport:certificates", "Create TLS certificates for nodes."),
+    "maelstrom": (
+        "labkit.cli:maelstrom",
+        "Test nodes in any language, or run as a Maelstrom node.",
+    ),
+}
+SECTIONS = {
+    "For learners": FOR_LEARNERS,
+    "For instructors": FOR_INSTRUCTORS,
+    "For authors of labs": FOR_AUTHORS,
+    "For developers of protocols": FOR_DEVELOPERS,
 }
 MAELSTROM: Commands = {
     "serve": (
@@ -58,9 +67,12 @@ MAELSTROM: Commands = {
 class LazyGroup(click.Group):
     """A group that prints its help without importing its commands."""
 
-    def __init__(self, *arguments: Any, lazy: Commands, **options: Any):
+    def __init__(self, *arguments: Any, sections: dict[str, Commands], **options: Any):
         super().__init__(*arguments, **options)
-        self.lazy = lazy
+        self.sections = sections
+        self.lazy: Commands = {}
+        for commands in sections.values():
+            self.lazy |= commands
 
     def main(self, *arguments: Any, **options: Any) -> Any:  # type: ignore[override]
         # On Windows, piped output has a legacy encoding that lacks characters such as arrows.
@@ -80,17 +92,20 @@ class LazyGroup(click.Group):
         return getattr(importlib.import_module(module), attribute)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        with formatter.section("Commands"):
-            formatter.write_dl([(name, line) for name, (_, line) in self.lazy.items()])
+        for heading, commands in self.sections.items():
+            with formatter.section(heading):
+                formatter.write_dl([(name, line) for name, (_, line) in commands.items()])
 
 
-@click.group(cls=LazyGroup, lazy=COMMANDS, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(
+    cls=LazyGroup, sections=SECTIONS, context_settings={"help_option_names": ["-h", "--help"]}
+)
 @click.version_option(package_name="labkit-course")
 def main() -> None:
     """labkit: a distributed-systems laboratory in Jupyter."""
 
 
-@click.group(cls=LazyGroup, lazy=MAELSTROM)
+@click.group(cls=LazyGroup, sections={"Commands": MAELSTROM})
 def maelstrom() -> None:
     """Maelstrom both ways: test node programs in any language, or run a labkit node as one."""
 

@@ -12,8 +12,9 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from labkit.cli import COMMANDS, main
+from labkit.cli import main
 
+COMMANDS = main.lazy
 REPOSITORY = Path(__file__).parents[2]
 MAKEFILE = (REPOSITORY / "Makefile").read_text()
 
@@ -37,6 +38,12 @@ def test_help_lists_every_command_and_imports_none() -> None:
     loaded = set(printed.splitlines()[-1].split())
     assert all(re.search(rf"^  {name} ", printed, re.MULTILINE) for name in COMMANDS)
     assert not loaded & {"labkit.cli.doctor", "labkit.cli.grade", "labkit.course.publish.release"}
+
+
+def test_help_groups_the_commands_by_user_and_begins_with_start() -> None:
+    output = CliRunner().invoke(main, ["--help"]).output
+    first_commands = re.findall(r"^(.+):\n  (\w+)", output, re.MULTILINE)
+    assert first_commands[:2] == [("For learners", "start"), ("For instructors", "course")]
 
 
 def test_an_unknown_command_is_refused_with_status_2() -> None:
