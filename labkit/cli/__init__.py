@@ -7,6 +7,8 @@ from typing import Any
 
 import click
 
+from labkit.cli.uvx import uvx_command
+
 # For each command's name: its location as "module:attribute", and its line in the help.
 Commands = dict[str, tuple[str, str]]
 
@@ -103,6 +105,14 @@ class LazyGroup(click.Group):
 @click.version_option(package_name="labkit-course")
 def main() -> None:
     """labkit: a distributed-systems laboratory in Jupyter."""
+    name = click.get_current_context().invoked_subcommand
+    # The developers' commands are often run by other programs, and suggest no further command.
+    if name not in FOR_DEVELOPERS and (command := uvx_command()):
+        click.echo(
+            "uvx does not install the command `labkit`. Wherever a message or a guide names it, "
+            f"type this instead:\n  {command}",
+            err=True,
+        )
 
 
 @click.group(cls=LazyGroup, sections={"Commands": MAELSTROM})

@@ -154,6 +154,9 @@ def _update(folder: Path, source: str, force: bool) -> None:
     """Create or update a folder, and say what is new, or raise `CourseError`."""
     is_self_study = source.startswith(SELF_STUDY)
     origin = self_study.course_folder(source) if is_self_study else source
+    is_packaged = self_study.is_packaged(source)
+    if is_packaged:
+        origin = f"labkit {labkit.__version__}"
     try:
         if is_self_study:
             files = self_study.build(source, folder)
@@ -172,7 +175,7 @@ def _update(folder: Path, source: str, force: bool) -> None:
         title = read_course(folder).title
         click.echo(f'Copied the course "{title}" into {folder}. Your work is saved there.')
         if is_self_study:
-            _point_to_answers(Path(origin))
+            _point_to_answers(folder if is_packaged else Path(origin))
     elif report.lines():
         click.echo(f"Updated {folder} from {origin}")
     else:
@@ -182,7 +185,7 @@ def _update(folder: Path, source: str, force: bool) -> None:
 
 
 def _point_to_answers(course: Path) -> None:
-    """Tell a learner who has no instructor where the unreleased worked answers are."""
+    """Tell a learner who has no instructor where the worked answers are."""
     answers = [unit.answers for unit in read_course(course).units if unit.answers.is_file()]
     if answers:
         click.echo(f"The units' written problems have worked answers, such as {answers[0]}.")

@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 import sys
+from importlib.metadata import Distribution
 from pathlib import Path
 
 import click
@@ -44,6 +45,28 @@ def test_help_groups_the_commands_by_user_and_begins_with_start() -> None:
     output = CliRunner().invoke(main, ["--help"]).output
     first_commands = re.findall(r"^(.+):\n  (\w+)", output, re.MULTILINE)
     assert first_commands[:2] == [("For learners", "start"), ("For instructors", "course")]
+
+
+@pytest.mark.parametrize(
+    ("record", "option"),
+    [
+        (None, ""),
+        ('{"url": "file:///my%20clone"}', '--from "/my clone" '),
+        (
+            '{"url": "https://example.org/a", "vcs_info": {"requested_revision": "v1"}}',
+            '--from "git+https://example.org/a@v1" ',
+        ),
+    ],
+)
+def test_under_uvx_a_command_says_what_to_type_in_place_of_labkit(
+    record: str | None, option: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert "uvx" not in CliRunner().invoke(main, ["doctor", "--help"]).output
+    if record:
+        (tmp_path / "direct_url.json").write_text(record)
+    monkeypatch.setattr("importlib.metadata.distribution", lambda _: Distribution.at(tmp_path))
+    monkeypatch.setattr(sys, "prefix", str(tmp_path / "archive-v0" / "abc"))
+    assert f"  uvx {option}labkit-course\n" in CliRunner().invoke(main, ["doctor", "--help"]).output
 
 
 def test_an_unknown_command_is_refused_with_status_2() -> None:

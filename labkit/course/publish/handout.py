@@ -54,6 +54,7 @@ def build(
     week: int | None = None,
     self_study: bool = False,
     hide_answers: bool = False,
+    worked_answers: bool = False,
     previous: Manifest | None = None,
 ) -> Files:
     """Return the files of a handout of the current course, including its manifest.
@@ -64,6 +65,7 @@ def build(
         self_study: Include every answer that a later lab builds on, even if it is not released.
             Also include the playground, and let the learner choose among the course's plans.
         hide_answers: Put the labs' answers into a hidden folder.
+        worked_answers: Include the units' worked answers, even if they are not released.
         previous: The manifest of the last release, whose date is kept if nothing has changed.
 
     Raises:
@@ -78,7 +80,7 @@ def build(
     files |= _with_references(course, files, week)
     for owner in course.entries:
         if is_due(owner, week):
-            files |= _files_of(course, owner, week)
+            files |= _files_of(course, owner, week, worked_answers)
     files |= start_notebook(course, files, has_playground=course.playground in files)
 
     answers = _labs_with_answers(course, week, self_study)
@@ -294,10 +296,10 @@ def _labs_with_answers(course: Course, week: int | None, self_study: bool) -> li
     ]
 
 
-def _files_of(course: Course, owner: Unit | Lab, week: int | None) -> Files:
+def _files_of(course: Course, owner: Unit | Lab, week: int | None, worked_answers: bool) -> Files:
     """Return the files that students get for one unit or lab."""
     paths = public_files(owner)
-    if isinstance(owner, Unit) and owner.released and owner.answers.is_file():
+    if isinstance(owner, Unit) and (owner.released or worked_answers) and owner.answers.is_file():
         paths.append(owner.answers)
     files = _read_public_files(course, paths)
     files |= _with_references(course, files, week)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from labkit.catalog import CourseError, stock_folder, use_course
 from labkit.catalog.course import FILE
+from labkit.catalog.stock import PACKAGED
 from labkit.course.files.generated import Files
 from labkit.course.files.manifest import read_manifest
 from labkit.course.publish import handout
@@ -28,6 +29,14 @@ def course_folder(source: str) -> Path:
     return Path(path).resolve() if path else stock_folder()
 
 
+def is_packaged(source: str) -> bool:
+    """Return whether a copy's source is the course inside an installed labkit.
+
+    A learner is never sent to that folder, which may be in a cache that uv can delete.
+    """
+    return source.startswith(SELF_STUDY) and course_folder(source) == PACKAGED
+
+
 def build(source: str, folder: Path) -> Files:
     """Build the handout for the self-study copy in `folder`.
 
@@ -43,4 +52,10 @@ def build(source: str, folder: Path) -> Files:
     previous = None
     with suppress(CourseError):  # The update replaces a damaged manifest.
         previous = read_manifest(folder)
-    return handout.build(use_course(course), self_study=True, hide_answers=True, previous=previous)
+    return handout.build(
+        use_course(course),
+        self_study=True,
+        hide_answers=True,
+        worked_answers=is_packaged(source),
+        previous=previous,
+    )

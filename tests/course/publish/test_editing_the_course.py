@@ -7,9 +7,11 @@ from pathlib import Path
 
 import nbformat
 import pytest
+from click.testing import CliRunner
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
 
 from labkit.catalog import Course, cells, use_course
+from labkit.cli import main
 from labkit.course.files import generated
 from labkit.course.publish import handout
 from labkit.course.publish.text import CourseText
@@ -167,6 +169,24 @@ def test_new_points_reach_the_notebook_and_the_released_answer(course: Course) -
     files = handout.build(use_course(course.root), week=1)
     for folder in ("exercises", "solutions/labs"):
         assert b"| restarts | 15 |" in files[f"{folder}/first/first.ipynb"]
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_start_never_sends_a_learner_into_the_installed_package(
+    course: Course, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    course.unit("votes").answers.write_text("Because.")
+    monkeypatch.setattr("labkit.catalog.stock.PACKAGED", course.root)
+    monkeypatch.setattr("labkit.course.publish.self_study.PACKAGED", course.root)
+    copy = tmp_path_factory.mktemp("learner") / "work"
+    arguments = ["start", "--no-lab", str(copy)]
+    output = CliRunner().invoke(main, arguments).output + CliRunner().invoke(main, arguments).output
+
+    answers = copy / "solutions/units/votes/answers.md"
+    assert answers.read_text() == "Because."
+    assert str(answers) in output
+    assert "is up to date" in output
+    assert str(course.root) not in output
 
 
 @pytest.mark.usefixtures("subprocesses")
