@@ -120,6 +120,18 @@ def another(message: Any) -> Any:
     return message if is_flat[kind](message) else _decoders[kind](_encode(message))
 
 
+def not_a_message(kind: type) -> MessageError:
+    """Return the error for an attempt to send a value of the class `kind`."""
+    if issubclass(kind, type):
+        return MessageError(
+            "only a Message can be sent, not a class: add parentheses to create one, as in Ping()"
+        )
+    return MessageError(
+        f"only a Message can be sent, not {kind.__name__!r}: "
+        f"declare `class {kind.__name__.title()}(Message): ...` with its fields"
+    )
+
+
 class _FlatnessTests(dict[type, Callable[[Any], bool]]):
     """Maps a message class to a function that tests whether one of its messages is flat.
 
@@ -129,10 +141,7 @@ class _FlatnessTests(dict[type, Callable[[Any], bool]]):
 
     def __missing__(self, kind: type) -> Callable[[Any], bool]:
         if not issubclass(kind, Message) or kind is Message:
-            raise MessageError(
-                f"only a Message can be sent, not {kind.__name__!r}: "
-                f"declare `class {kind.__name__.title()}(Message): ...` with its fields"
-            )
+            raise not_a_message(kind)
         try:
             hints = typing.get_type_hints(kind)
             _decoders[kind] = msgspec.msgpack.Decoder(kind).decode

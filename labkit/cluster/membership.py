@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 
 from labkit.display import Displayable
 from labkit.engine.network.network import Network
 from labkit.errors import LabkitError, NodeDown
-from labkit.node import Node
+from labkit.node import Node, check_node_class
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -19,6 +19,9 @@ DRAWN = (
     "label", "badge", "role", "term", "vote", "log", "commit", "discarded", "applied", "promised",
     "accepted", "value", "chosen", "part", "queue", "active", "tokens", "keys", "space",
 )  # fmt: skip
+
+_SIZE_EXAMPLE = "Cluster(Player, size=5)"
+_NODES_EXAMPLE = 'Cluster(nodes={"a": Server, "b": Worker})'
 
 Edges = list[list[str]]  # pairs of node ids
 
@@ -79,10 +82,20 @@ def assign(
     """
     programs: dict[str, Any]
     edges = None
+    if isinstance(node, Collection):
+        raise LabkitError(
+            f"the first argument must be one class, not {node!r}: write {_SIZE_EXAMPLE}, or "
+            f"{_NODES_EXAMPLE}"
+        )
+    if node is not None:
+        check_node_class(node, _SIZE_EXAMPLE)
+    if topology is not None and not hasattr(topology, "edges"):
+        raise LabkitError('a topology must be a graph, such as networkx.Graph([("a", "b")])')
+
     if nodes is not None:
+        programs = node_classes(nodes, _NODES_EXAMPLE)
         if node is not None or size is not None:
             raise LabkitError("pass either a class and a size, or nodes={...}, not both")
-        programs = dict(nodes)
         if topology is not None:
             if set(topology.nodes) != set(programs):
                 raise LabkitError("nodes={...} and the topology name different nodes")
@@ -92,17 +105,16 @@ def assign(
     else:
         programs = dict.fromkeys(_numbered_ids(size), node)
 
-    _check_programs(programs)
-    return programs, edges
+    if not programs:
+        raise LabkitError("a cluster needs at least one node")
+    return node_classes(programs, _SIZE_EXAMPLE), edges
 
 
 def _numbered_ids(size: int | None) -> list[str]:
     if size is None:
-        raise LabkitError(
-            "the number of nodes is missing: pass a size, as in Cluster(Player, size=5)"
-        )
+        raise LabkitError(f"the number of nodes is missing: pass a size, as in {_SIZE_EXAMPLE}")
     if not isinstance(size, int) or size < 1:
-        raise LabkitError(f"size={size!r}: a cluster needs at least one node")
+        raise LabkitError(f"size={size!r}: pass a positive number of nodes, as in {_SIZE_EXAMPLE}")
     return [f"n{number}" for number in range(1, size + 1)]
 
 
@@ -129,17 +141,23 @@ def _edges(topology: nx.Graph, ids: Mapping[Any, str]) -> Edges:
     return [[ids[start], ids[end]] for start, end in topology.edges if start != end]
 
 
-def _check_programs(programs: dict[Any, Any]) -> None:
-    if not programs:
-        raise LabkitError("a cluster needs at least one node")
-    for id, program in programs.items():
-        if not (isinstance(program, type) and issubclass(program, Node)):
-            raise LabkitError(
-                f"{id} cannot run {program!r}: pass a subclass of Node, as in Cluster(Player, "
-                "size=5)"
-            )
+def node_classes(nodes: Any, example: str) -> dict[str, type[Node]]:
+    """Return a copy of an argument that must map node ids to classes.
+
+    Args:
+        nodes: The argument to check.
+        example: A correct call, for the error's message.
+
+    Raises:
+        LabkitError: The argument is anything else.
+    """
+    if not isinstance(nodes, Mapping):
+        raise LabkitError(f"pass a dict from id to class, as in {example}, not {nodes!r}")
+    for id, program in nodes.items():
         if not isinstance(id, str) or not id:
-            raise LabkitError(f"{id!r} is not a valid node id: use a string, such as 'n1'")
+            raise LabkitError(f"{id!r} is not a valid node id: use a string, as in {example}")
+        check_node_class(program, example)
+    return dict(nodes)
 
 
 def neighbourhoods(

@@ -30,7 +30,7 @@ from labkit.engine.runtime.process import Process
 from labkit.engine.runtime.world import ProcessHandle
 from labkit.engine.trace.trace import Trace, compact
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
-from labkit.message import Message
+from labkit.message import Message, not_a_message
 from labkit.node import Node
 
 if TYPE_CHECKING:
@@ -137,6 +137,7 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         title: str | None = None,
         launch: Launch | None = None,
     ):
+        self.programs, edges = assign(node, size, nodes, topology)
         # A fork is built from the same arguments, and then repeats the same inputs.
         self.arguments: dict[str, Any] = {
             "node": node,
@@ -152,7 +153,6 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         }
         self.inputs: list[Input] = []
 
-        self.programs, edges = assign(node, size, nodes, topology)
         if not isinstance(seed, int):
             raise LabkitError(f"seed={seed!r}: the seed must be an integer")
         self.ids = tuple(self.programs)
@@ -228,6 +228,11 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
             raise LabkitError(
                 "specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, "
                 "limit=60)"
+            )
+        if callable(seconds) or not (until is None or callable(until)):
+            raise LabkitError(
+                "pass a duration, as in cluster.run(5.0), or a function of the cluster, as in "
+                "cluster.run(until=lambda cluster: cluster.is_idle)"
             )
         duration = limit if seconds is None else seconds
         if not isinstance(duration, int | float) or not duration >= 0:
@@ -609,6 +614,10 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         Raises:
             LabkitError: The name is the id of a node.
         """
+        if not isinstance(name, str):
+            raise LabkitError(
+                f"{name!r} is not a valid name for a client: use a string, such as 'c1'"
+            )
         if name in self.programs:
             raise LabkitError(
                 f"{name} is a node of this cluster: give the client a different name, such as 'c1'"
@@ -628,6 +637,8 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
     def _prepare_request(self, id: str, to: str, msg: Message, timeout: float | None) -> Any:
         """Log a request of the client `id`. Return its process, which boots on first use."""
         self.check_id(to)
+        if not isinstance(msg, Message):  # It would crash the client, and look like a timeout.
+            raise not_a_message(type(msg))
         self._log_input("invoke", id, to, msg, timeout)
         self.start()
 
@@ -727,9 +738,11 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         Raises:
             UnknownNode: There is no such node, or it has been removed.
         """
+        if not isinstance(id, str):
+            raise UnknownNode(f"{id!r} is not a node id: pass one of the strings {list(self.ids)}")
         is_member = id in self.programs and not self.network.machines[id].removed
         if is_member or (allow_clients and id in self._clients):
-            return id  # type: ignore[no-any-return]
+            return id
 
         problem = f"{id} was removed from" if id in self.programs else f"there is no node {id!r} in"
         message = f"{problem} this cluster; the nodes are {', '.join(self.ids)}"

@@ -13,8 +13,9 @@ Each operation has an equivalent in `Cluster` and `Node`:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NoReturn
 
+from labkit.cluster.membership import node_classes
 from labkit.cluster.simulation import Cluster
 from labkit.errors import LabkitError
 from labkit.node import Node
@@ -27,6 +28,7 @@ class DistributedSystem:
     are connected, all are. Stopping a node crashes it: it loses its state and keeps its disk.
 
     Args:
+        nodes: Maps the ids of its first nodes to their classes. `add_node` adds others.
         **options: The options of `Cluster`, such as `seed`, `latency` and `faults`.
 
     Example:
@@ -43,9 +45,9 @@ class DistributedSystem:
         ['b', 'c']
     """
 
-    def __init__(self, **options: Any):
+    def __init__(self, nodes: Mapping[str, type[Node]] | None = None, **options: Any):
         self._options = options
-        self._programs: dict[str, type[Node]] = {}
+        self._programs = node_classes(nodes or {}, 'DistributedSystem({"a": Shop, "b": Bank})')
         self._edges: list[tuple[str, str]] = []
         self._cluster: Cluster | None = None
 
@@ -57,12 +59,12 @@ class DistributedSystem:
             node: The node's class.
 
         Raises:
-            LabkitError: The id is taken, or the system has started.
+            LabkitError: The id is taken, `node` is not a class of nodes, or the system has started.
         """
         self._check_not_started("add a node")
         if id in self._programs:
             raise LabkitError(f"the system already has a node {id!r}; each node needs a unique id")
-        self._programs[id] = node
+        self._programs |= node_classes({id: node}, 'system.add_node("a", Shop)')
         return id
 
     def connect(self, a: str, b: str) -> None:
@@ -128,6 +130,16 @@ class DistributedSystem:
     def run(self, seconds: float) -> None:
         """Run the system for `seconds` of virtual time."""
         self.cluster.run(seconds)
+
+    def view(self, *views: str, **options: Any) -> Any:
+        """Show the system live in a notebook. `views` and `options` are as for `Cluster.view`."""
+        return self.cluster.view(*views, **options)
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(
+            f"a DistributedSystem has no attribute {name!r}. For faults, clients and the trace, "
+            'use its Cluster, as in system.cluster.crash("a")'
+        )
 
     def _selected_ids(self, id: str | None) -> Sequence[str]:
         return self.cluster.ids if id is None else [id]

@@ -26,7 +26,7 @@ from labkit.engine.runtime.watchdog import watchdog
 from labkit.engine.runtime.world import ProcessHandle, Send
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
 from labkit.message import by_value
-from labkit.node import Node
+from labkit.node import Node, check_node_class
 
 # A turn with more steps is taken to be an endless chain of timers or messages without any delay.
 MAX_STEPS_PER_TURN = 1_000_000
@@ -197,9 +197,7 @@ class Host:
         numbers: Iterator[int] | None = None,
         traced: bool = True,
     ):
-        if not (isinstance(program, type) and issubclass(program, Node)):
-            raise LabkitError(f"{id} cannot run {program!r}: pass a subclass of Node")
-        self.program = program
+        self.program = check_node_class(program, "`class Server(Node)`")
         self.id = id
         self.peers = tuple(peers)
         self.time = time

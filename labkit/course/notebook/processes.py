@@ -7,6 +7,7 @@ import sys
 from collections.abc import Mapping
 
 from labkit.catalog.importer import COURSE_IMPORT
+from labkit.cluster.membership import node_classes
 from labkit.course.program.imports import imported_modules
 from labkit.course.program.prerequisites import as_module
 from labkit.engine.data.course_modules import is_course_module
@@ -51,6 +52,7 @@ class Processes(NodeProcesses):
     """
 
     def __init__(self, nodes: Mapping[str, type[Node]]):
+        nodes = node_classes(nodes, 'Processes({"n1": Counter})')
         notebook = sys._getframe(1).f_globals
         class_names = sorted({cls.__name__ for cls in nodes.values()})
         programs = {node_id: f"{PROGRAM_FILE}:{cls.__name__}" for node_id, cls in nodes.items()}

@@ -79,11 +79,13 @@ class ErrorDetails(dict[str, str]):
         stack: The program's lines that led to the exception, the innermost last.
         missing_code: The result of `missing_code_in` for the exception.
         is_endless_loop: Whether the exception has interrupted a step that did not end.
+        advice: What to do about the exception, if its own text does not say so.
     """
 
     stack: Sequence[SourceLocation] = ()
     missing_code: MissingCode | None = None
     is_endless_loop = False
+    advice = ""
 
 
 def stack_in(details: Mapping[str, str]) -> Sequence[SourceLocation]:
@@ -91,10 +93,18 @@ def stack_in(details: Mapping[str, str]) -> Sequence[SourceLocation]:
     return details.stack if isinstance(details, ErrorDetails) else ()
 
 
+def with_advice(text: str, details: Mapping[str, str]) -> str:
+    """Append to a text the advice in the data of an "error" event, if there is any."""
+    if isinstance(details, ErrorDetails) and details.advice:
+        return f"{text}. {details.advice}"
+    return text
+
+
 def describe_failure(details: Mapping[str, str]) -> str:
     """Describe the exception in the data of an "error" event, with its cell and its line."""
     stack = stack_in(details)
-    return f"{details['error']} ({stack[-1] if stack else details['where']})"
+    place = stack[-1] if stack else details["where"]
+    return with_advice(f"{details['error']} ({place})", details)
 
 
 def compile_cell(label: str, source: str) -> CodeType:

@@ -173,6 +173,8 @@ class Faults(Displayable, list[Fault]):
     """
 
     def __init__(self, faults: Iterable[Fault] = ()):
+        if isinstance(faults, Fault):
+            raise LabkitError(f"pass a list of faults, even for one: [{faults!r}]")
         faults = list(faults)
         for fault in faults:
             if not isinstance(fault, Fault):

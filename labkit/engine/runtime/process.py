@@ -19,6 +19,7 @@ from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data import handlers, part_messages
+from labkit.engine.data.advice import advice_for
 from labkit.engine.data.changes import Watcher
 from labkit.engine.data.tracebacks import (
     ErrorDetails,
@@ -340,6 +341,8 @@ class Process:
 
         details = self._error_details(error, event)
         self.traceback = student_traceback(error, details.stack)
+        if details.advice:
+            self.traceback += f"{details.advice}.\n"
         self.world.record((self.loop.now, "error", self.id, None, None, None, details))
         self.stop()
         self.world.failed(self, error)
@@ -369,6 +372,7 @@ class Process:
         details.stack = stack
         details.missing_code = missing_code_in(error)
         details.is_endless_loop = isinstance(error, watchdog.EndlessLoop)
+        details.advice = advice_for(error, {id(self.node), *self.parts.node_object_ids})
         return details
 
     def _code_for(self, event: Any) -> Any:

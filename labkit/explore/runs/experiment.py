@@ -641,7 +641,10 @@ def _build_checked(program: Program, options: dict[str, Any]) -> Cluster:
     except LabkitError:
         raise
     except Exception as error:
-        raise LabkitError(f"{call} failed to create a cluster: {describe_error(error)}") from error
+        raise LabkitError(
+            f"{call} failed to create a cluster: {describe_error(error)}. The program must be a "
+            "subclass of Node, or a function that passes these arguments on to Cluster"
+        ) from error
     if not isinstance(cluster, Cluster):
         raise LabkitError(f"{call} returned {cluster!r}, which is not a Cluster")
 

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from labkit.engine.data.changes import abbreviate
 from labkit.engine.data.envelope import Envelope
+from labkit.engine.data.tracebacks import with_advice
 from labkit.engine.runtime import signatures
 from labkit.engine.runtime.disk import Write
 from labkit.engine.runtime.futures import Waiter
@@ -286,7 +287,7 @@ class Harness:
     def record(self, event: Any) -> None:
         node_time, kind, node, peer, id, due, data = event
         if kind == "error":
-            self.error = f"{node} raised {data['error']} ({data['where']})"
+            self.error = with_advice(f"{node} raised {data['error']} ({data['where']})", data)
         if self._record is not None:
             due_in_run = None if due is None else self.run_time + due - node_time
             self._record((self.run_time, kind, node, peer, id, due_in_run, data))

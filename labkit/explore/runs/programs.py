@@ -11,7 +11,7 @@ from labkit.cluster import Cluster
 from labkit.engine.network import latency
 from labkit.errors import LabkitError
 from labkit.explore.scenarios.system_model import DEFAULT_CLUSTERS, SystemModel
-from labkit.node import Node
+from labkit.node import Node, check_node_class
 
 # A cluster factory, called as `build(size=5, seed=..., faults=...)`, and with `latency` and
 # `bandwidth` if the model has its own. In place of `size` it may get `nodes`, a mapping from node
@@ -118,9 +118,4 @@ def _classes_by_name(program: Any) -> dict[str, type[Node]]:
 
 
 def _checked_class(value: Any) -> type[Node]:
-    if not (isinstance(value, type) and issubclass(value, Node)):
-        raise LabkitError(
-            f"{value!r} is not a subclass of Node: pass a class, as in explore(MyNode), or each "
-            'node\'s class, as in explore({"s": Server, "w1": Worker})'
-        )
-    return value
+    return check_node_class(value, 'explore(MyNode) or explore({"s": Server, "w1": Worker})')

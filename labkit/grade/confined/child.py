@@ -452,5 +452,6 @@ _EFFECT_OF_TRACE_EVENT: dict[str, Callable[[Any, Any, Any], wire.Effect]] = {
         stack=list(data.stack),
         missing_code=data.missing_code,
         is_endless_loop=data.is_endless_loop,
+        advice=data.advice,
     ),
 }

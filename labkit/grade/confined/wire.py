@@ -209,6 +209,7 @@ class Error(_Effect, tag="error"):
     stack: Annotated[list[SourceLocation], msgspec.Meta(max_length=MAX_FRAMES)] = []
     missing_code: MissingCode | None = None
     is_endless_loop: bool = False
+    advice: str = ""
 
 
 class Store(_Effect, tag="store"):

@@ -350,6 +350,7 @@ class RemoteProcess:
             self._child.looped = True
         details = ErrorDetails(error=effect.error, where=effect.where)
         details.stack = self._child.confine_stack(effect.stack)
+        details.advice = effect.advice
         if effect.missing_code is not None:
             description = f"{self.id} raised {describe_failure(details)}"
             self._child.missing_code.setdefault(effect.missing_code, description)
