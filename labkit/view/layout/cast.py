@@ -58,6 +58,8 @@ class Demand:
     has_key: bool = False
 
     def __or__(self, other: Demand) -> Demand:
+        if self == other:  # This is usual among replicas, and comparing is faster than merging.
+            return self
         return Demand(*map(max, vars(self).values(), vars(other).values()))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import pairwise
 
@@ -87,17 +88,18 @@ def contents_of(cast: Cast, id: str, column: Party) -> Contents:
     A column that holds nothing throughout a finished run leaves that room to the other columns.
     """
     own_slots = cast.demands[id].keys()
-    kin = [other for other in cast.nodes if _kind(cast, other) == _kind(cast, id)]
+    own_kind = _kind(cast, id)
+    kin = [other for other in cast.nodes if _kind(cast, other) == own_kind]
     neighbours = [other for other in column if cast.demands[other].keys() == own_slots]
     neighbours += [other for other in column if cast.tables[other] & cast.tables[id]]
     may_hold_something = cast.is_live or any(cast.demands[other] for other in column)
     holders = [*kin, *neighbours] if may_hold_something else []
     demands: dict[str, Demand] = {}
-    for peer in holders:
+    for peer in dict.fromkeys(holders):
         for slot, demand in cast.demands[peer].items():
             if slot in own_slots or not slot.startswith("moves"):
-                demands[slot] = demand | demands.get(slot, Demand())
-    peers = [id, *kin, *neighbours]
+                demands[slot] = demand | demands.get(slot, demand)
+    peers = {id, *kin, *neighbours}
     return Contents(
         name_width=max(text_width(peer, NAME_SIZE, bold=True) for peer in peers) + 2,
         status_width=max(COMMON_STATUS_WIDTH, *(cast.status_widths[peer] for peer in peers)),
@@ -113,8 +115,8 @@ def _rank_in_card(slot_and_demand: tuple[str, Demand]) -> int:
 
 def _candidates(
     cast: Cast, ids: Party, groups: Groups, max_width: int, max_height: int
-) -> list[Column]:
-    """Return a column in each form that is low enough."""
+) -> Iterator[Column]:
+    """Yield a column in each form that is low enough."""
     titles = {id: title for title, members in groups.items() for id in members}
     headings = {
         id: titles.get(id, UNGROUPED_HEADING)
@@ -124,13 +126,13 @@ def _candidates(
     contents = {id: contents_of(cast, id, ids) for id in ids}
     has_tables = any(cast.tables[id] for id in ids)
     forms = (*FORMS, cards.NARROW_TABLE_FORM) if has_tables else FORMS
-    columns = [
-        Column(form, {id: cards.arrange(contents[id], form, max_width) for id in ids}, headings)
-        for form in forms
-    ]
-    for column in columns:
-        column.headed = cards_with_heads(cast, column)
-    return [column for column in columns if column.height() <= max_height]
+    for form in forms:
+        interiors = {id: cards.arrange(contents[id], form, max_width) for id in ids}
+        column = Column(form, interiors, headings)
+        if has_tables:
+            column.headed = cards_with_heads(cast, column)
+        if column.height() <= max_height:
+            yield column
 
 
 def cards_with_heads(cast: Cast, column: Column) -> set[str]:
@@ -156,26 +158,27 @@ def fit_column(
         loss = sum(interior.loss for interior in column.interiors.values())
         return max(0, column.width - max_width), round(loss, 2)
 
-    candidates = _candidates(cast, ids, groups, max_width, max_height)
+    candidates = []
+    for column in _candidates(cast, ids, groups, max_width, max_height):
+        if not any(shortcomings(column)):
+            return column  # No later form can be better, and arranging them all is slow.
+        candidates.append(column)
     return min(candidates, key=shortcomings, default=None)
 
 
-def fit_columns(
-    cast: Cast, parties: list[Party], groups: Groups, width: int, height: int
-) -> list[Column] | None:
-    """Share a width evenly among columns, except where one needs more or has no use for it."""
-    limits = []
-    for party in parties:
-        widest = fit_column(cast, party, groups, width, height)
-        if widest is None:
-            return None
-        squeezed = [
-            column
-            for max_width in SQUEEZED_WIDTHS
-            for column in _candidates(cast, party, groups, max_width, height)
-        ]
-        complete = [column.width for column in squeezed if column.form.max_elements is None]
-        limits.append((min([widest.width, *complete]), widest.width))
+def _least_width(cast: Cast, party: Party, groups: Groups, full_width: int, height: int) -> int:
+    """Return the width to which a column can be squeezed without losing an element."""
+    squeezed_widths = [
+        column.width
+        for max_width in SQUEEZED_WIDTHS
+        for column in _candidates(cast, party, groups, max_width, height)
+        if column.form.max_elements is None
+    ]
+    return min([full_width, *squeezed_widths])
+
+
+def _even_shares(limits: list[tuple[int, int]], width: int) -> list[int]:
+    """Divide a width among columns, given the least and the most that each can use."""
     if sum(least for least, _ in limits) > width:  # some elements must go
         limits = [(0, most) for _, most in limits]
 
@@ -183,6 +186,26 @@ def fit_columns(
         shares = [min(max(even_share, least), most) for least, most in limits]
         if sum(shares) <= width:
             break
+    return shares
+
+
+def fit_columns(
+    cast: Cast, parties: list[Party], groups: Groups, width: int, height: int
+) -> list[Column] | None:
+    """Share a width evenly among columns, except where one needs more or has no use for it."""
+    shares = []
+    for party in parties:
+        widest = fit_column(cast, party, groups, width, height)
+        if widest is None:
+            return None
+        shares.append(widest.width)
+    if sum(shares) > width:
+        limits = [
+            (_least_width(cast, party, groups, full_width, height), full_width)
+            for party, full_width in zip(parties, shares, strict=True)
+        ]
+        shares = _even_shares(limits, width)
+
     columns = (
         fit_column(cast, party, groups, share, height)
         for party, share in zip(parties, shares, strict=True)
