@@ -334,10 +334,10 @@ def _incomplete_promise(past: Past, message: Envelope) -> Violation | None:
             cause = _why_vote_omitted(past, voters[node], slot, reported.get(slot, 0))
             # Without what came in between, the code that builds the Promise would seem to be wrong.
             history = f"{node} accepted proposal {n} for slot {slot}"
-            if _restart_since(past, voters[node]):
-                history += " before a restart"
             if cause.diagnosis == "accepted-lower":
                 history += f", and later the lower proposal {reported.get(slot, 0)}"
+            elif cause.diagnosis == "vote-lost":
+                history += " before a restart"
             text = f"{history}; its Promise to {message.receiver} does not report proposal {n}"
             evidence = [
                 cite(message, f"{node}'s Promise for number {promise.n} omits proposal {n}"),

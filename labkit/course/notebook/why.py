@@ -120,5 +120,5 @@ def _summary(search: RemovalSearch, effort: float) -> Iterator[str]:
     yield "Choose a statement with nothing beside it, and think of a run that fails without it."
     # With `seeds`, a check neither records a score nor saves the program for later labs.
     yield f'To test your idea, put `pass` in its place and run `check("{lab}", seeds=20)`.'
-    yield "Then put it back: a pass does not prove that it is unnecessary."
+    yield "Then put it back, even after a pass: some failures take thousands of runs to find."
     yield f'`why("{lab}", effort={_NEXT_EFFORT_FACTOR * effort:g})` searches for longer.'

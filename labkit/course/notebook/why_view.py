@@ -46,20 +46,23 @@ _TOKEN_CLASSES = {
 
 _TITLE = "What goes wrong without each line"
 _CAVEAT = "A line without a note may still be needed."
-_BREAKS = "Without it, or a part of it, the program raises, hangs or lacks an attribute"
+_LIMITS = (
+    "It may matter only in a rare run or for a measured score, or another line may cover for it. "
+    "The head of a loop and the first assignment of a variable are never removed. “Inconclusive” "
+    "marks a removal that caused an exception, endless work or a missing attribute, which hides "
+    "whether the line also protects a rule."
+)
+_SCOPE = "A note is about your code as it stands: another design may not need that line."
+_BREAKS = "Inconclusive: an error hides whether this line protects a rule"
 _HEADER = """
 <h4>{{ title }}</h4>
 <p>
   Each note tells of one run that your program passes, but fails once that line or its underlined \
 condition is removed. <b class="safety">Red</b> notes violate safety. Grey ones miss a deadline or \
-exceed a cost, and their lines may protect safety in other runs. Click a note to see how.
+exceed a cost, and their lines may protect safety in other runs. {{ scope }} Click a note to see \
+its run.
 </p>
-<p>
-  <b>{{ caveat }}</b> It may matter only in a rare run or for a measured score, or another line \
-may cover for it. The head of a loop and the first assignment of a variable are never removed. \
-The word “error” marks code without which the program raises an exception, hangs or lacks an \
-attribute, which hides whatever else it is for.
-</p>
+<p><b>{{ caveat }}</b> {{ limits }}</p>
 {% for warning in warnings %}<p class="warning">{{ warning|safe }}</p>{% endfor %}
 """
 _PROGRESS = """
@@ -80,7 +83,7 @@ _LINE_ROW = """
   </span>
   <span class="notes">
     {% if breaks and not notes %}
-      <span class="breaks" title="{{ breaks }}">error</span>
+      <span class="breaks" title="{{ breaks }}">inconclusive</span>
     {% endif %}
     {% for note, is_folded, premise, text in notes %}
       <button type="button" data-note="{{ note.number }}" class="{{ note.violation.kind }}
@@ -212,14 +215,14 @@ def listing_card(search: RemovalSearch, warnings: Sequence[str], summary: str) -
         footer=_footer(summary),
     )
     notes = _shown_notes(search)
-    text_lines = [f"{_TITLE}. {_CAVEAT}", *warnings]
+    text_lines = [f"{_TITLE}. {_SCOPE}", f"{_CAVEAT} {_LIMITS}", *warnings]
     for line in _lines(search):
         text_lines.append(f"{line.number:4}  {line.text}")
-        for shown in notes:
-            if line.begins(shown.note.removal):
-                text = f"{shown.premise or 'Without it:'} {shown.text}"
-                text_lines.append(f"   >  {text} ({shown.note.violation.kind})")
-        if _breaks(search, line):
+        line_notes = [shown for shown in notes if line.begins(shown.note.removal)]
+        for shown in line_notes:
+            text = f"{shown.premise or 'Without it:'} {shown.text}"
+            text_lines.append(f"   >  {text} ({shown.note.violation.kind})")
+        if _breaks(search, line) and not line_notes:
             text_lines.append(f"   x  {_BREAKS}")
     return Card(str(html), "\n".join([*text_lines, summary]))
 
@@ -243,7 +246,15 @@ def run_html(search: RemovalSearch, note: Note) -> str:
 
 
 def _header(warnings: Sequence[str]) -> str:
-    return str(markup(_HEADER, title=_TITLE, caveat=_CAVEAT, warnings=map(with_code, warnings)))
+    html = markup(
+        _HEADER,
+        title=_TITLE,
+        scope=_SCOPE,
+        caveat=_CAVEAT,
+        limits=_LIMITS,
+        warnings=map(with_code, warnings),
+    )
+    return str(html)
 
 
 def _footer(summary: str) -> str:
@@ -254,18 +265,17 @@ def _footer(summary: str) -> str:
 
 
 def _shown_notes(search: RemovalSearch) -> list[_ShownNote]:
-    """Word the notes in the order of the listing, and fold those that repeat an earlier one."""
+    """Word the notes in the order of the listing, and fold those that repeat an earlier one.
+
+    A folded note is cut to one small line. It keeps its own words, because the one word in which it
+    differs, such as "disk" for "memory", may be the point.
+    """
     sources = dict(search.program.cells)
     shown_notes: list[_ShownNote] = []
     for _, note in sorted(search.notes.items()):
         is_folded = any(_repeats(note, shown.note) for shown in shown_notes if not shown.is_folded)
-        text = note.violation.message
-        if is_folded and note.violation.kind == "safety":
-            text = f"again, {text}"  # The style sheet cuts it to one line.
-        elif is_folded:
-            text = f"“{note.violation.property}” fails, much as above"
         premise = _premise(note, sources[note.removal.cell])
-        shown_notes.append(_ShownNote(note, is_folded, premise, text))
+        shown_notes.append(_ShownNote(note, is_folded, premise, note.violation.message))
     return shown_notes
 
 

@@ -84,14 +84,15 @@ def test_each_kind_of_removal_gets_its_note_and_a_repeated_one_is_folded(session
         "self.after(0.1, self.add_all)": "Without it: the total is 0",
         "if (number > 0": "Without `number > 0`: the total is -2",
         "and number not in self.seen):": "Without `number not in self.seen`: the total is 4",
-        "self.seen.add(number)": "Without it: again, the total is 4",
-        "self.add(number)": "Without it: again, the total is 0",
+        "self.seen.add(number)": "Without it: the total is 4",
+        "self.add(number)": "Without it: the total is 0",
         "if number == 9:": "If always true: the total is 6",
         "number = 2": "Without it: the total is 10",
         "return": "Without it: the total is 23",
-        "if number == 7:": "If always true: again, the total is 4",
-        "self.total += number": "Without it: again, the total is 0",
+        "if number == 7:": "If always true: the total is 4",
+        "self.total += number": "Without it: the total is 0",
     }
+    assert card.html.count(' folded"') == 4
     assert card.html.count('class="breaks"') == 2
     assert "2 led to an exception" in card.text
     assert "1 violated no rule in a few runs; 1 remained untried" in card.text
