@@ -7,13 +7,17 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import nbformat
 import pytest
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
 import labkit
 from labkit.authoring import Attempt
+from labkit.catalog import Unit, cells, use_course
 from labkit.check import History, linearizable
 from labkit.protocols.raft import RaftLog
 from labkit.view import Replay
+from tests.harness import courses
 from tests.harness.suites import REPOSITORY
 
 
@@ -40,6 +44,47 @@ def test_the_examples_run_on_a_cluster(
     names |= {one.__name__: one for one in (labkit.Node, History, linearizable, Replay)}
     for example in examples(guide):
         exec(example, names)
+
+
+def write_the_guides_unit(root: Path) -> Unit:
+    """Make a course from the first section of write-a-unit.md, and from its `guarantees.py`."""
+    page = (REPOSITORY / "docs" / "write-a-unit.md").read_text("utf-8")
+    first_section = page.split("\n## ")[1]
+    blocks = re.findall(r"```(toml|markdown|python)\n(.*?)\n```", first_section, re.DOTALL)
+    (_, entry), *cell_blocks, (_, steps) = blocks
+    (guarantees,) = [code for code in examples("write-a-unit") if "GUARANTEES" in code]
+
+    courses.labkit("course", "new", root)
+    with (root / "course.toml").open("a") as file:
+        file.write(entry)
+    (unit,) = use_course(root).units
+    unit.solved.parent.mkdir(parents=True)
+    unit.folder.mkdir(parents=True)
+    new_cell = {"markdown": new_markdown_cell, "python": new_code_cell}
+    solved_cells = [new_cell[language](source) for language, source in cell_blocks]
+    nbformat.write(new_notebook(cells=solved_cells), unit.solved)
+    (unit.folder / "steps.py").write_text(steps)
+    unit.solved.with_name("guarantees.py").write_text(guarantees)
+    return unit
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_unit_of_the_guide_tells_a_right_answer_from_a_wrong_one(tmp_path: Path) -> None:
+    unit = write_the_guides_unit(tmp_path / "course")
+    for command in (["release"], ["audit", "--unit", unit.name, "--seeds", 2, "--depth", 0.02]):
+        result = courses.labkit(*command)
+        assert result.exit_code == 0, result.output
+
+    given, prediction, _, check = cells.texts(unit.notebook, "code")
+    _, _, solution, _ = cells.texts(unit.solved, "code")
+    with courses.notebook() as notebook:
+        notebook.run(given)
+        notebook.run(prediction)
+        assert notebook.run("informed") == 2
+        notebook.run(solution.replace("every", "after"))
+        assert "n3 has not heard the news" in notebook.run(check).text
+        notebook.run(solution)
+        assert notebook.run(check).text == "It works."
 
 
 def test_the_challenge_of_the_guide_can_be_solved() -> None:
