@@ -211,7 +211,8 @@ def _is_plain_text(output: Any) -> bool:
 def _blocks_to_read(cell: Any, outputs: reading.Outputs) -> Iterator[str]:
     """Yield the code and the outputs of a cell that a reader needs."""
     functions = ("step", "challenge", "run_prediction", "draw_history")
-    is_hidden = _is_folded(cell) or any(cell_calls(name, cell) for name in functions)
+    is_scaffolding = _is_folded(cell) and not has_tag(cell, "print-code")
+    is_hidden = is_scaffolding or any(cell_calls(name, cell) for name in functions)
     # Code that uses real sockets or processes drives no simulation: it is the subject itself.
     is_program = has_tag(cell, "needs-os")
     has_driver = not is_program and any(map(_output_html, cell.outputs))

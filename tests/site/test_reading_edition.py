@@ -97,6 +97,9 @@ FIRST_UNIT = [
     new_code_cell("import math\n\ndef root(x):\n    return math.sqrt(x)\n\nprint(root(1522756))"),
     new_code_cell('print("A printed", "table")\n7 * 1111'),
     new_code_cell('print("Please", "wait")', metadata={"tags": ["try-only"]}),
+    new_code_cell(
+        "folded_listing = 1", metadata={"tags": ["print-code"], "jupyter": {"source_hidden": True}}
+    ),
     new_code_cell('predict("How many?", 17, 40, answer=42)'),
     new_markdown_cell("<!-- answer -->\nBecause $6 \\times \\ln n$ says so."),
     new_code_cell("def double(x):\n    # BEGIN SOLUTION\n    return x + x\n    # END SOLUTION"),
@@ -149,6 +152,7 @@ ONLY_FOR_READERS = (
     "Answer: (b) 40; measured: 42.",
     "says so.",
     "return x + x",
+    "folded_listing",
     "Both are up.",
     "Unfolded.",
 )

@@ -14,6 +14,13 @@ _REVEALING_FUNCTIONS = ("predict", "step", "challenge", "check")
 _DEFAULT_DESCRIPTION = "A diagram"
 # custom.css gives a bare image the full width, as an opening needs. This one stays in the column.
 _DIAGRAM = '<div class="labkit-diagram">{{ image }}</div>'
+# A picture is understood at a glance, so one that is near its task waits behind a click.
+_SPOILER_TAG = "spoiler"
+_FOLDED = (
+    "<details><summary>Show the diagram. (It gives away an answer above, so try that first.)"
+    "</summary>{% for picture in pictures %}{{ picture|safe }}{% endfor %}</details>"
+)
+_PNG = '<img alt="{{ description }}" src="data:image/png;base64,{{ data }}">'
 
 
 def add_diagrams(owner: Unit | Lab, solved: Any, notebook: Any) -> None:
@@ -36,7 +43,10 @@ def add_diagrams(owner: Unit | Lab, solved: Any, notebook: Any) -> None:
                 f"{owner.solved}, cell {cell.id!r}: its output would give an answer away. Remove "
                 f"the tag `{cells.DIAGRAM_TAG}`, or draw the diagram in a cell of its own."
             )
-        outputs = [new_output("display_data", picture) for picture in _pictures(cell)]
+        pictures = list(_pictures(cell))
+        if pictures and _SPOILER_TAG in cell.metadata.tags:
+            pictures = [_folded(pictures)]
+        outputs = [new_output("display_data", picture) for picture in pictures]
         learners_cells[cell.id].outputs = outputs
 
 
@@ -56,6 +66,18 @@ def _shows_an_answer(cell: Any) -> bool:
     if cells.has_solution(cell.source) or cells.role(cell) in ("solution", "check"):
         return True
     return any(cells.first_argument(cell.source, name) for name in _REVEALING_FUNCTIONS)
+
+
+def _folded(pictures: list[dict[str, str]]) -> dict[str, str]:
+    """Return one MIME bundle that shows these pictures after a click."""
+    html = markup(_FOLDED, pictures=[_as_html(picture) for picture in pictures])
+    return {"text/html": str(html), "text/plain": _DEFAULT_DESCRIPTION}
+
+
+def _as_html(picture: dict[str, str]) -> str:
+    if "text/html" in picture:
+        return picture["text/html"]
+    return str(markup(_PNG, description=picture["text/plain"], data=picture["image/png"]))
 
 
 def _pictures(cell: Any) -> Iterator[dict[str, str]]:

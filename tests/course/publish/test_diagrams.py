@@ -52,6 +52,16 @@ def test_a_release_keeps_only_the_pictures_of_tagged_cells(tmp_path: Path) -> No
     assert kept.execution_count is None and not untagged.outputs
 
 
+def test_a_release_folds_all_pictures_of_a_spoiler(tmp_path: Path) -> None:
+    spoiler = diagram("draw()", SVG, PNG)
+    spoiler["metadata"]["tags"].append("spoiler")
+    unit = unit_with(tmp_path, spoiler)
+    assert labkit("release").exit_code == 0
+    (output,) = cells.read(unit.notebook).cells[1].outputs
+    html = output.data["text/html"]
+    assert html.startswith("<details>") and html.count("<img") == 2
+
+
 @pytest.mark.parametrize(
     ("source", "status", "problem"),
     [
