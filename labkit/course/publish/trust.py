@@ -22,7 +22,8 @@ _INERT_MIME_TYPES = {"text/plain", "image/png"}
 # "<", so a browser cannot find a tag where this pattern has seen none.
 _INERT_TAG = re.compile(
     r"""
-    </?(div|span|p|b|i|em|strong|code|pre|br|ul|ol|li|table|thead|tbody|tr|th|td|img|style)
+    </?(div|span|p|b|i|em|strong|code|pre|br|ul|ol|li|table|thead|tbody|tr|th|td|img|style
+       |details|summary)
     (\ (class|style|alt|title|src|width|height|border|colspan|rowspan)="[^"<>]*"|\ scoped)*
     \ ?/?>
     """,
