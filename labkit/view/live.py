@@ -25,6 +25,8 @@ from typing import Any
 import anywidget
 import traitlets
 
+from labkit.engine.data.tracebacks import with_advice
+from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.view import assets
 from labkit.view.director import Director, Focus
@@ -465,7 +467,7 @@ class LiveView(anywidget.AnyWidget):
         faults = cluster.faults
         start = min(request.get("have") or 0, len(trace))
         stop = min(start + EVENTS_PER_MESSAGE, len(trace))
-        columns = trace.columns(start, stop)
+        columns = _columns_with_advice(trace, start, stop)
         story = self._story(request.get("captions") or 0, request.get("read") or 0)
         message = {
             "type": "events",
@@ -699,3 +701,13 @@ def show_live(
     display(view)
     handle = display(view.recording(at), display_id=True)
     view.keep_in(handle)
+
+
+def _columns_with_advice(trace: Trace, start: int, stop: int) -> dict[str, list[Any]]:
+    """Return events for the player, with advice on errors: a live view prints no traceback."""
+    columns = trace.columns(start, stop)
+    for index, kind in enumerate(columns["kind"]):
+        if kind == "error":
+            details = trace[start + index].data
+            columns["data"][index] = details | {"where": with_advice(details["where"], details)}
+    return columns

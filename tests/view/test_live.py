@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from labkit import Cluster
+from labkit import Cluster, Node
 from labkit.view import live
 from labkit.view.live import LiveView
 from tests.view.election import Raft
@@ -112,6 +112,17 @@ async def test_a_fault_from_the_player_is_recorded_like_any_other():
     assert view.sent[-1]["fault_count"] == 1 and "'crash', 'n1'" in view.sent[-1]["faults"]
     view.answer({"type": "fault", "action": "partition", "args": [["n2"], ["n3", "n1"]], "have": 0})
     assert cluster.trace[-1].kind == "partition"
+
+
+@in_a_loop
+async def test_an_error_reaches_the_player_with_its_advice():
+    class Clumsy(Node):
+        async def start(self):
+            await self.note("hello")
+
+    view = view_of(Cluster(Clumsy, size=1))
+    view.answer({"type": "advance", "to": 0.1, "have": 0})
+    assert "without `await`" in str(view.sent[-1]["columns"]["data"])
 
 
 @in_a_loop
