@@ -128,6 +128,12 @@ def test_a_failure_of_the_search_has_a_replay_with_the_students_lines() -> None:
     assert "if n == 150" in result.evidence.counterexamples["adversary"]
 
 
+@pytest.mark.usefixtures("echo_course")
+def test_the_advice_on_a_slip_leaves_the_sandbox(sandbox: Sandbox) -> None:
+    verdict = grader.grade(echo_job(in_handler("self.peers = []")), sandbox).verdict
+    assert "choose another name" in verdict.parts[0].message
+
+
 # --- Accidents
 
 
