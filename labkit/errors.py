@@ -5,6 +5,7 @@ Each message says what happened, where, and what to do about it.
 
 import os
 import traceback
+from collections.abc import Mapping
 
 
 class LabkitError(Exception):
@@ -73,3 +74,23 @@ class RemoteError(LabkitError):
         super().__init__(description)
         self.code = code
         self.text = text
+
+
+def writable_suffix(path: str | os.PathLike[str], formats: Mapping[str, str]) -> str:
+    """Return the suffix that chooses the format of a file to be written, in lower case.
+
+    Args:
+        path: The file.
+        formats: A description of each format that the caller can write, by its suffix.
+
+    Raises:
+        LabkitError: The file's name ends in none of these suffixes.
+    """
+    for suffix in formats:
+        if os.fspath(path).lower().endswith(suffix):
+            return suffix
+    choices = " or ".join(f"{suffix} ({description})" for suffix, description in formats.items())
+    raise LabkitError(
+        f"{path} was not written, because its suffix names no format that is available here. "
+        f"Use a name that ends in {choices}."
+    )

@@ -17,7 +17,7 @@ from labkit.check.histories.models import MODELS
 from labkit.check.histories.runner import MAX_STEPS
 from labkit.check.histories.verdict import HOLDS, UNKNOWN, VIOLATED, Verdict
 from labkit.display import bundle
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, writable_suffix
 
 WORKLOADS = ("list-append", "rw-register")  # the models whose operations are transactions
 LEVELS = (
@@ -119,6 +119,8 @@ def check(
     unknown, and with 3 if the file cannot be judged.
     """
     try:
+        if picture is not None:
+            writable_suffix(picture, {".html": "a page with the picture"})
         history = History.open(file, independent=independent, initial=_parse_initial(initial))
         if not len(history):
             raise LabkitError(f"{file} has no operations, so there is nothing to check")

@@ -10,11 +10,11 @@ import click
 from labkit import Trace
 from labkit.engine.data.kinds import EVENTS, EventKind
 from labkit.engine.trace.descriptions import describe
+from labkit.engine.trace.trace import PICTURE_FORMATS
 from labkit.errors import LabkitError
 from labkit.view.director import transcript
 from labkit.view.reprs import trace_text
 
-SUFFIXES = (".html", ".json", ".jsonl")
 BAD_INPUT = 3  # the exit status if a file cannot be read or written
 
 
@@ -25,7 +25,7 @@ BAD_INPUT = 3  # the exit status if a file cannot be read or written
     "target",
     type=click.Path(path_type=Path),
     metavar="FILE",
-    help="Write the run as a page (.html) or as JSON lines (.json).",
+    help="Write the run as a page (.html), a still picture (.svg) or JSON lines (.json).",
 )
 @click.option("--views", help='With --to run.html: what the page shows, such as "cluster,logs".')
 @click.option(
@@ -62,8 +62,8 @@ def trace(
     """
     if (node or kinds) and not events:
         raise click.UsageError("--node and --kind require --events")
-    if (target is None or target.suffix != ".html") and views:
-        raise click.UsageError("--views requires --to run.html")
+    if (target is None or target.suffix.lower() not in PICTURE_FORMATS) and views:
+        raise click.UsageError("--views requires --to run.html or --to run.svg")
     try:
         run = Trace.open(file)
         if story:
@@ -85,9 +85,7 @@ def trace(
 
 
 def _export_run(run: Trace, target: Path, views: str | None, at: float | None) -> None:
-    if target.suffix not in SUFFIXES:
-        raise LabkitError(f"{target}: use a name that ends in {', '.join(SUFFIXES)}")
-    if target.suffix == ".html":
+    if target.suffix.lower() in PICTURE_FORMATS:
         run.save(target, views=views.split(",") if views else None, at=at)
     else:
         run.save(target)

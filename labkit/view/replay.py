@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from labkit.display import STYLE, markup
-from labkit.engine.trace.trace import Trace
+from labkit.engine.trace.trace import PICTURE_FORMATS, Trace
+from labkit.errors import writable_suffix
 from labkit.view import assets, pictures, shared_player, take_over
 from labkit.view.director import Focus, story
 from labkit.view.fallback import NOTICE
@@ -108,7 +109,7 @@ _PAGE = """
 class Replay:
     """The animation of a recorded run.
 
-    It is shown when it is the last expression of a cell. `save` writes a standalone page.
+    It is shown when it is the last expression of a cell. `save` writes a page or a still.
 
     Args:
         trace: A `Trace`, a cluster, or the result of `trace.document()`.
@@ -264,7 +265,16 @@ class Replay:
         return str(page)
 
     def save(self, path: str | Path) -> Path:
-        """Write the standalone page to a file, and return its path."""
+        """Write the replay to a file, and return the file's path.
+
+        Args:
+            path: A name that ends in .html for a standalone page, or in .svg for the `still`.
+
+        Raises:
+            LabkitError: The name has another suffix.
+        """
+        if writable_suffix(path, PICTURE_FORMATS) == ".svg":
+            return self.still().save(path)
         path = Path(path)
         path.write_text(self.html(), encoding="utf-8")
         return path

@@ -48,7 +48,7 @@ def test_a_trace_saved_as_a_page_plays_the_views_asked_for(tmp_path):
     trace = Trace.from_document(eventful_run())
     trace.save(tmp_path / "run.html", views=["spacetime"])
     assert unpack((tmp_path / "run.html").read_text(encoding="utf-8"))["views"] == ["spacetime"]
-    with pytest.raises(LabkitError, match="only an HTML page has views"):
+    with pytest.raises(LabkitError, match="only a page or a picture has views"):
         trace.save(tmp_path / "run.jsonl", views=["spacetime"])
 
 

@@ -54,10 +54,17 @@ from labkit.check.histories.semantics import Meaning, by_name, history_event
 from labkit.display import Displayable
 from labkit.engine.data.values import plain
 from labkit.engine.trace.trace import Trace
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, writable_suffix
 
 if TYPE_CHECKING:
     from labkit.cluster import Cluster
+
+_FORMATS = {
+    ".json": "JSON lines",
+    ".jsonl": "the same",
+    ".json.gz": "compressed",
+    ".jsonl.gz": "the same",
+}
 
 _MAX_PRINTED_OPERATIONS = 12
 
@@ -216,12 +223,16 @@ class History(Displayable):
         """Write the history, with its faults and initial values, as JSON lines.
 
         Args:
-            path: The file. If its name ends in ".gz", it is compressed.
+            path: A name that ends in .json or .jsonl. With a further .gz, the file is compressed.
+
+        Raises:
+            LabkitError: The name has another suffix.
         """
+        suffix = writable_suffix(path, _FORMATS)
         header = [] if self.initial is None else [{"initial": self.initial}]
         lines = [json.dumps(plain(record)) + "\n" for record in [*header, *self.events]]
         data = "".join(lines).encode()
-        if str(path).endswith(".gz"):
+        if suffix.endswith(".gz"):
             data = gzip.compress(data, mtime=0)  # Without a timestamp, equal histories match.
         Path(path).write_bytes(data)
 

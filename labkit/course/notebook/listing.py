@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from labkit.course.program.prerequisites import as_module
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, writable_suffix
 
 
 def source(*objects: Any) -> Any:
@@ -37,9 +37,10 @@ def save_program(file: str | Path, *classes: type) -> None:
         *classes: Classes that the notebook's cells define.
 
     Raises:
-        LabkitError: No cell defines one of the classes.
+        LabkitError: No cell defines one of the classes, or the name does not end in .py.
         OSError: The file cannot be written.
     """
+    writable_suffix(file, {".py": "a Python program"})
     notebook = sys._getframe(1).f_globals
     for cls in classes:
         if not isinstance(cls, type) or not as_module([cls.__name__], notebook).strip():

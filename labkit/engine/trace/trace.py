@@ -30,8 +30,10 @@ from labkit.engine.data.kinds import KINDS_WITH_MESSAGE, SENDING_KINDS, EventKin
 from labkit.engine.data.values import plain
 from labkit.engine.trace.causes import Causes
 from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState, Event
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, writable_suffix
 
+PICTURE_FORMATS = {".html": "a page that plays the run", ".svg": "a still picture"}
+_DATA_FORMATS = {".json": "the events as JSON lines", ".jsonl": "the same"}
 FORMAT = "labkit-trace"
 VERSION = 1
 
@@ -442,24 +444,24 @@ class Trace(Displayable):
         compact(trace)
         return trace
 
-    def save(self, path: str | Path, **page: Any) -> None:
-        """Write the trace to a file, as JSON lines or as a web page.
+    def save(self, path: str | Path, **options: Any) -> None:
+        """Write the trace to a file, as JSON lines, as a web page or as a picture.
 
         Args:
-            path: If it ends in .html, the file is a standalone page that plays the run. Otherwise
-                it holds the header and then one JSON array for each event (docs/trace.md).
-            **page: Options of `labkit.view.Replay`, such as `views=["table"]`.
+            path: The file. Its suffix chooses the format: .json or .jsonl for the events
+                (docs/trace.md), .html for a page that plays the run, or .svg for its still.
+            **options: Options of `labkit.view.Replay`, such as `title` or `views=["table"]`.
 
         Raises:
-            LabkitError: There are options, but the file is not a page.
+            LabkitError: The suffix is none of these, or there are options for a JSON file.
         """
-        if Path(path).suffix == ".html":
-            renderer("replay").Replay(self, **page).save(path)
+        if writable_suffix(path, PICTURE_FORMATS | _DATA_FORMATS) in PICTURE_FORMATS:
+            renderer("replay").Replay(self, **options).save(path)
             return
-        if page:
+        if options:
             raise LabkitError(
-                f"only an HTML page has {', '.join(page)}: give the file a name that ends in "
-                f".html, not {path}"
+                f"only a page or a picture has {', '.join(options)}: give the file a name that "
+                f"ends in .html or .svg, not {path}"
             )
         from labkit.engine.trace import trace_file
 

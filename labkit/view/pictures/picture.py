@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import base64
 from dataclasses import dataclass
+from pathlib import Path
 
 from markupsafe import Markup
 
 from labkit.display import markup
+from labkit.errors import writable_suffix
 
 _IMAGE = (
     '<img alt="{{ picture.alt }}" src="data:image/svg+xml;base64,{{ data }}"'
@@ -36,6 +38,17 @@ class Picture:
     def html(self) -> Markup:
         """Return an <img>, which JupyterLab keeps even in a notebook that is not trusted."""
         return markup(_IMAGE, picture=self, data=base64.b64encode(self.svg.encode()).decode())
+
+    def save(self, path: str | Path) -> Path:
+        """Write the picture to a file, and return the file's path.
+
+        Raises:
+            LabkitError: The name does not end in .svg.
+        """
+        writable_suffix(path, {".svg": "a vector image"})
+        path = Path(path)
+        path.write_text(self.svg, encoding="utf-8")
+        return path
 
     def _repr_mimebundle_(self, include: object = None, exclude: object = None) -> dict[str, str]:
         return {"text/html": str(self.html()), "text/plain": self.alt}
