@@ -54,8 +54,7 @@ def read(path: Path) -> Any:
     """Read a solved notebook, and give its solution markers their standard spelling.
 
     Raises:
-        CourseError: The file is missing or invalid, has no cell ids, or has a solution outside a
-            code cell.
+        CourseError: The file is missing or invalid, or has no cell ids.
     """
     import nbformat  # slow to import, and most learners' sessions never need it
 
@@ -78,10 +77,6 @@ def read(path: Path) -> Any:
         )
     for cell in notebook.cells:
         cell.source = standard_markers(cell.source)
-        if cell.cell_type != "code" and has_solution(cell.source):
-            raise CourseError(
-                f"{path}, cell {cell.id!r}: only a code cell can hold a solution. Move it into one."
-            )
     return notebook
 
 
@@ -156,7 +151,7 @@ def for_students(solved: Any, path: Path) -> Any:
 
     grade_ids: set[str] = set()
     for cell in notebook.cells:
-        cell_role = _solved_role(cell)
+        cell_role = solved_role(cell)
         if cell_role is None:
             continue
         try:
@@ -189,7 +184,7 @@ def continued_lab(notebook: Any) -> str | None:
     return None
 
 
-def _solved_role(cell: Any) -> str | None:
+def solved_role(cell: Any) -> str | None:
     """Return the role of a cell in a solved notebook, where markers identify the solution cells."""
     if cell["cell_type"] != "code":
         return None
@@ -459,7 +454,7 @@ def sources(notebook: Any) -> tuple[str, str]:
 
 
 def _code_of_role(notebook: Any, cell_role: str) -> str:
-    matching_cells = [cell for cell in notebook["cells"] if _solved_role(cell) == cell_role]
+    matching_cells = [cell for cell in notebook["cells"] if solved_role(cell) == cell_role]
     return "\n\n".join(python_only(source_of(cell)) for cell in matching_cells)
 
 

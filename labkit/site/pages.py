@@ -19,6 +19,7 @@ from urllib.parse import quote
 
 from labkit.catalog import Lab, Unit, cells
 from labkit.course.files import sealed
+from labkit.course.files.attachments import text_with_images
 from labkit.display import markup
 from labkit.site import reading
 from labkit.site.execution import ANSI_COLOUR
@@ -263,17 +264,8 @@ def _markdown_output(cell: Any) -> str:
 
 
 def _text_block(cell: Any) -> str:
-    text = _WHEN_TO_OPEN.sub(r'<span class="try-only">\g<0></span>', _with_attachments(cell))
+    text = _WHEN_TO_OPEN.sub(r'<span class="try-only">\g<0></span>', text_with_images(cell))
     return _container("rules", [text]) if text.startswith(_RULES) else text
-
-
-def _with_attachments(cell: Any) -> str:
-    """Return the text of a Markdown cell, with its attached images inlined."""
-    text: str = cell.source
-    for name, bundle in cell.get("attachments", {}).items():
-        for kind, data in bundle.items():
-            text = text.replace(f"attachment:{name}", f"data:{kind};base64,{''.join(data.split())}")
-    return text
 
 
 def _output_html(output: Any) -> str:

@@ -99,9 +99,13 @@ class _FormulaDrawingRenderer(mistune.HTMLRenderer):
 
 
 _PLUGINS = ["math", "table", "strikethrough"]
-_markdown = mistune.create_markdown(escape=False, plugins=_PLUGINS)
+# The text is the course's own, and may contain any HTML. So mistune's filter of addresses would
+# protect nobody, and it rejects some kinds of pasted image.
+_markdown = mistune.create_markdown(
+    renderer=mistune.HTMLRenderer(escape=False, allow_harmful_protocols=True), plugins=_PLUGINS
+)
 _markdown_with_drawn_formulas = mistune.create_markdown(
-    renderer=_FormulaDrawingRenderer(escape=False), plugins=_PLUGINS
+    renderer=_FormulaDrawingRenderer(escape=False, allow_harmful_protocols=True), plugins=_PLUGINS
 )
 
 

@@ -26,6 +26,7 @@ from labkit.course.files.manifest import (
 from labkit.course.files.symlinks import refuse_links, refuse_links_in
 from labkit.course.files.versions import lab_version
 from labkit.course.notebook import progress
+from labkit.course.publish.markers import secret_marker
 from labkit.course.publish.release import (
     FOLDERS,
     check_releasable,
@@ -301,11 +302,15 @@ def _files_of(course: Course, owner: Unit | Lab, week: int | None, worked_answer
     paths = public_files(owner)
     if isinstance(owner, Unit) and (owner.released or worked_answers) and owner.answers.is_file():
         paths.append(owner.answers)
-    files = _read_public_files(course, paths)
-    files |= _with_references(course, files, week)
     if course.root == PACKAGED and week is None:  # the whole course in a wheel is released already
-        return files | _read_public_files(course, [owner.notebook])
-    return files | generated_files(course, owner, week)
+        name = owner.notebook.relative_to(course.root).as_posix()
+        generated = {name: owner.notebook.read_bytes()}
+    else:
+        generated = generated_files(course, owner, week)
+    # A generated file on the disk may be out of date, so it is neither read nor examined.
+    paths = [path for path in paths if path.relative_to(course.root).as_posix() not in generated]
+    files = _read_public_files(course, paths)
+    return files | _with_references(course, files, week) | generated
 
 
 def _read_public_files(course: Course, paths: list[Path]) -> Files:
@@ -314,10 +319,10 @@ def _read_public_files(course: Course, paths: list[Path]) -> Files:
     files: Files = {}
     for path in paths:
         content = path.read_bytes()
-        if path.suffix in (".py", ".ipynb") and cells.BEGIN.encode() in content:
+        if marker := secret_marker(path, content):
             raise CourseError(
-                f"{path} would be handed out, but it contains a solution. Keep it in solutions/ "
-                "only."
+                f"{path} would be handed out, but it contains a solution or a hidden test, "
+                f"according to {marker}. Keep it in solutions/ only."
             )
         files[path.relative_to(course.root).as_posix()] = content
     return files

@@ -9,8 +9,9 @@ from collections.abc import Iterator
 from html.parser import HTMLParser
 from urllib.parse import unquote, urlsplit
 
-from labkit.catalog import CourseError, cells
+from labkit.catalog import CourseError
 from labkit.course.files import sealed
+from labkit.course.files.attachments import text_with_images
 from labkit.course.files.generated import Files
 
 _HEADINGS = ("h1", "h2", "h3", "h4", "h5", "h6")
@@ -74,6 +75,10 @@ def _problem_of_link(name: str, address: str, files: Files, pages: dict[str, _Pa
         url = urlsplit(address)
     except ValueError:
         return "which is not a valid address. Correct the link in its source"
+    if url.scheme == "attachment":
+        return "but that image is not stored in the cell. Paste it again in the solved notebook"
+    if url.scheme == "file" or len(url.scheme) == 1:  # One letter is a drive on Windows.
+        return "which exists only on your computer. Link to a file of the course, or paste an image"
     if url.scheme or url.netloc:
         return None
 
@@ -103,7 +108,7 @@ def _markdown_of(name: str, content: bytes) -> list[str]:
     try:
         if name.endswith(".ipynb"):
             all_cells = json.loads(content)["cells"]
-            return [cells.source_of(cell) for cell in all_cells if cell["cell_type"] == "markdown"]
+            return [text_with_images(cell) for cell in all_cells if cell["cell_type"] == "markdown"]
         if _is_sealed(name):
             sections = json.loads(content)
             hints = [hint for step in sections["steps"].values() for hint in step["hints"]]

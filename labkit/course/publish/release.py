@@ -15,6 +15,7 @@ from labkit.authoring.labs import load
 from labkit.authoring.step_check import Repair
 from labkit.catalog import Course, CourseError, Lab, Unit, cells, import_file
 from labkit.catalog.course import SOLUTIONS
+from labkit.course.files.attachments import drop_unused_images
 from labkit.course.files.dependencies import order_problems
 from labkit.course.files.generated import (
     RELEASE_MANIFEST,
@@ -31,6 +32,7 @@ from labkit.course.program.definitions import Cell, Definitions
 from labkit.course.program.imports import GRADED_MODULES, imported_modules
 from labkit.course.program.prerequisites import labs_used_by
 from labkit.course.publish.diagrams import add_diagrams
+from labkit.course.publish.markers import refuse_ignored_markers
 from labkit.course.publish.opening_pictures import add_opening_picture
 from labkit.course.publish.start_page import start_notebook
 from labkit.course.publish.text import CourseText, moved
@@ -102,6 +104,7 @@ def generated_files(
 ) -> Files:
     """Generate the files of a unit or a lab of the current course, as handed out in a week."""
     solved = cells.read(owner.solved)
+    refuse_ignored_markers(owner, solved)
     if isinstance(owner, Lab):
         _validate_cells(owner, solved)
         _validate_code(course, owner, solved)
@@ -146,6 +149,7 @@ def _fill_in_text(text: CourseText, owner: Unit | Lab, solved: Any) -> None:
                 cell.source = text.of_cell(cell.source, owner)
             except cells.CellError as error:
                 raise CourseError(f"{owner.solved}, cell {cell.id!r}: {error}") from None
+        drop_unused_images(cell)
 
 
 def _lab_files(lab: Lab, solved: Any) -> dict[Path, str]:
@@ -213,14 +217,9 @@ def _serialize(notebook: Any) -> str:
 
 
 def _validate_cells(lab: Lab, solved: Any) -> None:
-    """Raise `CourseError` if a cell has an unknown role, or checks a different lab."""
+    """Raise `CourseError` if a cell checks a different lab."""
     for cell in solved.cells:
         where = f"{lab.solved}, cell {cell.id!r}"
-        role = cell.metadata.get("labkit", {}).get("role")
-        if role not in (None, *cells.ROLES):
-            raise CourseError(
-                f"{where}: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}."
-            )
         checked_labs = re.findall(r"""^(?:check|why)\(\s*["']([^"']+)""", cell.source, re.MULTILINE)
         if cell.cell_type == "code" and set(checked_labs) - {lab.name}:
             raise CourseError(

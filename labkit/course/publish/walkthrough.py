@@ -15,6 +15,7 @@ import re
 from typing import Any
 
 from labkit.catalog import Course, Unit, cells
+from labkit.course.files.attachments import text_with_images
 from labkit.course.notebook.hand_in import CONTENTS, RULE
 from labkit.course.program.definitions import awaits_at_top_level
 from labkit.engine.trace.descriptions import join_names
@@ -199,4 +200,4 @@ def _marker(cell: Any) -> str:
 
 
 def _text_after_marker(cell: Any) -> str:
-    return cells.source_of(cell).partition("\n")[2].strip()
+    return text_with_images(cell).partition("\n")[2].strip()

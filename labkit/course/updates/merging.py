@@ -117,15 +117,14 @@ class _Merger:
             return [courses]
 
         kept = students | {"id": courses.get("id"), "metadata": _merge_metadata(students, courses)}
+        if isinstance(courses.get("attachments"), dict) and students["cell_type"] != "code":
+            kept["attachments"] = _merge_images(original, students, courses)
         if is_course_unchanged or text_of(students) == text_of(courses):
             return [kept]
 
         merged_text = self._merge_text(original, students, courses)
         if merged_text is not None:
-            merged = kept | {"source": merged_text.splitlines(keepends=True)}
-            if isinstance(courses.get("attachments"), dict):
-                merged["attachments"] = courses["attachments"] | (students.get("attachments") or {})
-            return [merged]
+            return [kept | {"source": merged_text.splitlines(keepends=True)}]
         if students["cell_type"] == courses["cell_type"] == "markdown":
             return [courses, self._note(_TEXT_REPLACED), _without_id(students)]
         if is_opening_or_map:
@@ -176,6 +175,16 @@ class _Merger:
 def _content(cell: Cell) -> tuple[object, ...]:
     """Return what an author writes of a cell, as opposed to what running it adds."""
     return cell["cell_type"], text_of(cell), cell.get("attachments") or {}
+
+
+def _merge_images(original: Cell, students: Cell, courses: Cell) -> dict[str, object]:
+    """Take the course's version of each pasted image, unless the student has pasted their own."""
+    original_images = original.get("attachments") or {}
+    images = dict(students.get("attachments") or {})
+    for name, image in courses["attachments"].items():
+        if images.get(name) in (None, original_images.get(name)):
+            images[name] = image
+    return images
 
 
 def _merge_metadata(students: Cell | Notebook, courses: Cell | Notebook) -> dict[str, object]:

@@ -54,7 +54,7 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
         ("# END SOLUTION", "", "cell 'solution': line 13: # BEGIN SOLUTION inside"),
         ('"role": "given"', '"role": "givn"', "there is no role 'givn'"),
         ('check(\\"first', 'check(\\"other', "it checks the lab 'other'"),
-        ("## Your task", "# BEGIN SOLUTION", "only a code cell can hold a solution"),
+        ("## Your task", "# BEGIN SOLUTION", "Put the answer in a code cell"),
         ('"cells"', '"cells', "cannot be read as a notebook"),
     ],
 )

@@ -1,0 +1,132 @@
+"""Refuses the markers that a release would not act on, since they may stand for an answer.
+
+labkit shares `# BEGIN SOLUTION` with nbgrader and otter-grader, and in a lab it understands
+nbgrader's solution cells. Their other notations (as of nbgrader 0.9 and otter 7) are refused, and
+so are labkit's own markers in a place where they have no effect.
+"""
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from labkit.catalog import Lab, Unit, cells
+from labkit.course.files.generated import refuse
+from labkit.course.publish.walkthrough import ANSWER, HINT
+
+_MARK_CODE = f"Put the answer in a code cell, between the lines `{cells.BEGIN}` and `{cells.END}`."
+_MOVE_TESTS = "Move tests into a lab's checks.py or a unit's steps.py, which students can read."
+_MOVE_TEXT = "Move what students must not see into another file in solutions/."
+
+# Each notation has a pattern for one line, and the advice to its author. Words that also occur in
+# ordinary comments and headings count only in capitals, as those tools' manuals write them.
+_SECRET_NOTATIONS = {
+    r"(BEGIN|END)[ _-]+SOLUTION|(?i:(#|<!--|==) *(begin|end)[ _-]+solution\b)": _MARK_CODE,
+    r"# *SOLUTION|(?i:[^#\s] *# *solution( no prompt)?$|^## *solution *##)": _MARK_CODE,
+    r"BEGIN HIDDEN TESTS|(?i:^\W*begin +hidden +tests?\W*$)": _MOVE_TESTS,
+    r"^#+ *HIDDEN\b|(?i:^## *hidden test *##)": _MOVE_TESTS,
+    r"BEGIN MARK SCHEME|(?i:^\W*begin +mark(ing)? +scheme\W*$)": _MOVE_TEXT,
+    r"^(\*\*|<strong>)SOLUTION\b": _MOVE_TEXT,
+    r"# (IGNORE|SEED)$|(?i:^#+ *(begin *)?ignore[ #]*$)": _MOVE_TEXT,
+}
+_NOTATIONS = _SECRET_NOTATIONS | {
+    r"^#+ *(HASHED +)?AUTOTEST|(?i:# *begin +test(s| +config)$|^## *test *##)": _MOVE_TESTS,
+    r"(?i:# *begin +prompt$)": f"Inside a solution, begin each such line with `{cells.BUG}`.",
+    r"(?i:^\W*(begin +(question|assignment|plugin( export)?)|assignment +config)\W*$)|^```otter": (
+        f"Remove this block of otter's. {_MARK_CODE}"
+    ),
+}
+_ANSWER_OR_HINT = re.compile(r"<!--+\s*(answer|hint|solution)s?\b", re.IGNORECASE)
+_SOLUTION_TAGS = ("otter_assign_solution_cell", "solution")
+_STUB = re.compile("YOUR (CODE|ANSWER) HERE")
+_INLINE_CODE = re.compile(r"(?<!`)`[^`]+`")
+
+
+def refuse_ignored_markers(owner: Unit | Lab, solved: Any) -> None:
+    """Raise `CourseError` with each marker in a solved notebook that would have no effect."""
+    is_lab = isinstance(owner, Lab)
+    problems = []
+    for cell in solved.cells:
+        cell_problems = [*_metadata_problems(cell, is_lab), *_source_problems(cell, is_lab)]
+        problems += [f"cell {cell.id!r}, {problem}" for problem in cell_problems]
+    if solved.metadata.get("otter", {}).get("tests"):
+        problems.append(f"The notebook's metadata has tests under `otter`. {_MOVE_TESTS}")
+    refuse(f"{owner.solved} is not released, because it could give an answer away", problems)
+
+
+def secret_marker(path: Path, content: bytes) -> str:
+    """Return what marks an answer in a program or a notebook that is copied as it is, or ""."""
+    if path.suffix not in (".py", ".ipynb"):
+        return ""
+    text = content.decode(errors="replace")
+    try:
+        all_cells = list(json.loads(text)["cells"])
+    except (ValueError, LookupError, TypeError):  # A program is like a single cell.
+        all_cells = [{"source": text}]
+
+    pattern = re.compile("|".join([*_SECRET_NOTATIONS, ANSWER]))
+    for cell in all_cells:
+        source = cells.source_of(cell)
+        if _is_declared_solution(cell) and not _STUB.search(source):
+            return "a cell's metadata"
+        # Searching only the comments is several times faster, and a course has much code.
+        lines = [line for line in source.splitlines() if "#" in line or path.suffix != ".py"]
+        for line in map(str.strip, lines):
+            if pattern.search(line):
+                return f"`{line}`"
+    return ""
+
+
+def _is_declared_solution(cell: Any) -> bool:
+    metadata = cell.get("metadata", {})
+    return (
+        cells.role(cell) == "solution"
+        or bool(metadata.get("nbgrader", {}).get("solution"))
+        or "continues" in metadata.get("labkit", {})
+        or any(tag in _SOLUTION_TAGS for tag in metadata.get("tags", []))
+    )
+
+
+def _metadata_problems(cell: Any, is_lab: bool) -> Iterator[str]:
+    role = cell.metadata.get("labkit", {}).get("role")
+    if role not in (None, *cells.ROLES):
+        yield f"metadata: there is no role {role!r}. Use one of: {', '.join(cells.ROLES)}."
+    if role != "check" and cell.metadata.get("nbgrader", {}).get("points"):
+        yield f"metadata: labkit does not award nbgrader's `points`, so remove them. {_MOVE_TESTS}"
+
+    is_replaced_whole = is_lab and cells.solved_role(cell) == "solution"
+    if _is_declared_solution(cell) and not (is_replaced_whole or cells.has_solution(cell.source)):
+        advice = _MARK_CODE if cell.cell_type == "code" else _MOVE_TEXT
+        yield f"metadata: the cell is marked as a solution, but labkit would keep it. {advice}"
+
+
+def _source_problems(cell: Any, is_lab: bool) -> Iterator[str]:
+    is_code = cell.cell_type == "code"
+    is_text = cell.cell_type == "markdown"
+    is_in_solution = False
+    for number, line in enumerate(map(str.strip, cell.source.splitlines()), 1):
+        if is_code and line in (cells.BEGIN, cells.END):
+            is_in_solution = line == cells.BEGIN
+            continue
+        seals_cell = is_text and not is_lab and number == 1 and line in (ANSWER, HINT)
+        if is_in_solution or seals_cell:
+            continue
+
+        # A sentence may mention a marker in backticks.
+        unquoted_line = _INLINE_CODE.sub("", line) if is_text else line
+        if advice := _advice(unquoted_line or line, is_lab):
+            yield f"line {number}: labkit would hide nothing for `{line}`. {advice}"
+
+
+def _advice(line: str, is_lab: bool) -> str:
+    """Return what to write in place of a line's marker, or "" if the line has none."""
+    if _ANSWER_OR_HINT.search(line):
+        if is_lab:
+            return f"Only a unit has such cells. Fold a hint into <details>. {_MOVE_TEXT}"
+        return f"Write exactly `{ANSWER}` or `{HINT}` as the first line of a Markdown cell."
+    if is_lab and re.match(r"""predict\(($|["'])""", line):
+        return "Only a unit hides the answer to a prediction, so move it into one."
+    if line.startswith(cells.BUG):
+        return f"Move it below `{cells.BEGIN}`, or reword it if it is an ordinary comment."
+    return next((advice for pattern, advice in _NOTATIONS.items() if re.search(pattern, line)), "")
