@@ -24,7 +24,14 @@ from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.workers import SandboxSettings, open_pool
 from labkit.grade.results import reports
 from labkit.grade.results.files import file_name, remove_file
-from labkit.grade.results.marks import FEEDBACK, Mark, count_statuses, left_out_of_zip, marks_of
+from labkit.grade.results.marks import (
+    FEEDBACK,
+    Mark,
+    count_statuses,
+    left_out_of_zip,
+    marks_of,
+    scale_marks,
+)
 from labkit.grade.results.store import RESULTS, ResultStore
 from labkit.grade.results.upload import Score, remove_sheets, write_sheets
 from labkit.grade.review.internals import exposure_warning
@@ -172,6 +179,8 @@ def grade(**arguments: Any) -> None:
     )
     _grade_what_is_new(course, collection, store, options)
     marks = marks_of(collection, course, store, None if options.is_single else roster)
+    if roster is not None and not options.is_trial:
+        scale_marks(marks, roster, column)
 
     # If writing is interrupted, no upload of earlier marks may remain beside newer reports.
     remove_sheets(folder)

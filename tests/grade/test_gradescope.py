@@ -143,9 +143,15 @@ def test_the_notebook_is_found_or_the_student_is_told_why_not(
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     try:
-        assert autograder.find_notebook(tmp_path, "echo").name == expected
+        assert autograder.find_notebook(tmp_path, COURSE, "echo").name == expected
     except LabkitError as error:
         assert "notebook" in expected and expected in str(error)
+
+
+def test_an_untouched_notebook_gives_way_to_a_solved_copy(tmp_path: Path) -> None:
+    (tmp_path / "rpc.ipynb").write_bytes(COURSE.lab("rpc").notebook.read_bytes())
+    (tmp_path / "rpc (1).ipynb").write_bytes(COURSE.lab("rpc").solved.read_bytes())
+    assert autograder.find_notebook(tmp_path, COURSE, "rpc").name == "rpc (1).ipynb"
 
 
 @pytest.mark.usefixtures("slow")

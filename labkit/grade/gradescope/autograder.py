@@ -15,15 +15,16 @@ import msgspec
 
 from labkit.authoring.labs import load
 from labkit.authoring.seeds import Seeds, read_key
-from labkit.catalog import use_course
+from labkit.catalog import Course, use_course
 from labkit.course.program.unit_outline import UnitRecognizer
 from labkit.course.publish.handout import KEY
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample_view import ended
 from labkit.grade.grades import Grade, Job
 from labkit.grade.judging.workers import SandboxSettings, open_pool
+from labkit.grade.submissions.answers import BlankAssignment
 from labkit.grade.submissions.archives import on_disk
-from labkit.grade.submissions.collect import error_in, read_notebooks
+from labkit.grade.submissions.collect import Candidate, error_in, read_notebooks
 from labkit.grade.submissions.layouts import Upload
 
 Json = dict[str, Any]
@@ -37,8 +38,10 @@ GRADER_FAILED_NOTICE = (
 )
 
 
-def find_notebook(folder: Path, lab: str) -> Path:
+def find_notebook(folder: Path, course: Course, lab: str) -> Path:
     """The submitted notebook: the one named after the lab, or else the only one.
+
+    If any notebook has an answer, those without one are ignored.
 
     Raises `LabkitError`, with a message for the student, if there is none or the choice is
     ambiguous.
@@ -51,6 +54,11 @@ def find_notebook(folder: Path, lab: str) -> Path:
         and not any(part.startswith((".", "__MACOSX")) for part in path.relative_to(folder).parts)
     ]
     notebooks = [path for path in files if path.suffix.lower() == ".ipynb"]
+    blank = BlankAssignment(course, lab)
+    answers = [
+        path for path in notebooks if blank.is_answered_in(_read(path, course, lab).notebook)
+    ]
+    notebooks = answers or notebooks
     candidates = [path for path in notebooks if path.stem.lower() == lab] or notebooks
     if len(candidates) == 1:
         return candidates[0]
@@ -68,11 +76,16 @@ def find_notebook(folder: Path, lab: str) -> Path:
     )
 
 
+def _read(file: Path, course: Course, lab: str) -> Candidate:
+    upload = Upload(file=on_disk(file, file.name))
+    (candidate,) = read_notebooks(upload, [lab], UnitRecognizer(course))
+    return candidate
+
+
 def run_grader(file: Path, lab: str, source: Path) -> Grade:
     """Grade a notebook in a sandbox. `source` is the folder of the unpacked autograder."""
     course = use_course(source / "course")
-    upload = Upload(file=on_disk(file, file.name))
-    (candidate,) = read_notebooks(upload, [lab], UnitRecognizer(course))
+    candidate = _read(file, course, lab)
     if error := error_in(candidate, lab):
         return Grade(status="unreadable", message=error)
 
@@ -138,15 +151,14 @@ def _test_entry(part: Json, lab: str, version: str, number: int) -> Json:
 
 
 def _grade(root: Path, lab: str) -> Json:
+    course = use_course(root / "source" / "course")
     try:
-        notebook = find_notebook(root / "submission", lab)
+        notebook = find_notebook(root / "submission", course, lab)
     except LabkitError as error:
         return not_graded(str(error))
     notes = []
     if notebook.stem.lower() != lab:
-        notes.append(
-            f"{lab}.ipynb was expected, so your only notebook, {notebook.name}, was used instead"
-        )
+        notes.append(f"{notebook.name} was graded, because there is no {lab}.ipynb with an answer")
     grade = run_grader(notebook, lab, root / "source")
     return results(msgspec.to_builtins(grade) | {"exercise": lab}, notes)
 

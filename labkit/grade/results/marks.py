@@ -24,6 +24,7 @@ from labkit.grade.results.store import ResultStore, read_result
 from labkit.grade.review import similarity
 from labkit.grade.submissions.collect import Collection
 from labkit.grade.submissions.roster import Roster
+from labkit.grade.submissions.sheets import number
 
 FEEDBACK = "feedback"  # the folder of the students' pages
 
@@ -38,6 +39,7 @@ class Mark:
         tokens: As in `GradingResult`.
         cluster: The number, from 1, of the cluster of similar code that this code is in.
         findings: Reasons for review that the verdict does not show. Only staff see them.
+        scaled: The score and the maximum as they are uploaded, if the LMS has another maximum.
     """
 
     student: str
@@ -49,6 +51,7 @@ class Mark:
     tokens: str = ""
     cluster: int | None = None
     findings: list[str] = field(default_factory=list)
+    scaled: tuple[str, float] | None = None
 
     @property
     def label(self) -> str:
@@ -143,6 +146,14 @@ def marks_of(
     return sorted(marks, key=lambda mark: mark.label.casefold())
 
 
+def scale_marks(marks: Sequence[Mark], roster: Roster, column: str) -> None:
+    """Record on each mark what it is worth in a column of the roster."""
+    maximum = number(roster.maximum(column))
+    for mark in marks:
+        if maximum and maximum != mark.verdict.max and mark.score is not None:
+            mark.scaled = (roster.scaled(mark.score, mark.verdict.max, column), maximum)
+
+
 def compare_programs(course: Course, lab: str, marks: Sequence[Mark]) -> similarity.Similarity:
     """Compare the programs for a lab, and record on each mark what its code resembles."""
     assignment = course.assignment(lab)
@@ -153,9 +164,9 @@ def compare_programs(course: Course, lab: str, marks: Sequence[Mark]) -> similar
     similar = similarity.compare(course, assignment, {mark.student: mark.tokens for mark in marks})
     for student, (share, reference) in similar.references.items():
         mark_of[student].findings.append(f"{share:.0%} of the code matches {reference}")
-    for number, cluster in enumerate(similar.clusters, 1):
+    for cluster_number, cluster in enumerate(similar.clusters, 1):
         for student in cluster.students:
-            mark_of[student].cluster = number
+            mark_of[student].cluster = cluster_number
     return similar
 
 

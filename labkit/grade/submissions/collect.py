@@ -14,6 +14,7 @@ from labkit.course.program.assembly import lab_of, python_of, read_notebook
 from labkit.course.program.unit_outline import UnitRecognizer, unit_of_cell
 from labkit.errors import LabkitError
 from labkit.grade.grades import Submission
+from labkit.grade.submissions.answers import BlankAssignment
 from labkit.grade.submissions.archives import File, UnreadableFile, members, on_disk
 from labkit.grade.submissions.layouts import Upload, file_stem, is_download, uploads_in
 from labkit.grade.submissions.roster import Roster
@@ -84,7 +85,7 @@ def collect(
     roster: Roster | None = None,
     authors: Sequence[str] = (),
 ) -> Collection:
-    """Find the notebook that counts for each student: their last one in the last source.
+    """Find the notebook that counts for each student: their last answer in the last source.
 
     Args:
         sources: Zips, folders and single notebooks.
@@ -116,8 +117,9 @@ def collect(
             if upload.student:
                 candidates += read_notebooks(upload, labs, recognizer)
         lab = lab or _lab_of(source, candidates, labs)
+        blank = BlankAssignment(course, lab)
         for student, files in _files_by_student(source, candidates, lab).items():
-            submission, notebook = _last_answer(files, lab)
+            submission, notebook = _last_answer(files, lab, blank)
             submission.source = "" if is_download(source) else str(source)
             if earlier := submissions.get(student):
                 _take_over(submission, earlier, has_changed=notebook != notebooks[student])
@@ -347,15 +349,25 @@ def error_in(candidate: Candidate, lab: str) -> str:
     return candidate.error
 
 
-def _last_answer(files: Sequence[Candidate], lab: str) -> tuple[Submission, Notebook]:
-    """Choose one student's last notebook for an assignment, and note those with other code."""
+def _last_answer(
+    files: Sequence[Candidate], lab: str, blank: BlankAssignment
+) -> tuple[Submission, Notebook]:
+    """Choose one student's last answer to an assignment, and note the files with other code."""
 
     def suitability(file: Candidate) -> tuple[bool, ...]:
         is_readable = not error_in(file, lab)
         is_own = not STAFF_FILE.search(file.path)
-        return is_readable, file.lab == lab, is_own, not file.unit, ".ipynb" in file.path
+        return (
+            is_readable,
+            is_own and blank.is_answered_in(file.notebook),
+            file.lab == lab,
+            is_own,
+            not file.unit,
+            blank.is_changed_in(file.notebook),
+            ".ipynb" in file.path,
+        )
 
-    files = sorted(files, key=lambda file: (file.upload.order, file.path))
+    files = sorted(files, key=lambda file: (suitability(file), file.upload.order, file.path))
     files = _with_units_joined(files, lab)
     answer = max(reversed(files), key=suitability)
     other_paths = [

@@ -22,8 +22,6 @@ from labkit.grade.submissions.sheets import read_sheet
 from tests.grade.submissions.test_collect import nb, zipped
 from tests.harness.courses import labkit, replace_in
 
-pytestmark = pytest.mark.usefixtures("slow")
-
 CLASS = {"ann_1_11_x.ipynb": 4, "bo_LATE_2_12_x.ipynb": 3, "cy_3_13_x.ipynb": 2}
 CANVAS = """\
 Student,ID,Section,Echo (7),Quiz (8)
@@ -110,6 +108,13 @@ def test_late_work_gets_its_raw_mark_and_missing_work_gets_none() -> None:
     assert "deduction here (1): Bo (2) missing, and so without a mark (1): Di (4)" in said
     assert not Path("grades/echo/differing.csv").exists()
     assert Path("in.zip").read_bytes() == before
+
+
+def test_a_feedback_page_shows_the_mark_that_is_uploaded() -> None:
+    grade()
+    page = Path("grades/echo/feedback/2.html").read_text("utf-8")
+    assert '<strong>6</strong> <span class="soft">of 8 points' in page
+    assert "earns 3 of 4 in the checks" in page
 
 
 def test_a_different_mark_in_the_roster_is_never_in_the_upload() -> None:

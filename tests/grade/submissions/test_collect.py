@@ -109,6 +109,21 @@ def test_the_students_last_notebook_for_the_lab_counts(case: str, tmp_path: Path
     assert (found.time == STAMP.decode()) == (case == "nbgrader")
 
 
+@pytest.mark.parametrize(
+    ("answer", "other"),
+    [("ann/rpc (1).ipynb", "ann/rpc.ipynb"), ("ann_1_8_rpc.ipynb", "ann_1_9_rpc-1.ipynb")],
+)
+def test_a_notebook_without_an_answer_never_displaces_one(answer, other, tmp_path: Path) -> None:
+    blank = current_course().lab("rpc").notebook.read_bytes()
+    with_experiment = blank.replace(b'"check(', b'"x = check(')
+    of_earlier_release = blank.replace(b"(Node):", b"(Node):  # reworded since")
+    begun = blank.replace(b"raise NotImplementedError", b"return (", 1)
+    assert len({blank, with_experiment, of_earlier_release, begun}) == 4
+    for unanswered in (blank, with_experiment, of_earlier_release):
+        (found,) = collected(tmp_path, {answer: begun, other: unanswered})
+        assert (found.file, found.others) == (answer, [other])
+
+
 def test_last_weeks_notebook_is_an_error_in_this_weeks_lab(tmp_path: Path) -> None:
     found = collected(
         tmp_path,

@@ -1,0 +1,60 @@
+"""Tells a notebook with an answer from a copy of the one that was handed out.
+
+It compares only text, so that an answer with a syntax error is still an answer.
+"""
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from labkit.catalog import Course, Unit, cells
+from labkit.course.files import sealed
+from labkit.course.program.assembly import PLACEHOLDER
+
+_DEFINED_NAME = re.compile(r"^(?:class |def |async def |(?=\w+ *[:=]))(\w+)", re.MULTILINE)
+
+
+class BlankAssignment:
+    """The code cells of an assignment as students get them."""
+
+    def __init__(self, course: Course, assignment: str):
+        self._texts: set[str] = set()
+        self._stubs: list[str] = []
+        labs = [lab for lab in course.labs if lab.name == assignment]
+        units = [unit for unit in course.units if unit.assignment == assignment]
+        for entry in course.entries:
+            if entry not in (*labs, *units) or not entry.notebook.is_file():
+                continue
+            task_ids = sealed.model_answers(entry) if isinstance(entry, Unit) else {}
+            for cell in cells.read_cells(entry.notebook, "code"):
+                self._texts.add(_without_spaces(cells.source_of(cell)))
+                if cells.role(cell) == "solution" or cell.get("id") in task_ids:
+                    self._stubs.append(cells.source_of(cell))
+
+    def is_changed_in(self, notebook: dict[str, Any]) -> bool:
+        """Return whether a notebook has any code of its own, if only an experiment."""
+        return any(self._own_code(notebook))
+
+    def is_answered_in(self, notebook: dict[str, Any]) -> bool:
+        """Return whether a notebook has its own version of a task, in whichever cell."""
+        return any(_fills(code, stub) for code in self._own_code(notebook) for stub in self._stubs)
+
+    def _own_code(self, notebook: dict[str, Any]) -> Iterator[str]:
+        for cell in notebook["cells"]:
+            code = cells.source_of(cell).strip()
+            if cell["cell_type"] == "code" and _without_spaces(code) not in self._texts:
+                yield code
+
+
+def _fills(code: str, stub: str) -> bool:
+    # The stub of an earlier release also differs from this one, but it has all of its gaps.
+    if 0 < len(PLACEHOLDER.findall(stub)) <= len(PLACEHOLDER.findall(code)):
+        return False
+    names = set(_DEFINED_NAME.findall(code))
+    # A stub that is nothing but a gap does not say what is to be defined.
+    wanted_names = set(_DEFINED_NAME.findall(stub)) or names
+    return bool(names & wanted_names)
+
+
+def _without_spaces(code: str) -> str:
+    return "".join(code.split())
