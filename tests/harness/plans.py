@@ -1,12 +1,14 @@
-"""Finds the faults of a picture's plan: cards that collide, and links or texts that stray."""
+"""Finds the faults of a plan: cards or headings that collide, and links or texts that stray."""
 
 import math
 from collections.abc import Iterator, Sequence
 from itertools import combinations, pairwise
 
 from labkit.view.layout import Plan
-from labkit.view.layout.plan import MIN_SCALE
+from labkit.view.layout.plan import HEADS_HEIGHT, MIN_SCALE, SMALL_SIZE
+from labkit.view.layout.text import text_width
 from labkit.view.pictures.floor import Floor, Seat
+from labkit.view.pictures.stage import HEADING_HEIGHT
 from labkit.view.pictures.svg import Box
 
 # A notebook's cell, the debugger, the room between a prediction and the file browser, and a phone.
@@ -44,6 +46,7 @@ def _floor_problems(plan: Plan, width: int, sides: Sequence[Sequence[str]]) -> I
         others = [*floor.seats.values(), *floor.discs.values()]
         if any(_overlap(other, disc) for other in others if other is not disc):
             yield f"the disc of {id} is covered"
+    yield from _heading_problems(floor, picture)
 
     cards = {
         id: seat.bounds.grown(-ROUNDING) for id, seat in floor.seats.items() if seat.shape["box"]
@@ -53,6 +56,39 @@ def _floor_problems(plan: Plan, width: int, sides: Sequence[Sequence[str]]) -> I
         for id in cards.keys() - {source, target}:
             if any(cards[id].is_crossed_by(*piece) for piece in pieces):
                 yield f"the link {source} – {target} runs through {id}"
+
+
+def _heading_problems(floor: Floor, picture: Box) -> Iterator[str]:
+    headings = {
+        f"the {kind} above {id}": box
+        for id, seat in floor.seats.items()
+        for kind, box in _headings(seat)
+    }
+    obstacles = headings | {id: seat.bounds for id, seat in floor.seats.items()}
+    obstacles |= {f"the disc of {id}": disc.bounds for id, disc in floor.discs.items()}
+    for heading, box in headings.items():
+        if not _contains(picture, box):
+            yield f"{heading} is outside the picture"
+        for name, obstacle in obstacles.items():
+            if name != heading and box.overlaps(obstacle.grown(-1)):
+                yield f"{heading} overlaps {name}"
+
+
+def _headings(seat: Seat) -> Iterator[tuple[str, Box]]:
+    """Yield the lines of text that are drawn above a card, from the bottom up."""
+    if seat.shape["box"] is None:
+        return
+    card = Box.of(seat.shape["box"]).moved(seat.centre)
+    left = seat.centre[0] + seat.shape["name"][0]
+    bottom = card.top
+    if seat.has_heads:
+        y = bottom - HEADS_HEIGHT / 2
+        yield "table head", Box(left, y - SMALL_SIZE / 2, card.right, y + SMALL_SIZE / 2)
+        bottom -= HEADS_HEIGHT
+    if seat.heading:
+        y = bottom - HEADING_HEIGHT / 2
+        right = left + text_width(seat.heading, SMALL_SIZE, bold=True)
+        yield "heading", Box(left, y - SMALL_SIZE / 2, right, y + SMALL_SIZE / 2)
 
 
 def _overlap(first: Seat, second: Seat) -> bool:

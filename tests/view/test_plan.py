@@ -98,6 +98,19 @@ def test_nothing_collides_in_a_cluster_of_any_size(elements, focus):
         assert plan_problems(plan_of(mesh(size), ELEMENTS[elements], **focus)) == [], size
 
 
+@pytest.mark.parametrize("focus", [{}, {"ring": True}, {"columns": ("*",)}])
+def test_the_headings_of_groups_collide_with_nothing(focus):
+    groups = {"Europe": ["n1", "n2"], "the west of North America": ["n3", "n4"], "Asia": ["n5"]}
+    for elements in (ELEMENTS["nothing"], ELEMENTS["a log"]):
+        assert plan_problems(plan_of(mesh(7), elements, groups=groups, **focus)) == []
+
+
+def test_a_heading_without_room_is_noticed():
+    plan = plan_of(mesh(7), ELEMENTS["a log"], columns=("*",))
+    plan["floors"][0]["cards"]["n2"]["heading"] = "Europe"
+    assert "the heading above n2 overlaps n1" in " ".join(plan_problems(plan))
+
+
 def test_a_link_through_a_card_and_overlapping_cards_are_noticed():
     plan = plan_of(mesh(3), columns=("ann n1", "n2", "n3"))
     floor = plan["floors"][0]
