@@ -28,7 +28,7 @@ def examples(guide: str) -> list[str]:
     return found
 
 
-@pytest.mark.parametrize("guide", ["trace", "views", "members"])
+@pytest.mark.parametrize("guide", ["trace", "views", "members", "instructor-guide"])
 def test_the_examples_run_on_a_cluster(
     guide: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
