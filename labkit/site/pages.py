@@ -38,6 +38,9 @@ _FIGURE = re.compile(
 )
 # A sentence in brackets that ends the title of a folded box says when to open it.
 _WHEN_TO_OPEN = re.compile(r" \([A-Z][^()<>]*\.\)(?=</summary>)")
+# MyST accepts only some formats of inlined image in Markdown's notation, and SVG is not among them.
+_INLINED_IMAGE = re.compile(r"!\[(?P<alt>[^\]]*)\]\(<?(?P<address>data:image/[^\s>)]+)[^)]*\)")
+_IMAGE = '<span><img alt="{{ alt }}" src="{{ address }}"></span>'
 _RULES = "> **Rules:"
 _MODES = (
     '<p class="modes" role="group" aria-label="Edition">'
@@ -265,6 +268,7 @@ def _markdown_output(cell: Any) -> str:
 
 def _text_block(cell: Any) -> str:
     text = _WHEN_TO_OPEN.sub(r'<span class="try-only">\g<0></span>', text_with_images(cell))
+    text = _INLINED_IMAGE.sub(lambda image: str(markup(_IMAGE, **image.groupdict())), text)
     return _container("rules", [text]) if text.startswith(_RULES) else text
 
 

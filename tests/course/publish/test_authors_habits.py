@@ -15,6 +15,7 @@ from labkit.course.publish import handout
 from labkit.course.publish.links import dead_links
 from labkit.course.publish.markers import refuse_ignored_markers, secret_marker
 from labkit.course.updates.merging import merge_notebook
+from labkit.site.pages import Page
 from tests.course.publish.test_diagrams import unit_with
 from tests.harness.suites import COURSE
 
@@ -132,3 +133,9 @@ def test_an_update_replaces_an_image_in_a_cell_that_the_student_has_edited() -> 
     students = version("Look.\n\nMy note.", fig="OLD", mine="MINE")
     merged = merge_notebook(version("Look.", fig="OLD"), students, version("Look.", fig="NEW"))
     assert merged.notebook["cells"][0]["attachments"] == images(fig="NEW", mine="MINE")
+
+
+def test_the_site_shows_a_pasted_vector_image(tmp_path: Path) -> None:
+    cell = text("![x](attachment:a.svg)", attachments={"a.svg": {"image/svg+xml": "<svg/>"}})
+    page = Page(LAB, new_notebook(cells=[cell]), tmp_path)
+    assert '<img alt="x" src="data:image/svg+xml;base64,PHN2Zy8+">' in page.markdown
