@@ -23,6 +23,7 @@ from functools import partial
 from labkit.check.histories.runner import collector_paused
 from labkit.check.histories.verdict import HOLDS, UNKNOWN, VIOLATED
 from labkit.check.runs.rules import Rule, first_violation
+from labkit.engine.stdlib.isolation import standard_library
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.state import ClusterState
 from labkit.engine.trace.trace import Trace
@@ -334,7 +335,8 @@ class StateSearch:
         )
 
         try:
-            with collector_paused():  # It would scan all states repeatedly, but find no cycles.
+            # The collector would scan all states repeatedly, and so would patching for each step.
+            with collector_paused(), standard_library.applied():
                 for goal, limits in stages:
                     self._run_stage(goal, limits)
         except _ViolationFound as violation:
