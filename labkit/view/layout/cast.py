@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from labkit.engine.data.kinds import EventKind
+from labkit.engine.data.values import plain
 from labkit.engine.trace.trace import Trace
 from labkit.view.layout.plan import (
     MAX_TABLE_COLUMNS,
@@ -124,10 +125,10 @@ class Cast:
             self._replace_nodes(list(trace.nodes))
         size_before = self._size()
         self.edges = trace.edges
-        events = trace.columns(start, len(trace))
-        rows = zip(events["kind"], events["node"], events["peer"], events["data"], strict=True)
         pairs: dict[tuple[str, str], None] = {}
-        kind: EventKind
+        rows: Iterable[tuple[EventKind, Any, Any, Any]] = (
+            (event.kind, event.node, event.peer, event.data) for event in trace[start:]
+        )
         for kind, node, peer, data in rows:
             if kind == "send":
                 pairs[node, peer] = None
@@ -138,7 +139,7 @@ class Cast:
                 if sides not in self.partitions:
                     self.partitions.append(sides)
             elif kind == "state" and node not in self.programs:
-                self.programs[node] = tuple(sorted(data))
+                self.programs[node] = tuple(sorted(plain(data)))
 
         # The card "you" is linked only to the node that the reader has chosen.
         pairs = {pair: None for pair in pairs if not any(map(is_yours, pair))}
