@@ -19,6 +19,7 @@ import re
 import warnings
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import lru_cache
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -385,6 +386,7 @@ def _compiles(source: str) -> bool:
 # --- Extracting Python code
 
 
+@lru_cache(maxsize=2048)  # A release asks several times for each cell of the course.
 def python_only(source: str) -> str:
     """Convert a cell's text to plain Python with the same line numbers.
 

@@ -15,7 +15,7 @@ import warnings
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, lru_cache
 
 from labkit.authoring.python_mistakes import mutated_objects
 from labkit.catalog.cells import python_only
@@ -295,7 +295,13 @@ def _global_reads(code: ast.stmt) -> set[str]:
     if awaits_at_top_level(code):
         return set()  # it is a trial run anyway, and `symtable` may reject a top-level `await`
 
-    scoped_code = _ComprehensionsAsGenerators().visit(ast.parse(ast.unparse(code)))
+    return _names_in_quoted_annotations(code) | _globals_in(ast.unparse(code))
+
+
+@lru_cache(maxsize=4096)  # The same cells are analysed under several labels.
+def _globals_in(source: str) -> frozenset[str]:
+    """Return the global names that the compiler finds in a statement."""
+    scoped_code = _ComprehensionsAsGenerators().visit(ast.parse(source))
     module = symtable.symtable(ast.unparse(scoped_code), "cell", "exec")
     names = {symbol.get_name() for symbol in module.get_symbols() if symbol.is_referenced()}
     scopes = module.get_children()
@@ -309,7 +315,7 @@ def _global_reads(code: ast.stmt) -> set[str]:
                 continue  # It belongs to a function around this scope.
             if symbol.is_global() or (is_class and symbol.is_referenced()):
                 names.add(symbol.get_name())
-    return names | _names_in_quoted_annotations(code)
+    return frozenset(names)
 
 
 def _names_in_quoted_annotations(code: ast.stmt) -> set[str]:
