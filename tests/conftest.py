@@ -4,7 +4,6 @@ settings of hypothesis.
 The browser and the server last for the session. Each process of xdist has its own.
 """
 
-import gc
 import os
 import shutil
 import signal
@@ -27,7 +26,7 @@ from tests.harness.lab import LAB_NOISE, Lab, LabServer
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector
 
-pytest_plugins = ["tests.harness.audit", "tests.harness.tiers"]
+pytest_plugins = ["tests.harness.audit", "tests.harness.heap", "tests.harness.tiers"]
 
 # A shell has the tests that it runs in the background ignore Ctrl-C, and so would all that they
 # start.
@@ -54,21 +53,6 @@ settings.register_profile(
 )
 settings.load_profile("ci" if IN_CI else "default")
 expect.set_options(timeout=60_000)  # what a page comes to, it may come to late on a busy machine
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_collection() -> Generator[None, object, object]:
-    """Keep the garbage collector away from the modules and tests that pytest collects.
-
-    They are half a million objects that live until the end. Every full collection would scan them,
-    which takes more than half a second.
-    """
-    gc.disable()
-    try:
-        return (yield)
-    finally:
-        gc.freeze()
-        gc.enable()
 
 
 @pytest.hookimpl(tryfirst=True)  # before xdist reads the groups
