@@ -68,7 +68,7 @@ first-tier: ## Run the first tier of tests alone
 	@$(MAKE) --no-print-directory tests TEST_ARGS="--tier 1 --dist worksteal $(TEST_ARGS)"
 
 second-tier: ## Run the second tier of tests alone
-	@$(MAKE) --no-print-directory tests TEST_ARGS="--tier 2 -n $(SECOND_TIER_PROCESSES) $(TEST_ARGS)"
+	@$(MAKE) --no-print-directory tests TEST_ARGS="--tier 2 -n $(SECOND_TIER_PROCESSES) $(if $(CI),--durations=100) $(TEST_ARGS)"
 
 lint: $(DEV) ## Check format and lint
 	@echo "Checking format and lint (ruff)."
