@@ -12,7 +12,7 @@ from tests.harness.audit import in_audit
 from tests.harness.suites import LABS, lab_suite
 
 # The audit takes all the others.
-MUTANTS_PER_LAB = 2
+MUTANTS_PER_LAB = 1
 
 
 def mutants():

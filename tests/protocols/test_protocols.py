@@ -19,7 +19,7 @@ primary_backup = reference_module(current_course().lab("primary-backup"))
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("name", PROTOCOLS)
-@pytest.mark.parametrize("seeds", [range(3, 7), in_audit(range(7, 20))], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(3, 5), in_audit(range(5, 20))], ids=["few", "many"])
 def test_a_protocol_withstands_a_sample_of_the_adversary(name: str, seeds: range) -> None:
     suite = protocol_suite(name)
     for seed in seeds:

@@ -11,6 +11,7 @@ from labkit import Cluster, Fault, Faults, LabkitError, latency
 from labkit.engine.data.kinds import MESSAGE_ACTIONS
 from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Deaf, Keeper
+from tests.harness.audit import in_audit
 from tests.harness.faults import random_faults
 
 NAMES = {"Fault": Fault, "Faults": Faults, "latency": latency}
@@ -253,7 +254,8 @@ ONE_OF_EACH = [
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("fault", ONE_OF_EACH, ids=repr)
-def test_every_kind_of_fault_has_a_caption_and_pictures(fault):
+@pytest.mark.parametrize("moment_count", [1, in_audit(4)])
+def test_every_kind_of_fault_has_a_caption_and_pictures(fault, moment_count):
     from labkit.view import Replay
     from labkit.view.scene import moment
 
@@ -262,7 +264,7 @@ def test_every_kind_of_fault_has_a_caption_and_pictures(fault):
     cluster = Cluster(Keeper, size=3, seed=random.Random(kind).randrange(100), faults=faults)
     cluster.run(2.0)
     document = cluster.trace.document()
-    for seq in random.Random(kind).sample(range(len(cluster.trace)), 4):
+    for seq in random.Random(kind).sample(range(len(cluster.trace)), moment_count):
         now = moment(document, seq=seq)
         assert now.sentence()
         assert Replay(document, at=seq).first_frame().svg
