@@ -60,6 +60,7 @@ class LabServer:
     def __init__(self, home: Path) -> None:
         self.progress = home / "progress"
         self._page_config = home / "jupyter_config_dir" / "labconfig" / "page_config.json"
+        self.disable_extensions([])
         self.root = home / "root"
         self.root.mkdir()
         self.token = secrets.token_hex(16)
@@ -101,6 +102,7 @@ class LabServer:
             "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
             "--LabApp.news_url=None",
             "--LabApp.extension_manager=readonly",
+            "--LanguageServerManager.autodetect=False",  # That would run npm.
             # the same server has Notebook 7 at /notebooks
             "--JupyterNotebookApp.expose_app_in_browser=True",
         ]
@@ -154,7 +156,9 @@ class LabServer:
         others.
         """
         self._page_config.parent.mkdir(parents=True, exist_ok=True)
-        self._page_config.write_text(json.dumps({"disabledExtensions": dict.fromkeys(names, True)}))
+        # Without "buildCheck", no page makes the server find out whether Lab needs rebuilding.
+        config = {"disabledExtensions": dict.fromkeys(names, True), "buildCheck": False}
+        self._page_config.write_text(json.dumps(config))
 
     def end_kernels(self) -> None:
         """Shut every kernel down, so that a test never meets the kernel of another."""

@@ -7,6 +7,37 @@ CELLS = [
     "cluster = Cluster(Raft, size=5, seed=7)\ncluster.view(speed=0.1)",
 ]
 
+RECORDING_HAS_THE_CRASH = """() => {
+  const { outputs } = window.jupyterapp.shell.currentWidget.model.cells.get(1);
+  return outputs.toJSON().some(output => /Replay of .* crashed/.test(output.data?.["text/plain"]));
+}"""
+
+
+def test_a_crash_by_mouse_is_replayed_when_the_notebook_is_reopened_without_its_kernel(lab):
+    lab.guard.allow("widget model not found")
+    path = lab.write("reopened.ipynb", *CELLS)
+    page = lab.open(path)
+    lab.run_all(page)
+    lab.wait_idle(page)
+
+    page.click(".labkit-live .lk-play")
+    leader = page.locator(".lk-node.lk-leader")
+    expect(leader).to_have_count(1)
+    crashed_leader = f".lk-node.lk-down[data-node={leader.get_attribute('data-node')}]"
+    leader.click()
+    page.click(".lk-inspector .lk-danger")
+    expect(page.locator(crashed_leader)).to_have_count(1)
+    page.click(".lk-play")
+    page.wait_for_function(RECORDING_HAS_THE_CRASH, polling=100)
+    lab.save(page)
+    page.close()
+    lab.server.end_kernels()
+
+    again = lab.open(path, kernel=False)
+    replay = again.frame_locator(".labkit-replay iframe")
+    expect(replay.locator(crashed_leader)).to_have_count(1)
+    expect(again.get_by_text("Error displaying widget")).to_be_hidden()
+
 
 def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
     """The host gives the picture its size, and may give it another after it was drawn."""

@@ -104,6 +104,7 @@ def test_an_exception_that_only_ignoring_a_register_causes_is_not_reported():
     assert search(Divides, 2, rounds=1)
 
 
+@pytest.mark.usefixtures("slow")
 def test_an_exception_that_a_counter_causes_is_not_taken_for_nondeterminism():
     class Divides(Closed):
         async def acquire(self):

@@ -92,6 +92,7 @@ def cell_with(text):
         ("The phone call", {"linearizable"}),
     ],
 )
+@pytest.mark.usefixtures("slow")
 def test_each_story_violates_the_models_that_its_text_says(title, violated):
     names = solved("consistency")
     names["predict"] = lambda *options, **outcome: None
@@ -103,6 +104,7 @@ def test_each_story_violates_the_models_that_its_text_says(title, violated):
 @pytest.mark.parametrize(
     ("city", "violated"), [("SessionCity", {"linearizable"}), ("ForwardingCity", set())]
 )
+@pytest.mark.usefixtures("slow")
 def test_only_the_store_that_asks_paris_behaves_like_a_single_copy(city, violated, cut):
     names = solved("consistency")
     app, _ = names["dinner"](names[city], cut)

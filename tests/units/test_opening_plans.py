@@ -26,6 +26,7 @@ def test_the_preview_and_the_live_view_have_the_same_seats(unit, name):
     assert still_plan["floors"] == run_message["header"]["story"]["plan"]["floors"]
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_preview_shows_the_buttons_for_which_it_has_room():
     unit, name = next(opening.values for opening in OPENINGS if opening.id == "rob the bank")
     picture = preview_of(find_challenge(name), finder(unit)).opening()

@@ -33,6 +33,7 @@ def cause_with(name, **settings):
         (DYNAMODB, {"fix": "check in the write"}),
     ],
 )
+@pytest.mark.usefixtures("slow")
 def test_only_the_fix_prevents_the_outage(name, fix):
     challenge = find_challenge(name)
     parameters = Attempt(challenge, 1).parameters

@@ -103,6 +103,7 @@ def test_a_guest_who_does_not_resend_cannot_tell_whether_the_order_was_executed(
     ("shop", "free", "confirmed"),
     [("SynchronousShop", 0.375, 0.375), ("AsynchronousShop", 0.075, 0.175)],
 )
+@pytest.mark.usefixtures("slow")
 def test_the_orders_of_a_shop_take_as_long_as_the_text_says(shop, free, confirmed):
     names = solved("sockets")
     trace = diagrams.run_orders(names[shop], names["ConfirmingWarehouse"])

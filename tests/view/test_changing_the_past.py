@@ -231,6 +231,7 @@ async def test_the_saved_recording_is_of_the_run_on_screen():
 
 
 @pytest.mark.parametrize("kind", ["hello", "pull", "advance", "fault", "fork", "settled"])
+@pytest.mark.usefixtures("slow")
 def test_a_request_about_a_replaced_run_is_only_told_of_the_current_run(kind):
     """This is also how a page that has been reloaded finds the copy."""
 

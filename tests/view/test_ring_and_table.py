@@ -51,6 +51,7 @@ def test_only_a_handful_of_peers_that_nobody_has_composed_get_a_ring(size, focus
 
 
 @pytest.mark.parametrize("size", [5, 9])
+@pytest.mark.usefixtures("slow")
 def test_nobody_moves_in_a_live_view_when_the_nodes_talk_and_their_logs_grow(size):
     cluster = Cluster(RaftLog, size=size, seed=1)
     cast = Cast(is_live=True)

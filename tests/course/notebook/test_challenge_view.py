@@ -293,6 +293,7 @@ def test_show_me_never_reports_an_instant_without_its_moves():
         assert all(move.time > game.attempt.cluster.now for move in game.script)
 
 
+@pytest.mark.usefixtures("slow")
 def test_losing_with_the_default_settings_counts_as_an_attempt():
     browser = Browser()
     browser.send("goal", index=1)
@@ -384,6 +385,7 @@ def test_the_status_includes_the_last_event_of_a_run_that_falls_idle():
     assert reading_at_the_stop(game).status.startswith("2 in all")
 
 
+@pytest.mark.usefixtures("slow")
 def test_each_press_of_a_button_is_captioned_before_its_effect():
     browser = Browser(find_challenge("a stream of bytes"))
     for time in (1.0, 2.0):
