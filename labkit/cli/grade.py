@@ -194,7 +194,7 @@ def grade(**arguments: Any) -> None:
             scores = _scores(marks, collection, store)
             print_sheets(write_sheets(folder, roster, column, scores), roster, column)
         else:
-            print_line("There is no upload. For one, add --roster with your LMS's export.")
+            print_line("For a file of marks to upload to your LMS, add --roster with its export.")
     if not options.is_trial and not options.is_single:
         reports.write_all_marks(out, course)
         print_line(f"All assignments in one table: {out / reports.ALL_MARKS}")
