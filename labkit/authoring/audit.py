@@ -36,18 +36,6 @@ from labkit.node import Node, as_node
 FEW_SEEDS = 4
 # With fewer runs, an adversary may miss a bound of its model by chance.
 MIN_RUNS_FOR_GAPS = 50
-# The column headings of the table that `labkit audit` prints.
-TABLE_COLUMNS = (
-    "lab",
-    "parts",
-    "points",
-    "runs that the reference fails",
-    "correct pass",
-    "mutants explained",
-    "cheats get nothing",
-    "untouched stub",
-    "seconds",
-)
 
 
 @dataclass
@@ -79,20 +67,24 @@ class Audit:
     problems: list[str] = field(default_factory=list)
     idle_handlers: list[str] = field(default_factory=list)
 
-    def row(self) -> tuple[str, ...]:
-        """Return the lab's row for the table whose columns are `TABLE_COLUMNS`."""
+    def row(self) -> dict[str, str]:
+        """Return the lab's row of a table, by heading. A cell with nothing to count is empty."""
         exercise = self.suite.exercise
-        return (
-            exercise.name,
-            str(len(exercise.parts)),
-            f"{exercise.max:g}",
-            f"{self.reference_failures} of {self.reference_runs}",
-            f"{self.passed} of {len(self.suite.correct)}",
-            f"{self.caught} of {len(self.suite.mutants)}",
-            f"{self.foiled} of {len(self.suite.cheats)}",
-            f"{self.stub:g}",
-            f"{self.seconds:.0f}",
-        )
+        return {
+            "lab": exercise.name,
+            "parts": str(len(exercise.parts)),
+            "points": f"{exercise.max:g}",
+            "runs that the reference fails": _ratio(self.reference_failures, self.reference_runs),
+            "correct pass": _ratio(self.passed, len(self.suite.correct)),
+            "mutants explained": _ratio(self.caught, len(self.suite.mutants)),
+            "cheats get nothing": _ratio(self.foiled, len(self.suite.cheats)),
+            "untouched stub": f"{self.stub:g}",
+            "seconds": f"{self.seconds:.0f}",
+        }
+
+
+def _ratio(count: int, total: int) -> str:
+    return f"{count} of {total}" if total else ""
 
 
 def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
@@ -103,7 +95,11 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
         seeds: The seeds for the correct programs. The cheats and the stub get only a few, and for
             each mutant a failing seed is searched for among those of the part.
         depth: Scales the number of the adversary's runs for the correct programs.
+
+    Raises:
+        LabkitError: The reference answer lacks a name that the exercise lists in `nodes`.
     """
+    _check_nodes(suite)
     start_time = time.perf_counter()
     report = Audit(suite)
     few_seeds = range(min(FEW_SEEDS, len(seeds)))
@@ -121,6 +117,17 @@ def audit(suite: MutationSuite, seeds: range, depth: float = 1.0) -> Audit:
 
     report.seconds = time.perf_counter() - start_time
     return report
+
+
+def _check_nodes(suite: MutationSuite) -> None:
+    with suppress(ProgramFailsToLoad):  # The audit reports that as a problem.
+        namespace = suite.namespace(suite.solution)
+        for name in suite.exercise.nodes:
+            if name not in namespace:
+                raise LabkitError(
+                    f"{suite.exercise.name}: `nodes` in checks.py lists {name!r}, which your "
+                    "solution does not define. Use the same name in both."
+                )
 
 
 def _audit_correct_programs(report: Audit, seeds: range, depth: float) -> None:

@@ -176,7 +176,13 @@ class Exercise:
         ):
             raise LabkitError(
                 f"nodes={self.nodes!r}: pass the names of the learner's classes, such as "
-                '("Server",)'
+                '("Server",), with the comma'
+            )
+
+        is_sequence = isinstance(self.parts, Sequence)
+        if not is_sequence or not all(isinstance(part, AnyPart) for part in self.parts):
+            raise LabkitError(
+                "`parts` must be a tuple of parts. A single one needs a comma: (Part(...),)"
             )
 
         names = [part.name for part in self.parts]

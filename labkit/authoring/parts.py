@@ -31,7 +31,7 @@ from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.runs.experiment import Experiment, Plan, Run
 from labkit.explore.runs.programs import Build, Program, build_cluster, cluster_options
-from labkit.explore.runs.properties import Property
+from labkit.explore.runs.properties import Property, as_properties
 from labkit.explore.runs.runaway import ENDLESS, MAX_STEPS
 from labkit.explore.scenarios.scenario import Scenario
 from labkit.explore.scenarios.system_model import Layout, SystemModel
@@ -142,6 +142,9 @@ class Part:
     shrunk: bool = True
     form: Form = "own"
     waived: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "rules", as_properties(self.rules))  # the class is frozen
 
     @property
     def checks(self) -> tuple[Property, ...]:

@@ -9,11 +9,12 @@ from itertools import chain
 import click
 
 from labkit.authoring import mutate, soak
-from labkit.authoring.audit import TABLE_COLUMNS, audit, refresh_seeds
+from labkit.authoring.audit import Audit, audit, refresh_seeds
 from labkit.authoring.mutation import MutationSuite
-from labkit.catalog import Unit, current_course
+from labkit.catalog import Unit, cells, current_course
 from labkit.cli.options import course_option, reporting_errors
 from labkit.course.publish.guarantees import audit_unit
+from labkit.course.publish.lab_mistakes import invariant_problems, name_problems
 from labkit.errors import LabkitError
 
 
@@ -163,17 +164,45 @@ def _load_suites(names: tuple[str, ...]) -> Iterator[MutationSuite]:
 
 
 def _audit_all(suites: Iterable[MutationSuite], seeds: range, depth: float) -> int:
-    """Print a table of the labs' audits, and then their problems. Return the exit status."""
+    """Print a table of the labs' audits, and then their findings. Return the exit status."""
     audits = [audit(suite, seeds, depth) for suite in suites]
-    click.echo(_format_table([TABLE_COLUMNS, *(result.row() for result in audits)]))
-    for result in audits:
-        for sentence in result.idle_handlers:
-            click.echo(f"{result.suite.exercise.name}: note: {sentence}")
+    rows = [result.row() for result in audits]
+    headings = [heading for heading in rows[0] if any(row[heading] for row in rows)]
+    table = [[row[heading] for heading in headings] for row in rows]
+    click.echo(_format_table([headings, *table]))
     return _print_report(
-        (f"{result.suite.exercise.name}: {problem}", False)
+        (f"{result.suite.exercise.name}: {finding}", is_good)
         for result in audits
-        for problem in result.problems
+        for finding, is_good in _findings(result)
     )
+
+
+def _findings(result: Audit) -> Iterator[tuple[str, bool]]:
+    """Yield a lab's notes, problems and verdict, each paired with whether it is good news."""
+    suite = result.suite
+    course = current_course()
+    lab = course.lab(suite.exercise.name)
+    problems = [
+        *invariant_problems(suite.exercise),
+        *name_problems(cells.texts(lab.solved, "code")),
+        *result.problems,
+    ]
+    for sentence in result.idle_handlers:
+        yield f"note: {sentence}", True
+    for problem in problems:
+        yield problem, False
+
+    if result.reference_failures:
+        checks = lab.folder.relative_to(course.root) / "checks.py"
+        advice = f"The mistake may also be in {checks}: compare its names with the notebook's."
+        yield f"your own solution fails. {advice}", False
+    if problems:
+        return
+    yield "passed the audit.", True
+    if not (suite.mutants or suite.cheats):
+        mutant = lab.solved.parent.relative_to(course.root) / "mutants" / "NAME.py"
+        advice = f"To try one, save your solution cells with a bug as {mutant}, and audit again."
+        yield f"no wrong program was tried, except the untouched stub. {advice}", True
 
 
 def _print_report(lines: Iterable[tuple[str, bool]]) -> int:
@@ -186,11 +215,11 @@ def _print_report(lines: Iterable[tuple[str, bool]]) -> int:
     return status
 
 
-def _format_table(rows: list[tuple[str, ...]]) -> str:
+def _format_table(rows: list[list[str]]) -> str:
     """Align the first column to the left, and the others to the right."""
     name_width, *widths = (max(map(len, column)) for column in zip(*rows, strict=True))
     lines = []
-    for name, *cells in rows:
-        aligned_cells = [cell.rjust(width) for cell, width in zip(cells, widths, strict=True)]
+    for name, *values in rows:
+        aligned_cells = [cell.rjust(width) for cell, width in zip(values, widths, strict=True)]
         lines.append("  ".join([name.ljust(name_width), *aligned_cells]))
     return "\n".join(lines)

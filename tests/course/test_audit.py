@@ -47,7 +47,7 @@ def audited(*mutants: Mutant, solution: str = RAFT.solution, **options: Any) -> 
 def test_audit_of_a_sound_lab_reports_no_problems() -> None:
     report = audited(VOTES_TWICE)
     assert not report.problems
-    assert report.row()[3:-1] == ("0 of 8", "1 of 1", "1 of 1", "0 of 0", "0")
+    assert [*report.row().values()][3:-1] == ["0 of 8", "1 of 1", "1 of 1", "", "0"]
 
 
 @pytest.mark.usefixtures("slow")
@@ -152,7 +152,8 @@ def test_audit_reports_a_failing_correct_program_with_its_seed() -> None:
 @pytest.mark.usefixtures("slow")
 def test_audit_counts_the_failing_runs_of_the_reference() -> None:
     report = audited(solution=SILENT)
-    assert report.row()[3] == "8 of 8" and "“reference” fails quiet" in report.problems[0]
+    assert report.row()["runs that the reference fails"] == "8 of 8"
+    assert "“reference” fails quiet" in report.problems[0]
 
 
 def test_only_evidence_that_a_rule_has_cited_satisfies_the_audit() -> None:

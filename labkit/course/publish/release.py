@@ -32,6 +32,7 @@ from labkit.course.program.definitions import Cell, Definitions
 from labkit.course.program.imports import GRADED_MODULES, imported_modules
 from labkit.course.program.prerequisites import labs_used_by
 from labkit.course.publish.diagrams import add_diagrams
+from labkit.course.publish.lab_mistakes import invariant_problems
 from labkit.course.publish.markers import refuse_ignored_markers
 from labkit.course.publish.opening_pictures import add_opening_picture
 from labkit.course.publish.start_page import start_notebook
@@ -108,7 +109,8 @@ def generated_files(
     if isinstance(owner, Lab):
         _validate_cells(owner, solved)
         _validate_code(course, owner, solved)
-        load(owner.name)  # raises if the checks are unusable
+        problems = list(invariant_problems(load(owner.name)))
+        refuse(f"The lab {owner.name!r} cannot be released", problems)
     elif owner.released and not owner.answers.is_file():
         raise CourseError(
             f"{course.file}: the unit {owner.name!r} is released, but it has no worked answers. "

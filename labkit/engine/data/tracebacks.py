@@ -219,6 +219,14 @@ def asserted_condition(place: SourceLocation) -> str:
     return ""
 
 
+def function_at(place: SourceLocation) -> ast.FunctionDef | None:
+    """Return the syntax tree of the function whose `def` is at a line, or None if there is none."""
+    for node in _syntax_nodes(place.file):
+        if isinstance(node, ast.FunctionDef) and node.lineno == place.line:
+            return node
+    return None
+
+
 def _syntax_nodes(file: str) -> Iterator[Any]:
     try:
         return ast.walk(ast.parse("".join(linecache.getlines(file))))

@@ -29,6 +29,7 @@ from labkit.authoring.parts import Adversary, AnyPart, Judge, Part
 from labkit.authoring.result import PartResult
 from labkit.authoring.seeds import seeds_from
 from labkit.course.program.assembly import Program
+from labkit.engine.data.shortening import shorten
 from labkit.engine.data.tracebacks import MissingCode
 from labkit.errors import BudgetExceeded
 from labkit.explore.scenarios.requests import RequestMismatch
@@ -45,6 +46,8 @@ from labkit.grade.sandboxing.sandbox import Sandbox, SandboxError
 COLLECT_AFTER_EVENTS = 3_000
 # How many events shrinking a failure may simulate. In a strict run each costs ten times as much.
 STRICT_SHRINKING_BUDGET = 8_000
+# An exception may quote the state of every node, which is too long for a table of marks.
+MAX_ERROR_LENGTH = 400
 # How many more secret runs replace a broken search, as a multiple of `Adversary.strict_runs`.
 EXTRA_RUNS_FACTOR = 4
 # How many events the search may simulate with secret seeds, for each second of `Exercise.budget`.
@@ -89,8 +92,8 @@ def as_submission_error(error: Exception) -> SubmissionError:
         return SubmissionError("wrong", str(error))
     if isinstance(error, SandboxError | OSError | MemoryError):
         raise error
-    summary = f"{type(error).__name__}: {error}"
-    reason = f"the lab's checks raised an exception at {place_in_lab(error)} ({summary:.200})"
+    summary = shorten(f"{type(error).__name__}: {error}", MAX_ERROR_LENGTH)
+    reason = f"the lab's checks raised an exception at {place_in_lab(error)} ({summary})"
     return SubmissionError("lab error", reason)
 
 

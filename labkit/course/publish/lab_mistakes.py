@@ -1,0 +1,73 @@
+"""Finds the mistakes in a lab's source that no run of a correct program would reveal."""
+
+import ast
+import builtins
+import linecache
+from collections.abc import Iterator, Sequence
+
+from labkit.authoring.exercise import Exercise
+from labkit.authoring.parts import Part
+from labkit.course.program.definitions import Cell
+from labkit.course.program.skipped_cells import needed_names
+from labkit.engine.data.tracebacks import definition_of, function_at, label_of
+from labkit.explore.runs.properties import Invariant
+
+# The names that Python and IPython define before a notebook's first cell.
+_PREDEFINED_NAMES = {*dir(builtins), "display", "get_ipython"}
+
+
+def invariant_problems(exercise: Exercise) -> Iterator[str]:
+    """Yield a sentence for each invariant whose own code cannot report a violation properly."""
+    linecache.checkcache()  # This process may have read an earlier version of the checks.
+    rules = [rule for part in exercise.parts if isinstance(part, Part) for rule in part.rules]
+    for invariant in dict.fromkeys(rule for rule in rules if isinstance(rule, Invariant)):
+        place = definition_of(invariant.condition)
+        if place is None or (function := function_at(place)) is None:
+            continue
+        if any(isinstance(node, ast.Assert) for node in ast.walk(function)):
+            mistake = "contains an `assert`, so a student who breaks it would get no mark"
+        elif not any(map(_may_return_violation, ast.walk(function))):
+            mistake = "returns only None or True, so it always holds"
+        else:
+            continue
+        yield (
+            f"the invariant {invariant.__name__} ({label_of(place.file)}, line {place.line}) "
+            f"{mistake}. Return False or a sentence if it is violated."
+        )
+
+
+def _may_return_violation(node: ast.AST) -> bool:
+    match node:
+        case ast.Return(value=None | ast.Constant(value=None | True)):
+            return False
+    return isinstance(node, ast.Return)
+
+
+def name_problems(sources: Sequence[str]) -> Iterator[str]:
+    """Yield a sentence for each of a notebook's code cells that uses names which none defines."""
+    cells = [Cell.parse("", source) for source in sources]
+    defined_names = set(_PREDEFINED_NAMES)
+    for cell in cells:
+        for statement in cell.statements:
+            defined_names.update(statement.binds, _indirectly_bound_names(statement.code))
+    if "*" in defined_names or any(cell.error for cell in cells):
+        return  # A star import, or a cell that cannot be analysed, may define any name.
+
+    for number, cell in enumerate(cells, 1):
+        # `needed_names` also has the words of quoted annotations, as in `Literal["leader"]`.
+        nodes = ast.walk(ast.parse(cell.source))
+        variables = {node.id for node in nodes if isinstance(node, ast.Name)}
+        if names := sorted((needed_names(cell) & variables) - defined_names):
+            yield (
+                f"code cell {number} of the solved notebook uses {' and '.join(names)}, which no "
+                "cell defines. Correct that cell."
+            )
+
+
+def _indirectly_bound_names(code: ast.stmt) -> Iterator[str]:
+    """Yield the names that `global`, `except` and `case` bind, which `Statement.binds` omits."""
+    for node in ast.walk(code):
+        if isinstance(node, ast.Global):
+            yield from node.names
+        elif isinstance(node, ast.ExceptHandler | ast.MatchAs | ast.MatchStar) and node.name:
+            yield node.name
