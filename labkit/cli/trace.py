@@ -27,7 +27,7 @@ BAD_INPUT = 3  # the exit status if a file cannot be read or written
     metavar="FILE",
     help="Write the run as a page (.html), a still picture (.svg) or JSON lines (.json).",
 )
-@click.option("--views", help='With --to run.html: what the page shows, such as "cluster,logs".')
+@click.option("--views", help='With --to run.html: what the page shows, such as "cluster,table".')
 @click.option(
     "--at",
     type=click.FloatRange(min=0),

@@ -41,6 +41,7 @@ _WHEN_TO_OPEN = re.compile(r" \([A-Z][^()<>]*\.\)(?=</summary>)")
 # MyST accepts only some formats of inlined image in Markdown's notation, and SVG is not among them.
 _INLINED_IMAGE = re.compile(r"!\[(?P<alt>[^\]]*)\]\(<?(?P<address>data:image/[^\s>)]+)[^)]*\)")
 _IMAGE = '<span><img alt="{{ alt }}" src="{{ address }}"></span>'
+_FOLDED_CODE = "<details><summary>Show the code</summary><pre>{{ code }}</pre></details>"
 _RULES = "> **Rules:"
 _MODES = (
     '<p class="modes" role="group" aria-label="Edition">'
@@ -168,6 +169,8 @@ class Page:
 
         if not _is_folded(cell):
             yield _fenced_block("ipython3", cell.source)
+        elif has_tag(cell, "print-code"):
+            yield _raw_block(str(markup(_FOLDED_CODE, code=cell.source)))
         if output := self._output_block(cell):
             yield output
         if cell_calls("challenge", cell):
