@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from itertools import chain, zip_longest
 from types import ModuleType
@@ -26,11 +27,13 @@ from labkit.course.program.answer import run_program
 from labkit.course.program.assembly import Program
 from labkit.engine.stdlib.isolation import standard_library
 from labkit.engine.stdlib.quiet import quietly
+from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.runs.experiment import Plan, Run
 from labkit.explore.runs.properties import REQUIRED_ATTRIBUTES
 from labkit.explore.runs.runaway import PROPERTY as BOUNDED_WORK
 from labkit.explore.searches.search import collecting_garbage
+from labkit.explore.shrinking.candidates import GRACE_PERIOD
 
 # The budget counts events instead of seconds, so that a program gets the same notes each time.
 # This many take about half a minute.
@@ -154,19 +157,28 @@ class RemovalSearch:
         Raises:
             CourseError: The run does not repeat.
         """
-        build = self._load_variant(note.number)
-        run = note.part.experiment(build).run(note.plan)
-        if run.violation is None or run.violation.cause != note.violation.cause:
-            raise CourseError(
-                "This run went differently the second time. Does your program keep state in a "
-                "global variable or a class attribute?"
-            )
+        build, run = self._repeat(note)
         judge = replace(self.exercise.judge(build), is_interactive=True)
-        if run.violation.seq > MAX_EVENTS_TO_SHRINK_NOTE:
+        if note.violation.seq > MAX_EVENTS_TO_SHRINK_NOTE:
             judge = replace(judge, shrinking=0)
         # Without its experiment, the replay offers no debugger, which would mistake the variant for
         # the learner's code.
         return replace(part_counterexample(note.part, judge, run), experiment=None)
+
+    def _repeat(self, note: Note) -> tuple[Build, Run]:
+        """Make a note's run again, if possible without the long stall after its failure."""
+        short_plan = note.plan._replace(until=note.violation.time + GRACE_PERIOD)
+        is_long = note.violation.seq > MAX_EVENTS_TO_SHRINK_NOTE
+        for plan in (short_plan, note.plan) if is_long else (note.plan,):
+            build = self._load_variant(note.number)
+            with suppress(LabkitError):  # A rule may rely on the end of the run.
+                run = replace(note.part.experiment(build), strict=False).run(plan)
+                if run.violation is not None and run.violation.cause == note.violation.cause:
+                    return build, run
+        raise CourseError(
+            "This run went differently the second time. Does your program keep state in a "
+            "global variable or a class attribute?"
+        )
 
     # --- The runs of the whole program
 

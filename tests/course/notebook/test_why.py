@@ -174,3 +174,15 @@ def test_the_effort_limits_the_search(session):
     assert 0 < len(notes_in(session.run("why('first', effort=0.002)"))) < 10
     with pytest.raises(CourseError, match="give a positive number"):
         session.run("why('first', effort='more')")
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_long_run_opens_unshrunk_with_the_words_of_its_note(session, monkeypatch):
+    monkeypatch.setattr("labkit.course.notebook.why_search.MAX_EVENTS_TO_SHRINK_NOTE", 0)
+    monkeypatch.setattr("labkit.course.notebook.why.listing_card", lambda search, *_: search)
+    search = session.run("why('first')")
+    note = next(iter(search.notes.values()))
+    counterexample = search.counterexample(note)
+    assert counterexample.violation.message == note.violation.message
+    assert counterexample.original is None
+    assert counterexample.recording is not None
