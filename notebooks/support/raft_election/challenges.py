@@ -286,7 +286,7 @@ CHALLENGES = (
                 why_lost=why_no_rival,
             ),
             Goal(
-                "Get two leaders in the same term, if you may choose how many votes win.",
+                "Change the number of votes needed, and get two leaders in the same term.",
                 reached=two_leaders_in_one_term,
                 hint=(
                     "With two votes, both sides of a partition can elect a leader. The side with "
