@@ -86,6 +86,11 @@ def why(name: str, *, effort: float = 1) -> Card | None:
         return None
     except KeyboardInterrupt:
         warnings.append("You have interrupted the search, so these are only the notes so far.")
+    if search.used_share >= 1 and len(search.tried) < len(search.removals) / 2:
+        warnings.append(
+            f"There was time for only {len(search.tried)} of {len(search.removals)} removals, so "
+            "most lines have not been examined. A larger `effort=` searches for longer."
+        )
 
     summary = " ".join(_summary(search, effort))
     if panel is None:

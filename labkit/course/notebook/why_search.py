@@ -47,6 +47,8 @@ SURVEY_SHARE = 0.12
 # A reader clicks many notes, and waits for each. Shrinking a longer run can take over ten seconds,
 # and the replay opens on the steps that matter anyway.
 MAX_EVENTS_TO_SHRINK_NOTE = 2_000
+# Recording the lines of a longer run takes half a minute, so its replay shows no code.
+MAX_EVENTS_TO_TRACE_NOTE = 35_000
 
 _PROBE = "_labkit_probe"
 
@@ -152,13 +154,14 @@ class RemovalSearch:
 
     @collector_paused()
     def counterexample(self, note: Note) -> Counterexample:
-        """Make a note's run again, shrink it unless it is long, and trace it.
+        """Make a note's run again, and shrink and trace it unless it is too long.
 
         Raises:
             CourseError: The run does not repeat.
         """
         build, run = self._repeat(note)
-        judge = replace(self.exercise.judge(build), is_interactive=True)
+        is_traced = note.violation.seq <= MAX_EVENTS_TO_TRACE_NOTE
+        judge = replace(self.exercise.judge(build), is_interactive=is_traced)
         if note.violation.seq > MAX_EVENTS_TO_SHRINK_NOTE:
             judge = replace(judge, shrinking=0)
         # Without its experiment, the replay offers no debugger, which would mistake the variant for
@@ -167,18 +170,21 @@ class RemovalSearch:
 
     def _repeat(self, note: Note) -> tuple[Build, Run]:
         """Make a note's run again, if possible without the long stall after its failure."""
-        short_plan = note.plan._replace(until=note.violation.time + GRACE_PERIOD)
-        is_long = note.violation.seq > MAX_EVENTS_TO_SHRINK_NOTE
-        for plan in (short_plan, note.plan) if is_long else (note.plan,):
-            build = self._load_variant(note.number)
+        if note.violation.seq > MAX_EVENTS_TO_SHRINK_NOTE:
+            short_plan = note.plan._replace(until=note.violation.time + GRACE_PERIOD)
             with suppress(LabkitError):  # A rule may rely on the end of the run.
-                run = replace(note.part.experiment(build), strict=False).run(plan)
-                if run.violation is not None and run.violation.cause == note.violation.cause:
-                    return build, run
-        raise CourseError(
-            "This run went differently the second time. Does your program keep state in a "
-            "global variable or a class attribute?"
-        )
+                return self._fail_again(note, short_plan)
+        return self._fail_again(note, note.plan)
+
+    def _fail_again(self, note: Note, plan: Plan) -> tuple[Build, Run]:
+        build = self._load_variant(note.number)
+        run = replace(note.part.experiment(build), strict=False).run(plan)
+        if run.violation is None or run.violation.cause != note.violation.cause:
+            raise CourseError(
+                "This run went differently the second time. Does your program keep state in a "
+                "global variable or a class attribute?"
+            )
+        return build, run
 
     # --- The runs of the whole program
 

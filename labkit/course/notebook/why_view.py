@@ -48,9 +48,9 @@ _TITLE = "What goes wrong without each line"
 _CAVEAT = "A line without a note may still be needed."
 _LIMITS = (
     "It may matter only in a rare run or for a measured score, or another line may cover for it. "
-    "The head of a loop and the first assignment of a variable are never removed. “Inconclusive” "
-    "marks a removal that caused an exception, endless work or a missing attribute, which hides "
-    "whether the line also protects a rule."
+    "The head of a loop and the first assignment of a local variable are never removed. "
+    "“Inconclusive” marks a removal that caused an exception, endless work or a missing attribute, "
+    "which hides whether the line also protects a rule."
 )
 _SCOPE = "A note is about your code as it stands: another design may not need that line."
 _BREAKS = "Inconclusive: an error hides whether this line protects a rule"

@@ -171,7 +171,9 @@ class Sum(Node):
 
 
 def test_the_effort_limits_the_search(session):
-    assert 0 < len(notes_in(session.run("why('first', effort=0.002)"))) < 10
+    card = session.run("why('first', effort=0.002)")
+    assert 0 < len(notes_in(card)) < 10
+    assert "most lines have not been examined" in card.text
     with pytest.raises(CourseError, match="give a positive number"):
         session.run("why('first', effort='more')")
 
