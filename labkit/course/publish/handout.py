@@ -317,9 +317,10 @@ def _read_public_files(course: Course, paths: list[Path]) -> Files:
     """Read files for the handout, and raise `CourseError` for one that holds a solution."""
     refuse_links(course.root, paths)
     files: Files = {}
+    worked_answers = {unit.answers for unit in course.units}  # These are released on purpose.
     for path in paths:
         content = path.read_bytes()
-        if marker := secret_marker(path, content):
+        if path not in worked_answers and (marker := secret_marker(path, content)):
             raise CourseError(
                 f"{path} would be handed out, but it contains a solution or a hidden test, "
                 f"according to {marker}. Keep it in solutions/ only."

@@ -50,8 +50,9 @@ def name_problems(sources: Sequence[str]) -> Iterator[str]:
     for cell in cells:
         for statement in cell.statements:
             defined_names.update(statement.binds, _indirectly_bound_names(statement.code))
-    if "*" in defined_names or any(cell.error for cell in cells):
-        return  # A star import, or a cell that cannot be analysed, may define any name.
+    runs_a_file = any("%run" in source for source in sources)
+    if runs_a_file or "*" in defined_names or any(cell.error for cell in cells):
+        return  # A file, a star import, or a cell that cannot be analysed, may define any name.
 
     for number, cell in enumerate(cells, 1):
         # `needed_names` also has the words of quoted annotations, as in `Literal["leader"]`.

@@ -28,7 +28,7 @@ _SECRET_NOTATIONS = {
     r"^#+ *HIDDEN\b|(?i:^## *hidden test *##)": _MOVE_TESTS,
     r"BEGIN MARK SCHEME|(?i:^\W*begin +mark(ing)? +scheme\W*$)": _MOVE_TEXT,
     r"^(\*\*|<strong>)SOLUTION\b": _MOVE_TEXT,
-    r"# (IGNORE|SEED)$|(?i:^#+ *(begin *)?ignore[ #]*$)": _MOVE_TEXT,
+    r"# (IGNORE|SEED)$|(?i:^(#+ *begin *|## *)ignore[ #]*$)": _MOVE_TEXT,
 }
 _NOTATIONS = _SECRET_NOTATIONS | {
     r"^#+ *(HASHED +)?AUTOTEST|(?i:# *begin +test(s| +config)$|^## *test *##)": _MOVE_TESTS,
@@ -37,10 +37,13 @@ _NOTATIONS = _SECRET_NOTATIONS | {
         f"Remove this block of otter's. {_MARK_CODE}"
     ),
 }
-_ANSWER_OR_HINT = re.compile(r"<!--+\s*(answer|hint|solution)s?\b", re.IGNORECASE)
+_ANSWER_OR_HINT = re.compile(r"<!--+\s*(answer|hint|solution)s?\s*(:|--|$)", re.IGNORECASE)
+# In a lab this is otter's mark of a written answer. In a unit it may introduce a worked example.
+_WRITTEN_SOLUTION = re.compile(r"(\*\*|<strong>)solution:?(\*\*|</strong>)", re.IGNORECASE)
+_TEXT_SUFFIXES = (".md", ".rmd", ".qmd", ".txt")
 _SOLUTION_TAGS = ("otter_assign_solution_cell", "solution")
 _STUB = re.compile("YOUR (CODE|ANSWER) HERE")
-_INLINE_CODE = re.compile(r"(?<!`)`[^`]+`")
+_INLINE_CODE = re.compile(r"(?<!`)`[^`\n]+`")
 
 
 def refuse_ignored_markers(owner: Unit | Lab, solved: Any) -> None:
@@ -56,13 +59,16 @@ def refuse_ignored_markers(owner: Unit | Lab, solved: Any) -> None:
 
 
 def secret_marker(path: Path, content: bytes) -> str:
-    """Return what marks an answer in a program or a notebook that is copied as it is, or ""."""
-    if path.suffix not in (".py", ".ipynb"):
+    """Return what marks an answer in a file that is copied as it is, or ""."""
+    suffix = path.suffix.lower()
+    if suffix not in (".py", ".ipynb", *_TEXT_SUFFIXES):
         return ""
     text = content.decode(errors="replace")
+    if suffix in _TEXT_SUFFIXES:  # A sentence may mention a marker in backticks.
+        text = _INLINE_CODE.sub("", text)
     try:
         all_cells = list(json.loads(text)["cells"])
-    except (ValueError, LookupError, TypeError):  # A program is like a single cell.
+    except (ValueError, LookupError, TypeError):  # Any other file is like a single cell.
         all_cells = [{"source": text}]
 
     pattern = re.compile("|".join([*_SECRET_NOTATIONS, ANSWER]))
@@ -71,7 +77,7 @@ def secret_marker(path: Path, content: bytes) -> str:
         if _is_declared_solution(cell) and not _STUB.search(source):
             return "a cell's metadata"
         # Searching only the comments is several times faster, and a course has much code.
-        lines = [line for line in source.splitlines() if "#" in line or path.suffix != ".py"]
+        lines = [line for line in source.splitlines() if "#" in line or suffix != ".py"]
         for line in map(str.strip, lines):
             if pattern.search(line):
                 return f"`{line}`"
@@ -127,6 +133,8 @@ def _advice(line: str, is_lab: bool) -> str:
         return f"Write exactly `{ANSWER}` or `{HINT}` as the first line of a Markdown cell."
     if is_lab and re.match(r"""predict\(($|["'])""", line):
         return "Only a unit hides the answer to a prediction, so move it into one."
+    if is_lab and _WRITTEN_SOLUTION.match(line):
+        return _MOVE_TEXT
     if line.startswith(cells.BUG):
         return f"Move it below `{cells.BEGIN}`, or reword it if it is an ordinary comment."
     return next((advice for pattern, advice in _NOTATIONS.items() if re.search(pattern, line)), "")

@@ -60,6 +60,7 @@ WITHOUT_EFFECT = [
     new_raw_cell("# ASSIGNMENT CONFIG"),
 ]
 ONLY_IN_UNITS = [
+    text("**Solution:** 42"),
     text("<!-- answer -->\n42"),
     text("<!-- hint -->\n42"),
     code('predict("How many?", answer=42)'),
@@ -69,7 +70,9 @@ ONLY_IN_LABS = [
     code("class A: ...", metadata={"labkit": {"continues": "rpc"}}),
 ]
 HARMLESS = [
-    text("## Solution\n\n**Solution:** retry. Otter writes `# SOLUTION`.\n\n## Hidden state"),
+    text("<!-- Answers are due on Friday -->"),
+    code("# ignore\npass"),
+    text("## Solution\n\nRetry. Otter writes `# SOLUTION`.\n\n## Hidden state"),
     code("# Ignore duplicates.\nx = 1  # type: ignore\n# Solutions differ."),
     code(f"{cells.BEGIN}\n# BUG: x = 41\nx = 42\n{cells.END}", metadata=NBGRADER_SOLUTION),
 ]
@@ -92,6 +95,8 @@ def test_an_answer_is_noticed_in_a_file_that_is_only_copied() -> None:
     for cell in SECRETS:
         assert secret_marker(Path("extra.ipynb"), json.dumps({"cells": [cell]}).encode()), cell
     assert secret_marker(Path("extra.py"), b"x = 42  # SOLUTION\r\n")
+    assert secret_marker(Path("notes.md"), b"```\n# BEGIN SOLUTION\nx = 42\n```")
+    assert not secret_marker(Path("notes.md"), b"Write `# BEGIN SOLUTION` first.")
     assert not secret_marker(LAB.notebook, LAB.notebook.read_bytes())
 
 

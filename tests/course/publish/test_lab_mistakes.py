@@ -36,6 +36,7 @@ def test_an_invariant_must_return_its_violation(body, problem):
 @pytest.mark.parametrize(
     "source",
     [
+        "%run helper.py\nhelper",
         "%time display(later)",
         "from math import *\npi",
         "try: pass\nexcept OSError as error: print(error)",
