@@ -113,7 +113,9 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
         (lab.folder / name).parent.mkdir(exist_ok=True)
         shutil.copy(lab.solved, lab.folder / name)
     assert labkit("release", "--handout", out).exit_code == 0
-    assert not any(b"self.broadcast(" in content for content in snapshot(out).values())
+    answer = b"self.broadcast(Largest("
+    assert answer in lab.solved.read_bytes()
+    assert not any(answer in content for content in snapshot(out).values())
 
     (lab.folder / "draft.py").write_text(f"{cells.BEGIN}\nanswer = 1\n{cells.END}\n")
     assert (
