@@ -12,7 +12,7 @@ import zlib
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum, auto
-from itertools import islice
+from itertools import accumulate, islice
 from typing import Any
 
 from msgspec.structs import replace
@@ -85,11 +85,12 @@ def debugger_picture(
     neighbours = _neighbours(listed, explanation.total)
     ranked = list(dict.fromkeys([*essential, *causes, *neighbours]))[:MAX_SHOWN_STEPS]
 
-    attempts = (
-        (_Detail.ALL_CHANGES, len(essential)),
+    attempts = [
         (_Detail.VALUES_AT_SHOWN_STEPS, len(listed)),
         (_Detail.SMALL_VALUES_AT_SHOWN_STEPS, len(listed)),
-    )
+    ]
+    if writer.may_fit_all_changes():
+        attempts.insert(0, (_Detail.ALL_CHANGES, len(essential)))
     for detail, least_count in attempts:
         document = writer.document(ranked[:least_count], detail)
         if _size(document) <= MAX_COMPRESSED_BYTES:
@@ -120,9 +121,13 @@ def _size(document: Document) -> int:
     times = [round(time, 9) for time in events["time"]]
     due_times = [due and round(due, 6) for due in events["due"]]
     rounded = document | {"events": events | {"time": times, "due": due_times}}
-    text = json.dumps(rounded, separators=(",", ":")).encode()
+    text = _encode(rounded)
     # The fastest level errs on the safe side.
     return max(len(zlib.compress(text, level=1)), len(text) // _MAX_COMPRESSION)
+
+
+def _encode(data: Any) -> bytes:
+    return json.dumps(data, separators=(",", ":")).encode()
 
 
 def _linked_steps(recording: Recording, explanation: Explanation) -> Iterator[int]:
@@ -180,6 +185,16 @@ class _Writer:
             for change in step.changes
             if change.key
         }
+
+    def may_fit_all_changes(self) -> bool:
+        """Return False if the changed values alone are too large for a document.
+
+        Each change of a log repeats all of it, so writing them all down can take a minute.
+        """
+        changes = (event.data for event in self._events if event.kind in _VALUE_EVENTS)
+        lengths = (len(_encode(plain(change))) for change in changes)
+        max_length = MAX_COMPRESSED_BYTES * _MAX_COMPRESSION
+        return all(total <= max_length for total in accumulate(lengths))
 
     def document(self, numbers: Iterable[int], detail: _Detail) -> Document:
         steps = self._with_following_faults(numbers)

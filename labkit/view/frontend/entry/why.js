@@ -10,8 +10,8 @@ import { joinNotebook } from "../base/notebook.js";
 /** @typedef {{note: number, html: string}} Run */
 /** @typedef {WidgetModel<{header: string, rows: string[], footer: string}, Run>} Model */
 
-const WAITING_TEXT = "Making this run again, which takes seconds, or a minute in the largest " +
-  "labs. If the kernel was restarted, run this cell again.";
+const WAITING_TEXT = "Making this run again, which takes seconds, or half a minute in the " +
+  "largest labs. If the kernel was restarted, run this cell again.";
 const SEARCHING_TEXT = "This run opens when the search ends. Interrupt the kernel to see it now.";
 
 class Listing {
