@@ -295,7 +295,7 @@ def _premise(note: Note, source: str) -> str:
     mutation = note.removal.mutation
     span = mutation.removed
     if mutation.operator == DROPPED_TEST:
-        return "If always true:" if mutation.assumed else "If never true:"
+        return f"With `{mutation.assumed}` as the condition:"
     code_before = source[: span.start].rpartition("\n")[2].strip()
     shares_line = code_before or source[span.stop :].lstrip().startswith(";")
     if mutation.assumed is None and not shares_line:

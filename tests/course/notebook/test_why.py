@@ -86,10 +86,10 @@ def test_each_kind_of_removal_gets_its_note_and_a_repeated_one_is_folded(session
         "and number not in self.seen):": "Without `number not in self.seen`: the total is 4",
         "self.seen.add(number)": "Without it: the total is 4",
         "self.add(number)": "Without it: the total is 0",
-        "if number == 9:": "If always true: the total is 6",
+        "if number == 9:": "With `True` as the condition: the total is 6",
         "number = 2": "Without it: the total is 10",
         "return": "Without it: the total is 23",
-        "if number == 7:": "If always true: the total is 4",
+        "if number == 7:": "With `True` as the condition: the total is 4",
         "self.total += number": "Without it: the total is 0",
     }
     assert card.html.count(' folded"') == 4
