@@ -148,9 +148,10 @@ def test_the_notebook_is_found_or_the_student_is_told_why_not(
         assert "notebook" in expected and expected in str(error)
 
 
-def test_an_untouched_notebook_gives_way_to_a_solved_copy(tmp_path: Path) -> None:
+@pytest.mark.parametrize("length", [None, 1000], ids=["whole", "truncated"])
+def test_an_untouched_notebook_gives_way_to_a_solved_copy(length, tmp_path: Path) -> None:
     (tmp_path / "rpc.ipynb").write_bytes(COURSE.lab("rpc").notebook.read_bytes())
-    (tmp_path / "rpc (1).ipynb").write_bytes(COURSE.lab("rpc").solved.read_bytes())
+    (tmp_path / "rpc (1).ipynb").write_bytes(COURSE.lab("rpc").solved.read_bytes()[:length])
     assert autograder.find_notebook(tmp_path, COURSE, "rpc").name == "rpc (1).ipynb"
 
 

@@ -24,7 +24,7 @@ from labkit.grade.grades import Grade, Job
 from labkit.grade.judging.workers import SandboxSettings, open_pool
 from labkit.grade.submissions.answers import BlankAssignment
 from labkit.grade.submissions.archives import on_disk
-from labkit.grade.submissions.collect import Candidate, error_in, read_notebooks
+from labkit.grade.submissions.collect import Candidate, error_in, may_hide_answer, read_notebooks
 from labkit.grade.submissions.layouts import Upload
 
 Json = dict[str, Any]
@@ -41,7 +41,7 @@ GRADER_FAILED_NOTICE = (
 def find_notebook(folder: Path, course: Course, lab: str) -> Path:
     """The submitted notebook: the one named after the lab, or else the only one.
 
-    If any notebook has an answer, those without one are ignored.
+    A notebook without an answer is ignored if another has one, or cannot be read.
 
     Raises `LabkitError`, with a message for the student, if there is none or the choice is
     ambiguous.
@@ -55,10 +55,10 @@ def find_notebook(folder: Path, course: Course, lab: str) -> Path:
     ]
     notebooks = [path for path in files if path.suffix.lower() == ".ipynb"]
     blank = BlankAssignment(course, lab)
-    answers = [
-        path for path in notebooks if blank.is_answered_in(_read(path, course, lab).notebook)
-    ]
-    notebooks = answers or notebooks
+    contents = {path: _read(path, course, lab) for path in notebooks}
+    answers = [path for path in notebooks if blank.is_answered_in(contents[path].notebook)]
+    unreadable_notebooks = [path for path in notebooks if may_hide_answer(contents[path], lab)]
+    notebooks = answers or unreadable_notebooks or notebooks
     candidates = [path for path in notebooks if path.stem.lower() == lab] or notebooks
     if len(candidates) == 1:
         return candidates[0]
@@ -158,7 +158,7 @@ def _grade(root: Path, lab: str) -> Json:
         return not_graded(str(error))
     notes = []
     if notebook.stem.lower() != lab:
-        notes.append(f"{notebook.name} was graded, because there is no {lab}.ipynb with an answer")
+        notes.append(f"{notebook.name} was chosen, because there is no {lab}.ipynb with an answer")
     grade = run_grader(notebook, lab, root / "source")
     return results(msgspec.to_builtins(grade) | {"exercise": lab}, notes)
 

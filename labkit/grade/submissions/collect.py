@@ -349,6 +349,13 @@ def error_in(candidate: Candidate, lab: str) -> str:
     return candidate.error
 
 
+def may_hide_answer(candidate: Candidate, lab: str) -> bool:
+    """Return whether a file is a notebook that cannot be read, and may be for an assignment."""
+    is_unreadable = bool(candidate.error) and not candidate.notebook["cells"]
+    is_notebook = candidate.path.lower().endswith(".ipynb")
+    return is_unreadable and is_notebook and candidate.lab in ("", lab)
+
+
 def _last_answer(
     files: Sequence[Candidate], lab: str, blank: BlankAssignment
 ) -> tuple[Submission, Notebook]:
@@ -358,8 +365,10 @@ def _last_answer(
         is_readable = not error_in(file, lab)
         is_own = not STAFF_FILE.search(file.path)
         return (
+            is_own and is_readable and blank.is_answered_in(file.notebook),
+            # If a blank copy counted instead, work that nobody has seen would get a zero.
+            is_own and may_hide_answer(file, lab),
             is_readable,
-            is_own and blank.is_answered_in(file.notebook),
             file.lab == lab,
             is_own,
             not file.unit,

@@ -81,7 +81,6 @@ COUNTS = {
         },
     ),
     "a fresh stub": ("ann", {"ann/rpc (2).ipynb": STUB, "ann/rpc.ipynb": nb()}),
-    "a damaged copy": ("ann", {"ann (1).ipynb": b"{", "ann.ipynb": nb()}),
     "a released answer": (
         "ann",
         {
@@ -119,9 +118,12 @@ def test_a_notebook_without_an_answer_never_displaces_one(answer, other, tmp_pat
     of_earlier_release = blank.replace(b"(Node):", b"(Node):  # reworded since")
     begun = blank.replace(b"raise NotImplementedError", b"return (", 1)
     assert len({blank, with_experiment, of_earlier_release, begun}) == 4
-    for unanswered in (blank, with_experiment, of_earlier_release):
+    for unanswered in (blank, with_experiment, of_earlier_release, b"{"):
         (found,) = collected(tmp_path, {answer: begun, other: unanswered})
         assert (found.file, found.others) == (answer, [other])
+    (truncated,) = collected(tmp_path, {answer: begun[:1000], other: blank})
+    assert (truncated.file, truncated.others) == (answer, [other])
+    assert truncated.error
 
 
 def test_last_weeks_notebook_is_an_error_in_this_weeks_lab(tmp_path: Path) -> None:
