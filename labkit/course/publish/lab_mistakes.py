@@ -2,31 +2,33 @@
 
 import ast
 import builtins
+import inspect
 import linecache
 from collections.abc import Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from types import CodeType, FunctionType, ModuleType
+from typing import Any
 
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import Part
 from labkit.course.program.definitions import Cell
 from labkit.course.program.skipped_cells import needed_names
-from labkit.engine.data.tracebacks import definition_of, function_at, label_of
+from labkit.engine.data.tracebacks import SourceLocation, definition_of, function_at, label_of
 from labkit.explore.runs.properties import Invariant
 
 # The names that Python and IPython define before a notebook's first cell.
 _PREDEFINED_NAMES = {*dir(builtins), "display", "get_ipython"}
 
 
-def invariant_problems(exercise: Exercise) -> Iterator[str]:
-    """Yield a sentence for each invariant whose own code cannot report a violation properly."""
+def invariant_problems(exercise: Exercise, folder: Path) -> Iterator[str]:
+    """Yield a sentence for each invariant whose code in `folder` cannot report a violation."""
     linecache.checkcache()  # This process may have read an earlier version of the checks.
     rules = [rule for part in exercise.parts if isinstance(part, Part) for rule in part.rules]
     for invariant in dict.fromkeys(rule for rule in rules if isinstance(rule, Invariant)):
-        place = definition_of(invariant.condition)
-        if place is None or (function := function_at(place)) is None:
-            continue
-        if any(isinstance(node, ast.Assert) for node in ast.walk(function)):
-            mistake = "contains an `assert`, so a student who breaks it would get no mark"
-        elif not any(map(_may_return_violation, ast.walk(function))):
+        if place := _first_assert(invariant.condition, folder):
+            mistake = "relies on an `assert`, so a student who breaks it would get no mark"
+        elif (place := definition_of(invariant.condition)) and _always_holds(place):
             mistake = "returns only None or True, so it always holds"
         else:
             continue
@@ -34,6 +36,47 @@ def invariant_problems(exercise: Exercise) -> Iterator[str]:
             f"the invariant {invariant.__name__} ({label_of(place.file)}, line {place.line}) "
             f"{mistake}. Return False or a sentence if it is violated."
         )
+
+
+def _first_assert(condition: Any, folder: Path) -> SourceLocation | None:
+    """Find an `assert` in a function, or in a helper in `folder` that it names, directly or not."""
+    queue = [condition]
+    for function in queue:
+        while isinstance(function, partial):
+            function = function.func
+        function = inspect.unwrap(getattr(function, "__func__", function))
+        if not inspect.isfunction(function) or (place := definition_of(function)) is None:
+            continue
+        if not Path(place.file).resolve().is_relative_to(folder.resolve()):
+            continue  # A library's assertions are about its own code.
+        if tree := function_at(place):
+            for node in ast.walk(tree):
+                if isinstance(node, ast.Assert):
+                    return SourceLocation(place.file, node.lineno, place.function)
+        queue += [helper for helper in _named_helpers(function) if helper not in queue]
+    return None
+
+
+def _named_helpers(function: FunctionType) -> list[Any]:
+    """Return the callables that a function names, as `helper` or as `module_or_class.helper`."""
+    names = list(_names_in(function.__code__))
+    values = [function.__globals__.get(name) for name in names]
+    values += [cell.cell_contents for cell in function.__closure__ or ()]
+    owners = [value for value in values if isinstance(value, ModuleType | type)]
+    values += [inspect.getattr_static(owner, name, None) for owner in owners for name in names]
+    return list(filter(callable, values))
+
+
+def _names_in(code: CodeType) -> Iterator[str]:
+    """Yield the globals and attributes that code uses, also in its comprehensions and lambdas."""
+    yield from code.co_names
+    for nested_code in filter(inspect.iscode, code.co_consts):
+        yield from _names_in(nested_code)
+
+
+def _always_holds(place: SourceLocation) -> bool:
+    function = function_at(place)
+    return function is not None and not any(map(_may_return_violation, ast.walk(function)))
 
 
 def _may_return_violation(node: ast.AST) -> bool:

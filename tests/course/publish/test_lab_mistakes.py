@@ -1,6 +1,7 @@
 """The author of a lab learns of a slip before any student does."""
 
 import re
+from pathlib import Path
 
 import pytest
 
@@ -13,12 +14,23 @@ from tests.harness.courses import labkit, replace_in
 from tests.harness.suites import COURSE
 
 AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
+HELPERS = """
+import json, statistics
+class Helpers:
+    def inner(node):
+        assert node
+def outer(node):
+    return Helpers.inner(node)
+"""
 
 
 @pytest.mark.parametrize(
     ("body", "problem"),
     [
-        ("assert moment; return bool(moment)", r".*line 1\) contains an `assert`.*"),
+        ("assert moment; return bool(moment)", r".*line 2\) relies on an `assert`.*"),
+        ("return all(outer(node) for node in moment)", r".*line 6\) relies on an `assert`.*"),
+        ("return Helpers.inner(moment)", r".*line 6\) relies on an `assert`.*"),
+        ("return holds(json.dumps(moment)) or statistics.variance(moment)", ""),
         ("bool(moment)", ".*always holds.*"),
         ("if moment: return True", ".*always holds.*"),
         ("if moment: return False", ""),
@@ -27,10 +39,10 @@ AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
 )
 def test_an_invariant_must_return_its_violation(body, problem):
     names = {}
-    exec(compile_cell("checks.py", f"def holds(moment):\n    {body}\n"), names)
+    exec(compile_cell("checks.py", f"def holds(moment):\n    {body}{HELPERS}"), names)
     rules = (invariant(names["holds"]), invariant(lambda moment: False))
     exercise = Exercise("Lab", ("Site",), tuple(Part(name, "", 1, print, rules) for name in "ab"))
-    assert re.fullmatch(problem, "\n".join(invariant_problems(exercise)))
+    assert re.fullmatch(problem, "\n".join(invariant_problems(exercise, Path())))
 
 
 @pytest.mark.parametrize(
@@ -59,7 +71,7 @@ def test_the_stock_labs_use_no_undefined_name():
     ("command", "old", "new", "status", "output"),
     [
         (AUDIT, "(in_range,)", "(in_range)", 0, r"passed the audit.\n.*no wrong.*mutants/NAME"),
-        (AUDIT, "return all", "assert all", 1, "in_range .* contains an `assert`"),
+        (AUDIT, "return all", "assert all", 1, "in_range .* relies on an `assert`"),
         (["release"], "return all", "all", 2, "in_range .* always holds"),
         (AUDIT, '"Add"', '"Dad"', 1, "may also be in exercises/first/checks.py"),
         (AUDIT, '"Replica"', '"Site"', 3, "`nodes` in checks.py lists 'Site'"),
