@@ -58,11 +58,30 @@ class _NodeError(NamedTuple):
 # The members of `Cluster` that serve labkit's other packages, and so have no underscore. Tab
 # completion and `help` leave them out. All other members are in docs/node-reference.md.
 _INTERNAL_NAMES = {
-    "advance", "arguments", "check_id", "do", "endless", "follow", "forget_errors",
-    "has_scheduled_faults", "ignored_faults", "inputs", "limit", "loop", "network", "observe",
-    "observer", "pending_times", "programs", "schedule", "scripted", "start", "started", "title",
+    "advance",
+    "arguments",
+    "check_id",
+    "do",
+    "endless",
+    "follow",
+    "forget_errors",
+    "has_scheduled_faults",
+    "ignored_faults",
+    "inputs",
+    "limit",
+    "loop",
+    "network",
+    "observe",
+    "observer",
+    "pending_times",
+    "programs",
+    "schedule",
+    "scripted",
+    "start",
+    "started",
+    "title",
     "watch",
-}  # fmt: skip
+}
 
 
 class _ClusterType(type):
