@@ -4,8 +4,12 @@ Each message says what happened, where, and what to do about it.
 """
 
 import os
+import shlex
+import shutil
+import sys
 import traceback
 from collections.abc import Mapping
+from importlib.util import find_spec
 
 
 class LabkitError(Exception):
@@ -94,3 +98,25 @@ def writable_suffix(path: str | os.PathLike[str], formats: Mapping[str, str]) ->
         f"{path} was not written, because its suffix names no format that is available here. "
         f"Use a name that ends in {choices}."
     )
+
+
+# --- The commands that a message suggests
+
+
+def pip_command(action: str, *arguments: str) -> str:
+    """Return a command such as `pip install`, for this Python and not for the one on the PATH."""
+    # The environments of `uvx`, `uv tool` and `uv venv` have no pip.
+    if find_spec("pip") is None and shutil.which("uv"):
+        return _command_line(["uv", "pip", action, "--python", sys.executable, *arguments])
+    return python_command("-m", "pip", action, *arguments)
+
+
+def python_command(*arguments: str) -> str:
+    """Return the command that runs this Python with some arguments."""
+    return _command_line([sys.executable, *arguments])
+
+
+def _command_line(words: list[str]) -> str:
+    if sys.platform != "win32":
+        return shlex.join(words)
+    return " ".join(f'"{word}"' if set(word) & set(" <>") else word for word in words)

@@ -9,7 +9,6 @@ import importlib.metadata
 import importlib.util
 import json
 import platform
-import shlex
 import shutil
 import subprocess
 import sys
@@ -18,6 +17,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Literal
+
+from labkit.errors import pip_command, python_command
 
 OLDEST_PYTHON = (3, 11)
 PACKAGE_FOLDER = Path(__file__).resolve().parents[1]
@@ -109,7 +110,8 @@ def check_dependencies() -> Iterator[Diagnosis]:
         requirements = importlib.metadata.requires("labkit-course") or []
     except importlib.metadata.PackageNotFoundError:
         remark = "run this in labkit's folder"
-        yield Diagnosis("labkit", "problem", "not installed", remark, pip_install("-e", "."))
+        fix = pip_command("install", "-e", ".")
+        yield Diagnosis("labkit", "problem", "not installed", remark, fix)
         return
     version = importlib.metadata.version("labkit-course")
     yield Diagnosis("labkit", "ok", version, str(PACKAGE_FOLDER))
@@ -121,7 +123,8 @@ def check_dependencies() -> Iterator[Diagnosis]:
         from packaging.requirements import Requirement
     except ImportError:
         remark = "needed to check the other packages"
-        yield Diagnosis("packaging", "problem", "not installed", remark, pip_install("packaging"))
+        fix = pip_command("install", "packaging")
+        yield Diagnosis("packaging", "problem", "not installed", remark, fix)
         return
     for requirement in map(Requirement, requirements):
         # A marker restricts a requirement to some platforms, or to an extra.
@@ -131,7 +134,7 @@ def check_dependencies() -> Iterator[Diagnosis]:
 
 def _check_requirement(requirement: Any) -> Diagnosis:
     name = requirement.name
-    fix = pip_install(f"{name}{requirement.specifier}")
+    fix = pip_command("install", f"{name}{requirement.specifier}")
     try:
         version = importlib.metadata.version(name)
     except importlib.metadata.PackageNotFoundError:
@@ -152,7 +155,7 @@ def check_old_nest_asyncio() -> Iterator[Diagnosis]:
         "note",
         found=importlib.metadata.version("nest_asyncio"),
         remark="Run All skips cells in a notebook that uses it; use nest_asyncio2 instead",
-        command=_python_command("-m", "pip", "uninstall", "nest-asyncio"),
+        command=pip_command("uninstall", "nest-asyncio"),
     )
 
 
@@ -161,7 +164,7 @@ def check_kernel() -> Iterator[Diagnosis]:
     from jupyter_client.manager import KernelManager
 
     name = "kernel python3"
-    fix = _python_command("-m", "ipykernel", "install", "--sys-prefix", "--name=python3")
+    fix = python_command("-m", "ipykernel", "install", "--sys-prefix", "--name=python3")
     manager = KernelManager(kernel_name="python3")
     try:
         # Outside labkit's repository, the kernel can import labkit only if it is installed.
@@ -226,7 +229,7 @@ def check_widgets() -> Iterator[Diagnosis]:
         if manifests:
             yield Diagnosis(name, "ok", json.loads(manifests[0].read_bytes())["version"])
         else:
-            fix = pip_install("--force-reinstall", "--no-deps", package)
+            fix = pip_command("install", "--force-reinstall", "--no-deps", package)
             yield Diagnosis(name, "problem", "not found", "live animations need it", fix)
 
 
@@ -273,18 +276,6 @@ def find_chromium() -> str | None:
         if path := shutil.which(name):
             return path
     return None
-
-
-def pip_install(*arguments: str) -> str:
-    """Return a `pip install` command for the Python that runs the doctor."""
-    return _python_command("-m", "pip", "install", *arguments)
-
-
-def _python_command(*arguments: str) -> str:
-    words = [sys.executable, *arguments]
-    if sys.platform != "win32":
-        return shlex.join(words)
-    return " ".join(f'"{word}"' if set(word) & set(" <>") else word for word in words)
 
 
 def _major_minor(version: str) -> tuple[int, ...]:

@@ -1,7 +1,6 @@
 """`labkit site`."""
 
 import importlib.util
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +10,7 @@ from labkit.catalog import current_course
 from labkit.cli.doctor import CHROMIUM_ADVICE, find_chromium
 from labkit.cli.options import course_option, reporting_errors
 from labkit.course.publish import handout
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, pip_command
 
 # The modules that the extra `site` installs.
 REQUIRED_MODULES = (
@@ -65,7 +64,7 @@ def site(target: Path | None, cache: Path | None, pdf: bool, **options: Any) -> 
         if importlib.util.find_spec(module) is None:
             raise LabkitError(
                 f"{module} is not installed. Add labkit's extra `site`, and run this again: "
-                f'{sys.executable} -m pip install "labkit-course[site]"'
+                + pip_command("install", "labkit-course[site]")
             )
     pdf_browser = _browser_to_print_with() if pdf else None
     from platformdirs import user_cache_path

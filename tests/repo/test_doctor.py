@@ -9,6 +9,7 @@ import sys
 import pytest
 from click.testing import CliRunner
 
+from labkit import errors
 from labkit.cli import doctor, main
 from labkit.grade.sandboxing import sandbox
 
@@ -50,7 +51,7 @@ def test_a_missing_dependency_comes_with_its_command(asked: list[str]) -> None:
     asked.append("no-such-package-anywhere>=3")
     _, finding = doctor.check_dependencies()
     assert (finding.status, finding.found) == ("problem", "not installed")
-    assert finding.command == doctor.pip_install("no-such-package-anywhere>=3")
+    assert finding.command == errors.pip_command("install", "no-such-package-anywhere>=3")
     assert (
         finding.command.startswith(sys.executable)
         and "'no-such-package-anywhere>=3'" in finding.command
@@ -123,3 +124,13 @@ def test_the_plain_report_says_the_same_without_rich() -> None:
         "To fix them, run:",
         "thing: get thing",
     ]
+
+
+@pytest.mark.parametrize(
+    ("has_pip", "start"), [(True, "py -m pip install"), (False, "uv pip install --python py")]
+)
+def test_a_fix_names_an_installer_that_exists(has_pip, start, monkeypatch):
+    monkeypatch.setattr("sys.executable", "py")
+    monkeypatch.setattr("shutil.which", lambda name: name)
+    monkeypatch.setattr(errors, "find_spec", lambda name: name if has_pip else None)
+    assert errors.pip_command("install", "rich") == f"{start} rich"

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 
 from labkit.engine.stdlib.quiet import notice
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, pip_command
 from labkit.explore.searches.batches import (
     Batch,
     Recipe,
@@ -215,7 +215,8 @@ class _DaskTeam:
         try:
             from distributed import Client
         except ImportError:
-            raise LabkitError("a Dask cluster needs Dask: pip install distributed") from None
+            command = pip_command("install", "distributed")
+            raise LabkitError(f"a Dask cluster needs Dask: {command}") from None
         self._packed_recipe = pack(recipe)
         try:
             self._client = Client(scheduler, timeout=DASK_CONNECT_TIMEOUT, set_as_default=False)

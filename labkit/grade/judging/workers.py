@@ -27,7 +27,7 @@ import msgspec
 from labkit.catalog import Course
 from labkit.catalog.course import public_files
 from labkit.course.files.versions import labkit_version
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, pip_command
 from labkit.grade.confined import confine
 from labkit.grade.grades import INFRASTRUCTURE, Grade, GradingResult, Job
 from labkit.grade.judging.grader import grade
@@ -186,7 +186,8 @@ def dask_pool(course: Course, isolation: SandboxSettings, address: str) -> Itera
     try:
         from distributed import Client
     except ImportError:
-        raise LabkitError("--scheduler needs Dask: pip install distributed") from None
+        command = pip_command("install", "distributed")
+        raise LabkitError(f"--scheduler needs Dask: {command}") from None
     try:
         client = Client(address, timeout=10, set_as_default=False)
     except (OSError, ValueError) as error:

@@ -14,7 +14,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Literal
 
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, pip_command
 
 if TYPE_CHECKING:
     from labkit.testbed.machine import Machine
@@ -26,8 +26,8 @@ VARIABLE = "LABKIT_ENGINES"
 PREFIX = "~/.labkit-engines"
 ROOT_PREFIX = "/opt/labkit-engines"
 USER = "nobody"  # the user that runs the engines in place of root
-# This command installs the same packages as labkit's extra `testbed`.
-INSTALL_LIBRARIES_COMMAND = "pip install etcd3gw psutil psycopg-binary psycopg valkey"
+# The packages of labkit's extra `testbed`.
+LIBRARIES = ("etcd3gw", "psutil", "psycopg-binary", "psycopg", "valkey")
 LOOPBACK = "127.0.0.1"
 # The seconds after which a client library gives up. A `RealClient` has usually timed out long
 # before, so this only ends the thread that it has left behind.
@@ -117,7 +117,7 @@ class Engine(ABC):
         ]:
             problems.append(
                 f"The Python package {missing_packages[0]} is missing. "
-                f"Run `{INSTALL_LIBRARIES_COMMAND}`."
+                f"Run `{pip_command('install', *LIBRARIES)}`."
             )
         return " ".join(problems)
 
