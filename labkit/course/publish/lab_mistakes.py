@@ -5,6 +5,7 @@ import builtins
 import inspect
 import linecache
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
@@ -22,19 +23,27 @@ _PREDEFINED_NAMES = {*dir(builtins), "display", "get_ipython"}
 
 
 def invariant_problems(exercise: Exercise, folder: Path) -> Iterator[str]:
-    """Yield a sentence for each invariant whose code in `folder` cannot report a violation."""
+    """Yield a sentence for each invariant that cannot report a violation properly.
+
+    Args:
+        exercise: The lab.
+        folder: Where the author's own code is. An `assert` elsewhere is ignored.
+    """
     linecache.checkcache()  # This process may have read an earlier version of the checks.
     rules = [rule for part in exercise.parts if isinstance(part, Part) for rule in part.rules]
     for invariant in dict.fromkeys(rule for rule in rules if isinstance(rule, Invariant)):
         if place := _first_assert(invariant.condition, folder):
-            mistake = "relies on an `assert`, so a student who breaks it would get no mark"
+            mistake = (
+                f"relies on an `assert` in {place.function}, whose failure would leave a student "
+                "without a mark (for an error of the lab itself, raise another exception)"
+            )
         elif (place := definition_of(invariant.condition)) and _always_holds(place):
             mistake = "returns only None or True, so it always holds"
         else:
             continue
         yield (
             f"the invariant {invariant.__name__} ({label_of(place.file)}, line {place.line}) "
-            f"{mistake}. Return False or a sentence if it is violated."
+            f"{mistake}. Return False or a sentence if the invariant is violated."
         )
 
 
@@ -49,22 +58,34 @@ def _first_assert(condition: Any, folder: Path) -> SourceLocation | None:
             continue
         if not Path(place.file).resolve().is_relative_to(folder.resolve()):
             continue  # A library's assertions are about its own code.
-        if tree := function_at(place):
-            for node in ast.walk(tree):
-                if isinstance(node, ast.Assert):
-                    return SourceLocation(place.file, node.lineno, place.function)
+        tree = function_at(place)
+        nodes = list(ast.walk(tree)) if tree else []
+        if any(map(_catches_assertions, nodes)):
+            continue
+        for node in nodes:
+            if isinstance(node, ast.Assert):
+                return SourceLocation(place.file, node.lineno, place.function)
         queue += [helper for helper in _named_helpers(function) if helper not in queue]
     return None
+
+
+def _catches_assertions(node: ast.AST) -> bool:
+    match node:
+        case ast.ExceptHandler(type=ast.Name(id="AssertionError" | "Exception")):
+            return True
+    return False
 
 
 def _named_helpers(function: FunctionType) -> list[Any]:
     """Return the callables that a function names, as `helper` or as `module_or_class.helper`."""
     names = list(_names_in(function.__code__))
     values = [function.__globals__.get(name) for name in names]
-    values += [cell.cell_contents for cell in function.__closure__ or ()]
+    for cell in function.__closure__ or ():
+        with suppress(ValueError):  # The variable was never assigned.
+            values.append(cell.cell_contents)
     owners = [value for value in values if isinstance(value, ModuleType | type)]
     values += [inspect.getattr_static(owner, name, None) for owner in owners for name in names]
-    return list(filter(callable, values))
+    return [value for value in values if callable(value) or isinstance(value, classmethod)]
 
 
 def _names_in(code: CodeType) -> Iterator[str]:

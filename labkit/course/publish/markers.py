@@ -37,7 +37,8 @@ _NOTATIONS = _SECRET_NOTATIONS | {
         f"Remove this block of otter's. {_MARK_CODE}"
     ),
 }
-_ANSWER_OR_HINT = re.compile(r"<!--+\s*(answer|hint|solution)s?\s*(:|--|$)", re.IGNORECASE)
+# A remark such as "Answers are due" is refused too, which costs less than a leak.
+_ANSWER_OR_HINT = re.compile(r"<!--+\s*(answer|hint|solution)", re.IGNORECASE)
 # In a lab this is otter's mark of a written answer. In a unit it may introduce a worked example.
 _WRITTEN_SOLUTION = re.compile(r"(\*\*|<strong>)solution:?(\*\*|</strong>)", re.IGNORECASE)
 _TEXT_SUFFIXES = (".md", ".rmd", ".qmd", ".txt")
@@ -71,7 +72,7 @@ def secret_marker(path: Path, content: bytes) -> str:
     except (ValueError, LookupError, TypeError):  # Any other file is like a single cell.
         all_cells = [{"source": text}]
 
-    pattern = re.compile("|".join([*_SECRET_NOTATIONS, ANSWER]))
+    pattern = re.compile("|".join([*_SECRET_NOTATIONS, r"(?i:<!--+\s*(answer|solution))"]))
     for cell in all_cells:
         source = cells.source_of(cell)
         if _is_declared_solution(cell) and not _STUB.search(source):

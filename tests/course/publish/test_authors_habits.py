@@ -23,6 +23,7 @@ LAB = COURSE.labs[0]
 UNIT = COURSE.units[0]
 NBGRADER_SOLUTION = {"nbgrader": {"solution": True}}
 SECRETS = [
+    text("<!-- Answer 2 -->\n42"),
     code("### BEGIN HIDDEN TESTS\nassert x == 42\n### END HIDDEN TESTS"),
     code("x = 42  # SOLUTION"),
     code("x = 42 #solution"),
@@ -70,7 +71,6 @@ ONLY_IN_LABS = [
     code("class A: ...", metadata={"labkit": {"continues": "rpc"}}),
 ]
 HARMLESS = [
-    text("<!-- Answers are due on Friday -->"),
     code("# ignore\npass"),
     text("## Solution\n\nRetry. Otter writes `# SOLUTION`.\n\n## Hidden state"),
     code("# Ignore duplicates.\nx = 1  # type: ignore\n# Solutions differ."),

@@ -17,7 +17,8 @@ AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
 HELPERS = """
 import json, statistics
 class Helpers:
-    def inner(node):
+    @classmethod
+    def inner(cls, node):
         assert node
 def outer(node):
     return Helpers.inner(node)
@@ -28,9 +29,10 @@ def outer(node):
     ("body", "problem"),
     [
         ("assert moment; return bool(moment)", r".*line 2\) relies on an `assert`.*"),
-        ("return all(outer(node) for node in moment)", r".*line 6\) relies on an `assert`.*"),
-        ("return Helpers.inner(moment)", r".*line 6\) relies on an `assert`.*"),
+        ("return all(outer(node) for node in moment)", r".*line 7\) relies on an `assert`.*"),
+        ("return Helpers.inner(moment)", r".*line 7\) relies on an `assert`.*"),
         ("return holds(json.dumps(moment)) or statistics.variance(moment)", ""),
+        ("try: outer(moment)\n    except AssertionError: return False", ""),
         ("bool(moment)", ".*always holds.*"),
         ("if moment: return True", ".*always holds.*"),
         ("if moment: return False", ""),
