@@ -41,7 +41,7 @@ GRADER_FAILED_NOTICE = (
 def find_notebook(folder: Path, course: Course, lab: str) -> Path:
     """The submitted notebook: the one named after the lab, or else the only one.
 
-    A notebook without an answer is ignored if another has one, or cannot be read.
+    A notebook without an answer is ignored if another has one, or if another cannot be read.
 
     Raises `LabkitError`, with a message for the student, if there is none or the choice is
     ambiguous.
@@ -55,7 +55,7 @@ def find_notebook(folder: Path, course: Course, lab: str) -> Path:
     ]
     notebooks = [path for path in files if path.suffix.lower() == ".ipynb"]
     blank = BlankAssignment(course, lab)
-    contents = {path: _read(path, course, lab) for path in notebooks}
+    contents = {path: _read(path, course) for path in notebooks}
     answers = [path for path in notebooks if blank.is_answered_in(contents[path].notebook)]
     unreadable_notebooks = [path for path in notebooks if may_hide_answer(contents[path], lab)]
     notebooks = answers or unreadable_notebooks or notebooks
@@ -76,16 +76,17 @@ def find_notebook(folder: Path, course: Course, lab: str) -> Path:
     )
 
 
-def _read(file: Path, course: Course, lab: str) -> Candidate:
+def _read(file: Path, course: Course) -> Candidate:
     upload = Upload(file=on_disk(file, file.name))
-    (candidate,) = read_notebooks(upload, [lab], UnitRecognizer(course))
+    labs = [assignment.name for assignment in course.assignments]
+    (candidate,) = read_notebooks(upload, labs, UnitRecognizer(course))
     return candidate
 
 
 def run_grader(file: Path, lab: str, source: Path) -> Grade:
     """Grade a notebook in a sandbox. `source` is the folder of the unpacked autograder."""
     course = use_course(source / "course")
-    candidate = _read(file, course, lab)
+    candidate = _read(file, course)
     if error := error_in(candidate, lab):
         return Grade(status="unreadable", message=error)
 

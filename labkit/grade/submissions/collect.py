@@ -350,10 +350,10 @@ def error_in(candidate: Candidate, lab: str) -> str:
 
 
 def may_hide_answer(candidate: Candidate, lab: str) -> bool:
-    """Return whether a file is a notebook that cannot be read, and may be for an assignment."""
+    """Return whether a file cannot be read, and may hold a notebook for an assignment."""
     is_unreadable = bool(candidate.error) and not candidate.notebook["cells"]
-    is_notebook = candidate.path.lower().endswith(".ipynb")
-    return is_unreadable and is_notebook and candidate.lab in ("", lab)
+    may_be_notebook = candidate.path.lower().endswith((".ipynb", ".ipynb.json", ".zip"))
+    return is_unreadable and may_be_notebook and candidate.lab in ("", lab)
 
 
 def _last_answer(
