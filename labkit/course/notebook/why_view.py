@@ -114,7 +114,7 @@ _RUN = """
   {{ evidence|safe }}
 </div>
 {{ replay|safe }}
-<div class="why">Violated: <b>{{ violation.property }}</b>. {{ violation.statement }}</div>
+<div class="why">Violated: <b>{{ violation.property }}</b>. {{ statement|safe }}</div>
 """
 
 
@@ -238,6 +238,7 @@ def run_html(search: RemovalSearch, note: Note) -> str:
         _RUN,
         violation=violation,
         message=with_code(sentence(violation.message, counterexample.picture["nodes"])),
+        statement=with_code(violation.statement),
         differs=violation.message != note.violation.message,
         evidence=evidence_html(counterexample),
         replay=replay_html(counterexample),

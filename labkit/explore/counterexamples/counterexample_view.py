@@ -29,7 +29,7 @@ _STORY_TEMPLATE = """
   <details>
     <summary>The rule, the key steps, and more ways to debug this run</summary>
     {% if tip %}<div class="why">{{ tip|safe }}</div>{% endif %}
-    <div class="why">Violated: <strong>{{ rule }}</strong>. {{ statement }}</div>
+    <div class="why">Violated: <strong>{{ rule }}</strong>. {{ statement|safe }}</div>
     {% if withholding %}<div class="why">{{ withholding }}</div>{% endif %}
     <div class="why">{{ summary }}:</div>
     <div class="labkit-report">
@@ -206,7 +206,7 @@ def story_html(
         guide=guide_html(),
         replay=replay_html(counterexample),
         rule=violation.property,
-        statement=violation.statement,
+        statement=with_code(violation.statement),
         withholding=withholding_of(counterexample),
         summary=counterexample.summary,
         steps=[(step, with_code(ended(step.reason))) for step in counterexample.steps],
