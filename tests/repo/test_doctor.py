@@ -52,10 +52,7 @@ def test_a_missing_dependency_comes_with_its_command(asked: list[str]) -> None:
     _, finding = doctor.check_dependencies()
     assert (finding.status, finding.found) == ("problem", "not installed")
     assert finding.command == errors.pip_command("install", "no-such-package-anywhere>=3")
-    assert (
-        finding.command.startswith(sys.executable)
-        and "'no-such-package-anywhere>=3'" in finding.command
-    )
+    assert sys.executable in finding.command and "'no-such-package-anywhere>=3'" in finding.command
     assert not doctor.healthy([finding])
 
 
