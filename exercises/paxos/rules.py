@@ -336,7 +336,7 @@ def _incomplete_promise(past: Past, message: Envelope) -> Violation | None:
             history = f"{node} accepted proposal {n} for slot {slot}"
             if cause.diagnosis == "accepted-lower":
                 history += f", and later the lower proposal {reported.get(slot, 0)}"
-            elif cause.diagnosis == "vote-lost":
+            elif cause.diagnosis == "vote-lost" and _is_unwritten(voters[node]):
                 history += " before a restart"
             text = f"{history}; its Promise to {message.receiver} does not report proposal {n}"
             evidence = [
@@ -348,9 +348,14 @@ def _incomplete_promise(past: Past, message: Envelope) -> Violation | None:
     return None
 
 
+def _is_unwritten(message: Envelope) -> bool:
+    """Return whether a message came from a step that wrote nothing to the disk."""
+    return message.step is not None and not message.step.written
+
+
 def _hint_if_unwritten(message: Envelope, what: str) -> str:
     """Return a hint if a message that a restart has undone came from a step without a write."""
-    if message.step is None or message.step.written:
+    if not _is_unwritten(message):
         return ""
     return f"It wrote nothing to its disk in the step of that {what}, and has restarted since"
 
