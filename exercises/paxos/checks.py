@@ -650,6 +650,20 @@ def halves(s: Scenario) -> None:
     clients.wait()
 
 
+def _force_new_number(clients: Clients, proposer: str, *, rival: str, slot: int) -> None:
+    """Wait until a proposer whose messages are held starts again, and outbid it if it does not."""
+    s = clients.s
+    if s.wait_until(s.sends("Prepare"), RETRY_WAIT, may_time_out="it may resend its Accept"):
+        return
+    clients.ask(slot, rival)
+    deliver(s, rival, "Prepare", to=[proposer])
+    s.wait_until(
+        s.sends("Prepare", lambda message: message.sender == proposer),
+        RETRY_WAIT,
+        may_time_out="it may leave the slot to its rival",
+    )
+
+
 def majorities(s: Scenario) -> None:
     """Servers must count majorities correctly, under duplicates, crashes and partitions."""
     if len(s.nodes()) % 2 == 0:
@@ -663,8 +677,10 @@ def majorities(s: Scenario) -> None:
     clients.ask(1, proposer)
     deliver(s, proposer, "Prepare", to=[second, third], twice=True)
     deliver(s, proposer, "Accept", to=[second])
-    s.wait_until(s.sends("Prepare"), RETRY_WAIT, may_time_out="it may resend its Accept instead")
+    _force_new_number(clients, proposer, rival=third, slot=1)
     deliver(s, proposer, "Prepare", to=[fourth, fifth])
+    if _latest_held(s, proposer, proposer, "Prepare"):
+        s.wait(2 * REQUEST_LATENCY)  # Its new Accept waits for a round trip to its own acceptor.
     deliver(s, proposer, "Accept", to=[fourth])
     deliver(s, fourth, "Accepted", to=[proposer], twice=True)
     deliver(s, second, "Accepted", to=[proposer])
