@@ -323,7 +323,8 @@ def _read_public_files(course: Course, paths: list[Path]) -> Files:
         if path not in worked_answers and (marker := secret_marker(path, content)):
             raise CourseError(
                 f"{path} would be handed out, but it contains a solution or a hidden test, "
-                f"according to {marker}. Keep it in solutions/ only."
+                f"according to {marker}. Keep it in solutions/ only, or remove that marker if "
+                "the file has no secret."
             )
         files[path.relative_to(course.root).as_posix()] = content
     return files

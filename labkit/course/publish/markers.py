@@ -8,6 +8,7 @@ so are labkit's own markers in a place where they have no effect.
 import json
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +29,7 @@ _SECRET_NOTATIONS = {
     r"^#+ *HIDDEN\b|(?i:^## *hidden test *##)": _MOVE_TESTS,
     r"BEGIN MARK SCHEME|(?i:^\W*begin +mark(ing)? +scheme\W*$)": _MOVE_TEXT,
     r"^(\*\*|<strong>)SOLUTION\b": _MOVE_TEXT,
-    r"# (IGNORE|SEED)$|(?i:^(#+ *begin *|## *)ignore[ #]*$)": _MOVE_TEXT,
+    r"# (IGNORE|SEED)$|(?i:^#+ *begin *ignore[ #]*$|^## *ignore *##$)": _MOVE_TEXT,
 }
 _NOTATIONS = _SECRET_NOTATIONS | {
     r"^#+ *(HASHED +)?AUTOTEST|(?i:# *begin +test(s| +config)$|^## *test *##)": _MOVE_TESTS,
@@ -39,9 +40,12 @@ _NOTATIONS = _SECRET_NOTATIONS | {
 }
 # A remark such as "Answers are due" is refused too, which costs less than a leak.
 _ANSWER_OR_HINT = re.compile(r"<!--+\s*(answer|hint|solution)", re.IGNORECASE)
-# In a lab this is otter's mark of a written answer. In a unit it may introduce a worked example.
-_WRITTEN_SOLUTION = re.compile(r"(\*\*|<strong>)solution:?(\*\*|</strong>)", re.IGNORECASE)
-_TEXT_SUFFIXES = (".md", ".rmd", ".qmd", ".txt")
+# This is otter's mark of a written answer. In a unit's notebook it may introduce a worked example.
+_WRITTEN_SOLUTION = r"(?i:^(\*\*|<strong>)solution:?(\*\*|</strong>))"
+_ANSWER_COMMENT = r"(?i:<!--+\s*(answer|solution))"
+_SECRET = re.compile("|".join([*_SECRET_NOTATIONS, _WRITTEN_SOLUTION, _ANSWER_COMMENT]))
+# Every secret notation has one of these words. Looking for them first is many times faster.
+_SECRET_WORD = re.compile("solution|answer|hidden|scheme|ignore|seed")
 _SOLUTION_TAGS = ("otter_assign_solution_cell", "solution")
 _STUB = re.compile("YOUR (CODE|ANSWER) HERE")
 _INLINE_CODE = re.compile(r"(?<!`)`[^`\n]+`")
@@ -61,28 +65,32 @@ def refuse_ignored_markers(owner: Unit | Lab, solved: Any) -> None:
 
 def secret_marker(path: Path, content: bytes) -> str:
     """Return what marks an answer in a file that is copied as it is, or ""."""
-    suffix = path.suffix.lower()
-    if suffix not in (".py", ".ipynb", *_TEXT_SUFFIXES):
-        return ""
-    text = content.decode(errors="replace")
-    if suffix in _TEXT_SUFFIXES:  # A sentence may mention a marker in backticks.
-        text = _INLINE_CODE.sub("", text)
-    try:
-        all_cells = list(json.loads(text)["cells"])
-    except (ValueError, LookupError, TypeError):  # Any other file is like a single cell.
-        all_cells = [{"source": text}]
-
-    pattern = re.compile("|".join([*_SECRET_NOTATIONS, r"(?i:<!--+\s*(answer|solution))"]))
-    for cell in all_cells:
+    for cell in _cells_of(path, content):
         source = cells.source_of(cell)
         if _is_declared_solution(cell) and not _STUB.search(source):
             return "a cell's metadata"
-        # Searching only the comments is several times faster, and a course has much code.
-        lines = [line for line in source.splitlines() if "#" in line or suffix != ".py"]
-        for line in map(str.strip, lines):
-            if pattern.search(line):
+        for line in map(str.strip, source.splitlines()):
+            if _is_secret_marker(line):
                 return f"`{line}`"
     return ""
+
+
+def _cells_of(path: Path, content: bytes) -> list[Any]:
+    """Return a notebook's cells. Any other text is like a single cell, and a binary has none."""
+    if b"\0" in content:
+        return []
+    text = content.decode("utf-8-sig", errors="replace")
+    if path.suffix.lower() == ".ipynb":
+        with suppress(ValueError, LookupError, TypeError):
+            return list(json.loads(text)["cells"])
+    return [{"source": text}]
+
+
+def _is_secret_marker(line: str) -> bool:
+    if not _SECRET_WORD.search(line.lower()):
+        return False
+    # A sentence may mention a marker in backticks.
+    return bool(_SECRET.search(_INLINE_CODE.sub("", line) or line))
 
 
 def _is_declared_solution(cell: Any) -> bool:
@@ -134,7 +142,7 @@ def _advice(line: str, is_lab: bool) -> str:
         return f"Write exactly `{ANSWER}` or `{HINT}` as the first line of a Markdown cell."
     if is_lab and re.match(r"""predict\(($|["'])""", line):
         return "Only a unit hides the answer to a prediction, so move it into one."
-    if is_lab and _WRITTEN_SOLUTION.match(line):
+    if is_lab and re.match(_WRITTEN_SOLUTION, line):
         return _MOVE_TEXT
     if line.startswith(cells.BUG):
         return f"Move it below `{cells.BEGIN}`, or reword it if it is an ordinary comment."

@@ -96,6 +96,11 @@ def test_an_answer_is_noticed_in_a_file_that_is_only_copied() -> None:
         assert secret_marker(Path("extra.ipynb"), json.dumps({"cells": [cell]}).encode()), cell
     assert secret_marker(Path("extra.py"), b"x = 42  # SOLUTION\r\n")
     assert secret_marker(Path("notes.md"), b"```\n# BEGIN SOLUTION\nx = 42\n```")
+    assert secret_marker(Path("notes.md"), "**Solution:** 42".encode("utf-8-sig"))
+    assert secret_marker(Path("notes.html"), b"<strong>Solution:</strong> 42")
+    assert secret_marker(Path("node.go"), b"// BEGIN SOLUTION")
+    assert not secret_marker(Path("grid.json"), b'{"cells": [1, 2]}')
+    assert not secret_marker(Path("notes.md"), b"## Ignore\n\n## Solution")
     assert not secret_marker(Path("notes.md"), b"Write `# BEGIN SOLUTION` first.")
     assert not secret_marker(LAB.notebook, LAB.notebook.read_bytes())
 
