@@ -6,9 +6,9 @@ import inspect
 import linecache
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType, MethodType
 from typing import Any
 
 from labkit.authoring.exercise import Exercise
@@ -49,12 +49,14 @@ def invariant_problems(exercise: Exercise, folder: Path) -> Iterator[str]:
 
 def _first_assert(condition: Any, folder: Path) -> SourceLocation | None:
     """Find an `assert` in a function, or in a helper in `folder` that it names, directly or not."""
-    queue = [condition]
-    for function in queue:
-        while isinstance(function, partial):
-            function = function.func
-        function = inspect.unwrap(getattr(function, "__func__", function))
-        if not inspect.isfunction(function) or (place := definition_of(function)) is None:
+    queue = [(condition, None)]
+    visited_functions = set()
+    for helper, owner in queue:
+        function = _underlying_function(helper)
+        if not inspect.isfunction(function) or function in visited_functions:
+            continue
+        visited_functions.add(function)
+        if (place := definition_of(function)) is None:
             continue
         if not Path(place.file).resolve().is_relative_to(folder.resolve()):
             continue  # A library's assertions are about its own code.
@@ -65,8 +67,18 @@ def _first_assert(condition: Any, folder: Path) -> SourceLocation | None:
         for node in nodes:
             if isinstance(node, ast.Assert):
                 return SourceLocation(place.file, node.lineno, place.function)
-        queue += [helper for helper in _named_helpers(function) if helper not in queue]
+        queue += _named_values(function, helper.__self__ if inspect.ismethod(helper) else owner)
     return None
+
+
+def _underlying_function(value: Any) -> Any:
+    """Return the function inside a method, a property or a wrapper. Any other value stays."""
+    match value:
+        case partial(func=inner) | cached_property(func=inner) | property(fget=inner):
+            return _underlying_function(inner)
+        case MethodType(__func__=inner) | classmethod(__func__=inner):
+            return _underlying_function(inner)
+    return inspect.unwrap(value) if callable(value) else value
 
 
 def _catches_assertions(node: ast.AST) -> bool:
@@ -76,16 +88,24 @@ def _catches_assertions(node: ast.AST) -> bool:
     return False
 
 
-def _named_helpers(function: FunctionType) -> list[Any]:
-    """Return the callables that a function names, as `helper` or as `module_or_class.helper`."""
+def _named_values(function: FunctionType, owner: Any) -> list[tuple[Any, Any]]:
+    """Return what a function names, as `value` or `owner.value`, each with its owner or None.
+
+    Args:
+        function: A function or a method.
+        owner: The object through which it was reached, which a method calls `self`.
+    """
     names = list(_names_in(function.__code__))
-    values = [function.__globals__.get(name) for name in names]
+    variables = [function.__globals__[name] for name in names if name in function.__globals__]
     for cell in function.__closure__ or ():
         with suppress(ValueError):  # The variable was never assigned.
-            values.append(cell.cell_contents)
-    owners = [value for value in values if isinstance(value, ModuleType | type)]
-    values += [inspect.getattr_static(owner, name, None) for owner in owners for name in names]
-    return [value for value in values if callable(value) or isinstance(value, classmethod)]
+            variables.append(cell.cell_contents)
+    attributes = [
+        (inspect.getattr_static(variable, name, None), variable)
+        for variable in (*variables, owner)
+        for name in (*names, "__call__")
+    ]
+    return [(variable, None) for variable in variables] + attributes
 
 
 def _names_in(code: CodeType) -> Iterator[str]:

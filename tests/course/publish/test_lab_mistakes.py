@@ -20,6 +20,19 @@ class Helpers:
     @classmethod
     def inner(cls, node):
         assert node
+    def method(self, node):
+        return self.inner(node)
+    def harmless(self, node):
+        return bool(node)
+    @property
+    def value(self):
+        return self.inner(0)
+class Callable:
+    def __call__(self, node):
+        return outer(node)
+helpers = Helpers()
+bound = helpers.method
+called = Callable()
 def outer(node):
     return Helpers.inner(node)
 """
@@ -31,6 +44,12 @@ def outer(node):
         ("assert moment; return bool(moment)", r".*line 2\) relies on an `assert`.*"),
         ("return all(outer(node) for node in moment)", r".*line 7\) relies on an `assert`.*"),
         ("return Helpers.inner(moment)", r".*line 7\) relies on an `assert`.*"),
+        ("return helpers.method(moment)", r".*line 7\) relies on an `assert`.*"),
+        ("return Helpers().method(moment)", r".*line 7\) relies on an `assert`.*"),
+        ("return helpers.value", r".*line 7\) relies on an `assert`.*"),
+        ("return bound(moment)", r".*line 7\) relies on an `assert`.*"),
+        ("return called(moment)", r".*line 7\) relies on an `assert`.*"),
+        ("return helpers.harmless(moment)", ""),
         ("return holds(json.dumps(moment)) or statistics.variance(moment)", ""),
         ("try: outer(moment)\n    except AssertionError: return False", ""),
         ("bool(moment)", ".*always holds.*"),
