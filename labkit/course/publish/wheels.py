@@ -14,7 +14,7 @@ from pathlib import Path
 import labkit
 from labkit.catalog.stock import library_files
 from labkit.course.updates import pack
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, pip_command
 from labkit.explore.counterexamples import help_link
 
 _DISTRIBUTION = "labkit_course"
@@ -50,8 +50,8 @@ def class_wheel() -> tuple[str, bytes]:
         distribution = importlib.metadata.distribution(_DISTRIBUTION)
     except importlib.metadata.PackageNotFoundError:
         raise LabkitError(
-            "labkit is not installed, so its dependencies are unknown. Run `pip install -e .` in "
-            "its clone."
+            "labkit is not installed, so its dependencies are unknown. Run "
+            f"`{pip_command('install', '-e', '.')}` in its clone."
         ) from None
 
     headers = [
