@@ -61,7 +61,7 @@ _CHALLENGE = """
 _FIGURE = """
 <figure class="numbered{{ " still" if is_still }}" data-number="{{ number }}">
   <div><img alt="{{ description }}" loading="lazy" src="{{ address }}"></div>
-  <figcaption><strong>Figure {{ number }}.</strong> {{ caption }}</figcaption>
+  <figcaption><strong>Figure {{ number }}.</strong> {{ caption }}{{ notes|safe }}</figcaption>
 </figure>
 """
 
@@ -193,6 +193,7 @@ class Outputs:
             address=f"{self._media_url}/{name}",
             number=f"{self._unit_number}.{self._figure_count}",
             caption=caption,
+            notes=_extract_notes(image),
             is_still=is_still,
         )
         return str(html)
@@ -226,6 +227,12 @@ def _caption(image: Tag, cell: Any) -> str:
     description = str(image.get("alt", ""))
     title = _FIRST_SENTENCE.match(description)
     return title[0] if title else description
+
+
+def _extract_notes(image: Tag) -> str:
+    """Remove and return the list that explains a picture's numbers, which must float with it."""
+    notes = image.find_next_sibling()
+    return str(notes.extract()) if notes and notes.name == "ol" else ""
 
 
 def _stated_challenge(cell: Any) -> str:

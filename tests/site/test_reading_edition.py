@@ -13,6 +13,7 @@ from playwright.sync_api import Page, expect
 from pypdf import PdfReader
 
 from labkit.catalog import cells, read_course
+from labkit.check import History, timeline
 from labkit.site import api, book, lite, pyodide, reading
 from tests.harness.courses import labkit
 from tests.harness.site import Host, hosted
@@ -211,6 +212,14 @@ def test_a_heading_that_repeats_the_caption_is_left_out(tmp_path: Path) -> None:
     outputs = reading.Outputs(1, tmp_path, "media")
     html = outputs.rewrite(new_code_cell(), f"<p>Why?</p>{image}<p>Because.</p>{image}")
     assert re.findall("<p>(.*?)</p>", html) == ["Because."]
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_notes_on_a_timeline_are_part_of_its_figure(tmp_path: Path) -> None:
+    output = timeline(History("Ann: W(x)1 R(x)nil"))._repr_mimebundle_()["text/html"]
+    html = reading.Outputs(1, tmp_path, "media").rewrite(new_code_cell(), output)
+    (note,) = BeautifulSoup(html, "html.parser").select("li")
+    assert note.find_parent("figcaption")
 
 
 def test_the_switch_trades_scaffolding_for_answers_and_is_remembered(
