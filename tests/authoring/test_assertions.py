@@ -111,6 +111,14 @@ def test_a_bare_assertion_is_quoted():
     assert "helpers.py, line" in violation.statement
 
 
+@pytest.mark.usefixtures("slow")
+def test_the_code_in_a_rules_statement_is_set_as_code():
+    html = judged(lab(restart)).counterexample._repr_mimebundle_()["text/html"]
+    statement = html.partition("Violated:")[2].partition("</div>")[0]
+    assert "<code>" in statement
+    assert "`" not in statement
+
+
 def test_two_uses_of_a_helper_are_different_causes():
     assert judged(lab(restart)).cause != judged(lab(in_activity)).cause
 

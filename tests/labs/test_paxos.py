@@ -125,3 +125,16 @@ def test_a_shared_number_is_not_blamed_if_half_of_the_servers_count_as_a_majorit
     violation = suite.run(program, "majority", 3).violation
     assert "with the same number" in violation.message
     assert "had promises from 2 of 4 servers" in violation.hint
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_restart_is_named_only_if_the_step_of_a_forgotten_vote_wrote_nothing() -> None:
+    suite = lab_suite("paxos")
+    writes_promise = str(suite.wrong("forgets-in-a-crash-what-it-has-accepted"))
+    writes_nothing = writes_promise.replace(
+        "self.promise(msg.n)", "if msg.n > self.promised: self.promise(msg.n)"
+    )
+    for program in (writes_promise, writes_nothing):
+        violation = suite.run(program, "majority", 0).violation
+        assert "does not report" in violation.message
+        assert ("before a restart" in violation.message) == (program is writes_nothing)

@@ -272,6 +272,21 @@ def test_a_value_that_does_not_fit_is_not_drawn_as_none(monkeypatch):
 
 
 @pytest.mark.usefixtures("slow")
+def test_values_that_cannot_fit_are_not_written_down_first(monkeypatch):
+    write = picture._Writer.document
+    details = set()
+
+    def record(writer, numbers, detail):
+        details.add(detail)
+        return write(writer, numbers, detail)
+
+    monkeypatch.setattr(picture._Writer, "document", record)
+    monkeypatch.setattr(picture, "MAX_COMPRESSED_BYTES", 500)
+    assert replace(counterexample(program=GreedyHoarder)).picture
+    assert details and picture._Detail.ALL_CHANGES not in details
+
+
+@pytest.mark.usefixtures("slow")
 def test_the_list_of_steps_has_a_space_before_each_time():
     assert "Get(key=&#39;tea&#39;) at 0." in counterexample()._repr_mimebundle_()["text/html"]
 

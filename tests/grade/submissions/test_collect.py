@@ -124,6 +124,9 @@ def test_a_notebook_without_an_answer_never_displaces_one(answer, other, tmp_pat
     (truncated,) = collected(tmp_path, {answer: begun[:1000], other: blank})
     assert (truncated.file, truncated.others) == (answer, [other])
     assert truncated.error
+    damaged_zip = answer.replace(".ipynb", ".zip")
+    (damaged,) = collected(tmp_path, {damaged_zip: b"PK", other: blank})
+    assert (damaged.file, bool(damaged.error)) == (damaged_zip, True)
 
 
 def test_last_weeks_notebook_is_an_error_in_this_weeks_lab(tmp_path: Path) -> None:
