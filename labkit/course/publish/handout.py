@@ -320,7 +320,7 @@ def _read_public_files(course: Course, paths: list[Path]) -> Files:
     worked_answers = {unit.answers for unit in course.units}  # These are released on purpose.
     for path in paths:
         content = path.read_bytes()
-        if path not in worked_answers and (marker := secret_marker(path, content)):
+        if path not in worked_answers and (marker := secret_marker(content)):
             raise CourseError(
                 f"{path} would be handed out, but it contains a solution or a hidden test, "
                 f"according to {marker}. Keep it in solutions/ only, or remove that marker if "

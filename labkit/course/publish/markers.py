@@ -9,12 +9,12 @@ import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
 from labkit.catalog import Lab, Unit, cells
 from labkit.course.files.generated import refuse
 from labkit.course.publish.walkthrough import ANSWER, HINT
+from labkit.engine.data.shortening import shorten
 
 _MARK_CODE = f"Put the answer in a code cell, between the lines `{cells.BEGIN}` and `{cells.END}`."
 _MOVE_TESTS = "Move tests into a lab's checks.py or a unit's steps.py, which students can read."
@@ -41,11 +41,12 @@ _NOTATIONS = _SECRET_NOTATIONS | {
 # A remark such as "Answers are due" is refused too, which costs less than a leak.
 _ANSWER_OR_HINT = re.compile(r"<!--+\s*(answer|hint|solution)", re.IGNORECASE)
 # This is otter's mark of a written answer. In a unit's notebook it may introduce a worked example.
-_WRITTEN_SOLUTION = r"(?i:^(\*\*|<strong>)solution:?(\*\*|</strong>))"
+_WRITTEN_SOLUTION = r"(?i:^(\*\*|(<p>)?<strong>)solution:?(\*\*|</strong>))"
 _ANSWER_COMMENT = r"(?i:<!--+\s*(answer|solution))"
 _SECRET = re.compile("|".join([*_SECRET_NOTATIONS, _WRITTEN_SOLUTION, _ANSWER_COMMENT]))
-# Every secret notation has one of these words. Looking for them first is many times faster.
+# Every secret notation must have one of these words. Looking for them first is much faster.
 _SECRET_WORD = re.compile("solution|answer|hidden|scheme|ignore|seed")
+_MAX_QUOTED_LENGTH = 100  # A generated file may be a single line.
 _SOLUTION_TAGS = ("otter_assign_solution_cell", "solution")
 _STUB = re.compile("YOUR (CODE|ANSWER) HERE")
 _INLINE_CODE = re.compile(r"(?<!`)`[^`\n]+`")
@@ -63,34 +64,36 @@ def refuse_ignored_markers(owner: Unit | Lab, solved: Any) -> None:
     refuse(f"{owner.solved} is not released, because it could give an answer away", problems)
 
 
-def secret_marker(path: Path, content: bytes) -> str:
+def secret_marker(content: bytes) -> str:
     """Return what marks an answer in a file that is copied as it is, or ""."""
-    for cell in _cells_of(path, content):
+    for cell in _cells_of(content):
         source = cells.source_of(cell)
         if _is_declared_solution(cell) and not _STUB.search(source):
             return "a cell's metadata"
         for line in map(str.strip, source.splitlines()):
             if _is_secret_marker(line):
-                return f"`{line}`"
+                return f"`{shorten(line, _MAX_QUOTED_LENGTH)}`"
     return ""
 
 
-def _cells_of(path: Path, content: bytes) -> list[Any]:
-    """Return a notebook's cells. Any other text is like a single cell, and a binary has none."""
-    if b"\0" in content:
-        return []
-    text = content.decode("utf-8-sig", errors="replace")
-    if path.suffix.lower() == ".ipynb":
-        with suppress(ValueError, LookupError, TypeError):
-            return list(json.loads(text)["cells"])
+def _cells_of(content: bytes) -> list[Any]:
+    """Return a notebook's cells. Any other file is like a single cell."""
+    # Markers are ASCII, so this also finds them in UTF-16, which PowerShell writes.
+    text = content.replace(b"\0", b"").decode("utf-8-sig", errors="ignore")
+    with suppress(ValueError):
+        match json.loads(text):
+            case {"cells": [{"cell_type": _}, *_] as all_cells}:
+                return list(all_cells)
     return [{"source": text}]
 
 
 def _is_secret_marker(line: str) -> bool:
-    if not _SECRET_WORD.search(line.lower()):
-        return False
-    # A sentence may mention a marker in backticks.
-    return bool(_SECRET.search(_INLINE_CODE.sub("", line) or line))
+    return bool(_SECRET_WORD.search(line.lower()) and _SECRET.search(_without_mentions(line)))
+
+
+def _without_mentions(line: str) -> str:
+    """Remove what a sentence quotes in backticks. A quotation alone on its line stays."""
+    return _INLINE_CODE.sub("", line) or line
 
 
 def _is_declared_solution(cell: Any) -> bool:
@@ -128,9 +131,8 @@ def _source_problems(cell: Any, is_lab: bool) -> Iterator[str]:
         if is_in_solution or seals_cell:
             continue
 
-        # A sentence may mention a marker in backticks.
-        unquoted_line = _INLINE_CODE.sub("", line) if is_text else line
-        if advice := _advice(unquoted_line or line, is_lab):
+        unquoted_line = _without_mentions(line) if is_text else line
+        if advice := _advice(unquoted_line, is_lab):
             yield f"line {number}: labkit would hide nothing for `{line}`. {advice}"
 
 

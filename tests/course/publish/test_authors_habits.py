@@ -93,16 +93,17 @@ def test_a_marker_is_refused_unless_it_has_an_effect(owner, honoured, misplaced)
 
 def test_an_answer_is_noticed_in_a_file_that_is_only_copied() -> None:
     for cell in SECRETS:
-        assert secret_marker(Path("extra.ipynb"), json.dumps({"cells": [cell]}).encode()), cell
-    assert secret_marker(Path("extra.py"), b"x = 42  # SOLUTION\r\n")
-    assert secret_marker(Path("notes.md"), b"```\n# BEGIN SOLUTION\nx = 42\n```")
-    assert secret_marker(Path("notes.md"), "**Solution:** 42".encode("utf-8-sig"))
-    assert secret_marker(Path("notes.html"), b"<strong>Solution:</strong> 42")
-    assert secret_marker(Path("node.go"), b"// BEGIN SOLUTION")
-    assert not secret_marker(Path("grid.json"), b'{"cells": [1, 2]}')
-    assert not secret_marker(Path("notes.md"), b"## Ignore\n\n## Solution")
-    assert not secret_marker(Path("notes.md"), b"Write `# BEGIN SOLUTION` first.")
-    assert not secret_marker(LAB.notebook, LAB.notebook.read_bytes())
+        assert secret_marker(json.dumps({"cells": [cell]}).encode()), cell
+    assert secret_marker(b"x = 42  # SOLUTION\r\n")
+    assert secret_marker(b"```\n# BEGIN SOLUTION\nx = 42\n```")
+    for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+        assert secret_marker("**Solution:** 42".encode(encoding))
+    assert secret_marker(b"<p><strong>Solution:</strong> 42</p>")
+    assert secret_marker(b"// BEGIN SOLUTION")
+    assert not secret_marker(b'{"cells": [1, 2]}')
+    assert not secret_marker(b"## Ignore\n\n## Solution")
+    assert not secret_marker(b"Write `# BEGIN SOLUTION` first.")
+    assert not secret_marker(LAB.notebook.read_bytes())
 
 
 def images(**data: str) -> dict:
