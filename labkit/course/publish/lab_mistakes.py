@@ -34,7 +34,7 @@ def invariant_problems(exercise: Exercise, folder: Path) -> Iterator[str]:
     for invariant in dict.fromkeys(rule for rule in rules if isinstance(rule, Invariant)):
         if place := _first_assert(invariant.condition, folder):
             mistake = (
-                f"relies on an `assert` in {place.function}, whose failure would leave a student "
+                f"may reach an `assert` in {place.function}, whose failure would leave a student "
                 "without a mark (for an error of the lab itself, raise another exception)"
             )
         elif (place := definition_of(invariant.condition)) and _always_holds(place):
@@ -50,12 +50,12 @@ def invariant_problems(exercise: Exercise, folder: Path) -> Iterator[str]:
 def _first_assert(condition: Any, folder: Path) -> SourceLocation | None:
     """Find an `assert` in a function, or in a helper in `folder` that it names, directly or not."""
     queue = [(condition, None)]
-    visited_functions = set()
-    for helper, owner in queue:
-        function = _underlying_function(helper)
-        if not inspect.isfunction(function) or function in visited_functions:
+    visited = set()
+    for helper, holder in queue:
+        function, owner = _unwrap(helper, holder)
+        if not inspect.isfunction(function) or (function, id(owner)) in visited:
             continue
-        visited_functions.add(function)
+        visited.add((function, id(owner)))
         if (place := definition_of(function)) is None:
             continue
         if not Path(place.file).resolve().is_relative_to(folder.resolve()):
@@ -67,18 +67,20 @@ def _first_assert(condition: Any, folder: Path) -> SourceLocation | None:
         for node in nodes:
             if isinstance(node, ast.Assert):
                 return SourceLocation(place.file, node.lineno, place.function)
-        queue += _named_values(function, helper.__self__ if inspect.ismethod(helper) else owner)
+        queue += _named_values(function, owner)
     return None
 
 
-def _underlying_function(value: Any) -> Any:
-    """Return the function inside a method, a property or a wrapper. Any other value stays."""
+def _unwrap(value: Any, owner: Any) -> tuple[Any, Any]:
+    """Return the function inside a method, a property or a wrapper, and its `self` if known."""
     match value:
+        case MethodType():
+            return _unwrap(value.__func__, value.__self__)
+        case classmethod():
+            return _unwrap(value.__func__, owner)
         case partial(func=inner) | cached_property(func=inner) | property(fget=inner):
-            return _underlying_function(inner)
-        case MethodType(__func__=inner) | classmethod(__func__=inner):
-            return _underlying_function(inner)
-    return inspect.unwrap(value) if callable(value) else value
+            return _unwrap(inner, owner)
+    return (inspect.unwrap(value) if callable(value) else value), owner
 
 
 def _catches_assertions(node: ast.AST) -> bool:
@@ -89,7 +91,10 @@ def _catches_assertions(node: ast.AST) -> bool:
 
 
 def _named_values(function: FunctionType, owner: Any) -> list[tuple[Any, Any]]:
-    """Return what a function names, as `value` or `owner.value`, each with its owner or None.
+    """Return what a function names, each with the object whose attribute it is, or None.
+
+    An attribute is looked up in every object that the function names, since nothing tells which
+    of them a local variable holds.
 
     Args:
         function: A function or a method.
@@ -103,7 +108,7 @@ def _named_values(function: FunctionType, owner: Any) -> list[tuple[Any, Any]]:
     attributes = [
         (inspect.getattr_static(variable, name, None), variable)
         for variable in (*variables, owner)
-        for name in (*names, "__call__")
+        for name in names
     ]
     return [(variable, None) for variable in variables] + attributes
 

@@ -15,7 +15,7 @@ from tests.harness.suites import COURSE
 
 AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
 HELPERS = """
-import json, statistics
+import functools, json, statistics
 class Helpers:
     @classmethod
     def inner(cls, node):
@@ -27,12 +27,8 @@ class Helpers:
     @property
     def value(self):
         return self.inner(0)
-class Callable:
-    def __call__(self, node):
-        return outer(node)
 helpers = Helpers()
-bound = helpers.method
-called = Callable()
+bound = functools.partial(helpers.method)
 def outer(node):
     return Helpers.inner(node)
 """
@@ -41,14 +37,13 @@ def outer(node):
 @pytest.mark.parametrize(
     ("body", "problem"),
     [
-        ("assert moment; return bool(moment)", r".*line 2\) relies on an `assert`.*"),
-        ("return all(outer(node) for node in moment)", r".*line 7\) relies on an `assert`.*"),
-        ("return Helpers.inner(moment)", r".*line 7\) relies on an `assert`.*"),
-        ("return helpers.method(moment)", r".*line 7\) relies on an `assert`.*"),
-        ("return Helpers().method(moment)", r".*line 7\) relies on an `assert`.*"),
-        ("return helpers.value", r".*line 7\) relies on an `assert`.*"),
-        ("return bound(moment)", r".*line 7\) relies on an `assert`.*"),
-        ("return called(moment)", r".*line 7\) relies on an `assert`.*"),
+        ("assert moment; return bool(moment)", r".*line 2\) may reach an `assert`.*"),
+        ("return all(outer(node) for node in moment)", r".*line 7\) may reach an `assert`.*"),
+        ("return Helpers.inner(moment)", r".*line 7\) may reach an `assert`.*"),
+        ("return helpers.method(moment)", r".*line 7\) may reach an `assert`.*"),
+        ("return Helpers().method(moment)", r".*line 7\) may reach an `assert`.*"),
+        ("return helpers.value", r".*line 7\) may reach an `assert`.*"),
+        ("return bound(moment)", r".*line 7\) may reach an `assert`.*"),
         ("return helpers.harmless(moment)", ""),
         ("return holds(json.dumps(moment)) or statistics.variance(moment)", ""),
         ("try: outer(moment)\n    except AssertionError: return False", ""),
@@ -92,7 +87,7 @@ def test_the_stock_labs_use_no_undefined_name():
     ("command", "old", "new", "status", "output"),
     [
         (AUDIT, "(in_range,)", "(in_range)", 0, r"passed the audit.\n.*no wrong.*mutants/NAME"),
-        (AUDIT, "return all", "assert all", 1, "in_range .* relies on an `assert`"),
+        (AUDIT, "return all", "assert all", 1, "in_range .* may reach an `assert`"),
         (["release"], "return all", "all", 2, "in_range .* always holds"),
         (AUDIT, '"Add"', '"Dad"', 1, "may also be in exercises/first/checks.py"),
         (AUDIT, '"Replica"', '"Site"', 3, "`nodes` in checks.py lists 'Site'"),
