@@ -43,26 +43,13 @@ FOR_DEVELOPERS: Commands = {
     "node": ("labkit.cli.transport:node", "Run one node in its own process, on a real network."),
     "call": ("labkit.cli.transport:call", "Send a request to such a node, and print the reply."),
     "certificates": ("labkit.cli.transport:certificates", "Create TLS certificates for nodes."),
-    "maelstrom": (
-        "labkit.cli:maelstrom",
-        "Test nodes in any language, or run as a Maelstrom node.",
-    ),
+    "maelstrom": ("labkit.cli.transport:maelstrom", "Run a node that speaks Maelstrom's protocol."),
 }
 SECTIONS = {
     "For learners": FOR_LEARNERS,
     "For instructors": FOR_INSTRUCTORS,
     "For authors of labs": FOR_AUTHORS,
     "For developers of protocols": FOR_DEVELOPERS,
-}
-MAELSTROM: Commands = {
-    "serve": (
-        "labkit.maelstrom.serve:serve",
-        "Run a labkit node as a Maelstrom node, on stdin and stdout.",
-    ),
-    "test": (
-        "labkit.maelstrom.command:test",
-        "Test a node program, in any language, as Maelstrom does.",
-    ),
 }
 
 
@@ -113,11 +100,6 @@ def main() -> None:
             f"type this instead:\n  {command}",
             err=True,
         )
-
-
-@click.group(cls=LazyGroup, sections={"Commands": MAELSTROM})
-def maelstrom() -> None:
-    """Maelstrom both ways: test node programs in any language, or run a labkit node as one."""
 
 
 @click.command("doctor")

@@ -39,7 +39,7 @@ PINNED_VERSIONS = {
     "msgspec": "0.23.0",
     "networkx": "3.6.1",
 }
-NOT_IN_BROWSER = ("cli", "grade", "maelstrom")  # the packages of labkit that a browser cannot use
+NOT_IN_BROWSER = ("cli", "grade")  # the packages of labkit that a browser cannot use
 FRONTEND_SOURCES = "labkit/view/frontend/"  # a browser needs only the bundles made from them
 # IPython highlights only Python, and Pygments' lexers of other languages are a megabyte.
 NEEDED_LEXERS = ("__init__.py", "_mapping.py", "python.py", "special.py")

@@ -1,6 +1,5 @@
-"""The lab gossip: its cost measure, its node under Maelstrom, and its unit's tasks."""
+"""The lab gossip: its cost measure, its answer as a saved program, and its unit's tasks."""
 
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +13,7 @@ from labkit.course.program.assembly import Program
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
+from tests.harness.maelstrom import Served
 from tests.harness.suites import COURSE, lab_suite
 from exercises.gossip.rules import MAX_REPAIR_BYTES, cost, repair_messages
 
@@ -119,10 +119,18 @@ def test_a_counterexample_under_load_keeps_the_latencies_of_its_links() -> None:
 
 
 @pytest.mark.usefixtures("subprocesses")
-@pytest.mark.skipif(sys.platform == "win32", reason="labkit maelstrom needs Linux or macOS")
-def test_the_answer_runs_unchanged_under_maelstrom(capsys: pytest.CaptureFixture[str]) -> None:
-    run_cells(COURSE.lab("gossip").solved, "given", "solution", "maelstrom")
-    assert "\nVALID: " in capsys.readouterr().out
+@pytest.mark.timeout(120)
+def test_the_saved_answer_gossips_in_maelstroms_protocol(tmp_path: Path) -> None:
+    file = tmp_path / "replica.py"
+    code = f"from labkit.course import save_program\nsave_program({str(file)!r}, Replica)"
+    run_cells(COURSE.lab("gossip").solved, "given", "solution", then=code)
+    program = f"{file}:Replica"
+    with Served(name=program) as n1, Served(name=program, node_id="n2") as n2:
+        n1.init("n2").read()
+        n2.init("n1").read()
+        assert n1.ask("add", element=7, peer=n2) == {"type": "add_ok"}
+        while n2.ask("read", peer=n1)["value"] != [7]:
+            assert n1.ask("read", peer=n2) == {"type": "read_ok", "value": [7]}
 
 
 def test_saving_a_class_that_no_cell_defines_is_refused(tmp_path: Path) -> None:

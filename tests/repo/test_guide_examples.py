@@ -1,9 +1,6 @@
 """The Python examples run, in the guides that have no test of their own."""
 
-import json
 import re
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +15,7 @@ from labkit.check import History, linearizable
 from labkit.protocols.raft import RaftLog
 from labkit.view import Replay
 from tests.harness import courses
+from tests.harness.maelstrom import Served
 from tests.harness.suites import REPOSITORY
 
 
@@ -100,38 +98,15 @@ def test_the_challenge_of_the_guide_can_be_solved() -> None:
 @pytest.mark.usefixtures("slow")
 def test_the_players_rally_over_tcp() -> None:
     # the second needs IPython and a server of the reader's own
-    over_tcp, _, players = examples("real-network")
+    over_tcp, _, players, _ = examples("real-network")
     names: dict[str, Any] = {"__name__": "__main__"}
     exec(players + over_tcp, names)
     assert "rally 1" in [event.data for event in names["cluster"].trace.select("note")]
 
 
 @pytest.mark.usefixtures("subprocesses")
-@pytest.mark.parametrize(
-    ("number", "command", "asked", "answer"),
-    [
-        (0, ["node.py"], {"type": "read"}, {"type": "read_ok", "value": 0}),
-        (
-            1,
-            ["-m", "labkit.cli", "maelstrom", "serve", "node.py:EchoNode"],
-            {"type": "echo", "echo": 7},
-            {"echo": 7},
-        ),
-    ],
-)
-def test_the_maelstrom_nodes_answer(
-    number: int, command: list[str], asked: dict, answer: dict, tmp_path: Path
-) -> None:
-    (tmp_path / "node.py").write_text(examples("maelstrom")[number], "utf-8")
-    bodies = [
-        {"type": "init", "node_id": "n0", "node_ids": ["n0"], "msg_id": 1},
-        asked | {"msg_id": 2},
-    ]
-    lines = "".join(json.dumps({"src": "c1", "dest": "n0", "body": body}) + "\n" for body in bodies)
-    done = subprocess.run(
-        [sys.executable, *command], input=lines, capture_output=True, text=True, cwd=tmp_path
-    )
-    assert (
-        json.loads(done.stdout.splitlines()[-1])["body"].items()
-        >= (answer | {"in_reply_to": 2}).items()
-    )
+def test_the_maelstrom_node_answers(tmp_path: Path) -> None:
+    (tmp_path / "echo.py").write_text(examples("real-network")[-1], "utf-8")
+    with Served(name=f"{tmp_path}/echo.py:EchoNode") as node:
+        node.init().read()
+        assert node.ask("echo", echo=7) == {"type": "echo_ok", "echo": 7}

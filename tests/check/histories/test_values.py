@@ -6,7 +6,6 @@ import pytest
 
 from labkit import LabkitError
 from labkit.check import History, RegisterModel, consistent, linearizable, serializable
-from labkit.maelstrom.protocol import canonical
 
 DIFFERENT = [
     (1, True),
@@ -89,4 +88,3 @@ def test_booleans_are_exported_as_json_booleans():
     history = History(call("write", 1, key=True) + call("read", key=True, value=[False]))
     document = json.loads(json.dumps(linearizable(history, "register").document()))
     assert document["key"] is True and document["operation"]["result"][0] is False
-    assert canonical(history.operations[1].result) == "[false]"

@@ -1,84 +1,33 @@
 """A labkit node as a Maelstrom node: driven line by line, as a host would."""
 
 import json
-import subprocess
-import sys
 from collections.abc import Callable, Iterator
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from labkit import Cluster, Error, Message, MessageError, Node, RemoteError, on
 from labkit.check import History
 from labkit.transport.maelstrom_codec import BodyCodec, snake
-from tests.maelstrom import served
+from tests.harness.maelstrom import Served
+from tests.transport import served
 
-HERE = Path(__file__).parent
 LARGEST_OF_JAVASCRIPT = 1 << 53
-
-
-class Served:
-    """A node in a process of its own.
-
-    `ask` sends a request and returns the next body that it writes.
-    """
-
-    def __init__(self, *arguments: str, name: str = "served.py:Keeper"):
-        command = [sys.executable, "-m", "labkit.cli", "maelstrom", "serve", name, *arguments]
-        pipe = subprocess.PIPE
-        self.process = subprocess.Popen(
-            command, cwd=HERE, stdin=pipe, stdout=pipe, stderr=pipe, text=True, bufsize=1
-        )
-        self.sent = 0
-
-    def write(self, body: dict[str, Any], src: str = "c1") -> None:
-        assert self.process.stdin is not None
-        self.process.stdin.write(
-            json.dumps({"id": 0, "src": src, "dest": "n1", "body": body}) + "\n"
-        )
-        self.process.stdin.flush()
-
-    def read(self) -> dict[str, Any]:
-        assert self.process.stdout is not None
-        return json.loads(self.process.stdout.readline())
-
-    def ask(self, type: str, **fields: Any) -> dict[str, Any]:
-        self.sent += 1
-        self.write({"type": type, "msg_id": self.sent, **fields})
-        answer = self.read()
-        assert (answer["src"], answer["dest"]) == ("n1", "c1")
-        assert answer["body"].pop("in_reply_to") == self.sent
-        return answer["body"]
-
-    def init(self, *peers: str) -> "Served":
-        self.sent += 1
-        self.write(
-            {"type": "init", "msg_id": self.sent, "node_id": "n1", "node_ids": ["n1", *peers]}
-        )
-        return self
-
-    def end(self) -> tuple[int, str]:
-        """The exit status after the end of stdin, and what it logged."""
-        _, errors = self.process.communicate(timeout=30)
-        return self.process.returncode, errors
 
 
 Serve = Callable[..., Served]
 
 
 @pytest.fixture
-def serve(subprocesses: None) -> Iterator[Serve]:
-    started: list[Served] = []
+def serve(subprocesses: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
+    monkeypatch.chdir(Path(__file__).parent)
+    with ExitStack() as nodes:
 
-    def start(*arguments: str, **options: str) -> Served:
-        started.append(Served(*arguments, **options))
-        return started[-1]
+        def start(*arguments: str, name: str = "served.py:Keeper") -> Served:
+            return nodes.enter_context(Served(*arguments, name=name))
 
-    yield start
-    for node in started:
-        node.process.kill()
-        node.process.communicate()
+        yield start
 
 
 def test_a_node_starts_at_init_answers_by_type_and_ends_with_its_stdin(serve: Serve) -> None:
