@@ -183,7 +183,7 @@ def _findings(result: Audit) -> Iterator[tuple[str, bool]]:
     course = current_course()
     lab = course.lab(suite.exercise.name)
     problems = [
-        *invariant_problems(suite.exercise, lab.folder.parent),
+        *invariant_problems(suite.exercise),
         *name_problems(cells.texts(lab.solved, "code")),
         *result.problems,
     ]

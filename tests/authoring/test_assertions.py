@@ -1,10 +1,11 @@
 """The obvious way to write a lab: with `assert` and `@invariant`."""
 
 import re
+from types import SimpleNamespace
 
 import pytest
 
-from labkit import Message, Node, on
+from labkit import Cluster, Message, Node, on
 from labkit.authoring import Adversary, Crashes, Exercise, Part, Rule, SystemModel, invariant
 from labkit.authoring.audit import audit
 from labkit.authoring.exercise import builder
@@ -15,6 +16,7 @@ from labkit.course.publish.contract import contract
 from labkit.course.publish.scaffold import TEMPLATE
 from labkit.engine.data import tracebacks
 from labkit.errors import LabkitError
+from labkit.explore import explore
 from labkit.explore.scenarios import assertions
 from tests.harness.suites import REPOSITORY
 
@@ -137,14 +139,68 @@ def test_an_assertion_in_labkit_or_a_rule_is_the_labs_error():
 
     rule = Rule("Broken", "It fails.")
     rule.on_end(fail)
+    in_labkit = defined_elsewhere(f"{tracebacks.__file__}.other")
     for exercise in (
-        lab(defined_elsewhere(f"{tracebacks.__file__}.other")),
+        lab(in_labkit),
         lab(lambda s: s.wait(0.1), rule),
         lab(lambda s: rule(s.cluster.trace)),
-        lab(restart, invariant(fail)),
+        lab(set_seven, fail),
+        lab(restart, invariant(lambda moment: in_labkit(SimpleNamespace(now=0)))),
+        lab(restart, invariant(lambda moment: rule(Cluster(Durable, size=1).trace))),
+        lab(restart, invariant(lambda moment: 1 / 0)),
     ):
         with pytest.raises((AssertionError, LabkitError)):
             judged(exercise)
+
+
+INVARIANT = """
+import unittest, numpy.testing
+def helper(number):
+    assert number < 7, f"n1 has {number}."
+def small(moment):
+    number = moment.state["n1"]["number"]
+    BODY
+"""
+
+
+def invariant_that_does(body):
+    names = {"__name__": "checks"}
+    exec(tracebacks.compile_cell("checks.py", INVARIANT.replace("BODY", body)), names)
+    return invariant(names["small"])
+
+
+def set_seven(s):
+    s.invoke("c1", "n1", "Set", number=7)
+    s.wait(1.0)
+
+
+@pytest.mark.parametrize(
+    ("body", "message"),
+    [
+        ("assert number < 7, 'too large'", "too large"),
+        ("assert number < 7", "`number < 7` does not hold in small"),
+        ("for check in [helper]: check(number)", "n1 has 7"),
+        ("if number: raise AssertionError", "a condition does not hold in small"),
+        ("unittest.TestCase().assertLess(number, 7)", "7 not less than 7"),
+        ("numpy.testing.assert_array_less(number, 7, 'too large')", "Arrays .* too large .*"),
+    ],
+)
+def test_a_failed_assertion_in_an_invariant_is_its_violation(body, message):
+    result = judged(lab(set_seven, invariant_that_does(body)))
+    assert (result.points, result.cause) == (0, ("small", ""))
+    example = result.counterexample
+    assert re.fullmatch(message, example.violation.message)
+    assert any(fact.attribute == "number" for fact in example.violation.evidence)
+    assert example.replay().violation == example.violation
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("strategy", ["auto", "exhaustive"])
+def test_a_search_reports_a_failed_assertion_in_an_invariant(strategy):
+    rules = [invariant_that_does("helper(number)")]
+    model = SystemModel(clusters=1, asynchronous=True)
+    report = explore(Durable, set_seven, rules, model, strategy=strategy)
+    assert report.counterexample.violation.message == "n1 has 7"
 
 
 def test_an_assertion_in_a_node_explains_that_of_the_scenario():

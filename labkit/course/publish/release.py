@@ -109,7 +109,7 @@ def generated_files(
     if isinstance(owner, Lab):
         _validate_cells(owner, solved)
         _validate_code(course, owner, solved)
-        problems = list(invariant_problems(load(owner.name), owner.folder.parent))
+        problems = list(invariant_problems(load(owner.name)))
         refuse(f"The lab {owner.name!r} cannot be released", problems)
     elif owner.released and not owner.answers.is_file():
         raise CourseError(

@@ -212,11 +212,20 @@ def enclosing_loops(stack: Sequence[SourceLocation]) -> list[SourceLocation]:
 
 
 def asserted_condition(place: SourceLocation) -> str:
-    """Return the condition of the `assert` statement at a line, or "" if there is none."""
+    """Quote the condition of the `assert` statement at a line, or else return "a condition"."""
     for node in _syntax_nodes(place.file):
         if isinstance(node, ast.Assert) and node.lineno <= place.line <= (node.end_lineno or 0):
-            return ast.unparse(node.test)
-    return ""
+            return f"`{ast.unparse(node.test)}`"
+    return "a condition"
+
+
+def assertion_message(error: Exception) -> str:
+    """Return the message of a program's failed assertion, or quote its condition if it has none."""
+    # The assertions of NumPy, unittest and pytest spread their messages over several lines.
+    if message := " ".join(str(error).split()):
+        return message.removesuffix(".")
+    place = program_stack(error)[-1]
+    return f"{asserted_condition(place)} does not hold in {place.function}"
 
 
 def function_at(place: SourceLocation) -> ast.FunctionDef | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 import math
+import traceback
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Any
@@ -19,7 +20,7 @@ from labkit.check.runs.past import Past
 from labkit.check.runs.rules import Rule, first_violation
 from labkit.check.runs.steps import Step, read_steps
 from labkit.engine.data.changes import NodeState
-from labkit.engine.data.tracebacks import describe_error
+from labkit.engine.data.tracebacks import assertion_message, describe_error, is_hidden
 from labkit.engine.data.violation import Evidence
 from labkit.engine.trace.descriptions import describe
 from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState
@@ -115,7 +116,7 @@ class Invariant:
         """Check the condition in one state.
 
         Raises:
-            LabkitError: The condition raised an exception.
+            LabkitError: The condition raised an exception other than an assertion of its own.
         """
         try:
             result = self.condition(moment)
@@ -124,6 +125,8 @@ class Invariant:
         except Unreadable as error:
             raise Unreadable(f"the invariant {self.__name__} failed: {error}") from error
         except Exception as error:
+            if _is_authors_assertion(error):
+                return Violation(assertion_message(error), property=self.__name__)
             raise LabkitError(
                 f"the invariant {self.__name__} raised {describe_error(error)}. The state, which "
                 f"has only the running nodes, was {moment.state}"
@@ -143,6 +146,13 @@ class Invariant:
         )
 
 
+def _is_authors_assertion(error: Exception) -> bool:
+    """Return whether a condition has failed an assertion, itself or in a helper outside labkit."""
+    _, *condition_frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    is_in_labkit = any(is_hidden(frame.f_code.co_filename) for frame in condition_frames)
+    return isinstance(error, AssertionError) and not is_in_labkit
+
+
 def _state_after(step: Step, trace: Trace) -> NodeState:
     is_lab = trace.form == "plain" and not trace.programs
     return _LearnerState(step) if is_lab else NodeState(step.after)
@@ -154,7 +164,8 @@ def invariant(condition: Callable[[ClusterState], Any]) -> Invariant:
     Args:
         condition: Gets the state, whose attribute `state` maps each running node to its public
             attributes. It returns True or None if the invariant holds, and otherwise False, a
-            sentence that says what is wrong, or a `Violation`. Reports quote its docstring.
+            sentence that says what is wrong, or a `Violation`. A failed `assert` in it, or in a
+            helper that it calls, is a violation too. Reports quote its docstring.
 
     Example:
         >>> from labkit import Node

@@ -9,7 +9,12 @@ from types import CodeType
 
 from labkit.check import Evidence, Past, Violation, cite_stall, describe_value
 from labkit.engine.data.course_modules import is_course_module
-from labkit.engine.data.tracebacks import asserted_condition, is_hidden, program_stack
+from labkit.engine.data.tracebacks import (
+    asserted_condition,
+    assertion_message,
+    is_hidden,
+    program_stack,
+)
 from labkit.explore.scenarios.scenario import Scenario
 
 PROPERTY = "Assertion"  # the title of the rule that a run violates by failing an `assert`
@@ -40,21 +45,19 @@ def assertion_violation(s: Scenario, error: Exception) -> Violation:
     """Return the violation for an `assert` that has just failed."""
     stack = program_stack(error)
     place = stack[-1]
-    condition = asserted_condition(place)
-    requirement = f"`{condition}`" if condition else "a condition"
     # The name of a cell's file means nothing to a reader.
     file = PurePath(place.file)
     origin = f"{file.name}, line {place.line}" if file.stem.isidentifier() else f"line {place.line}"
     past = Past.of(s.cluster.trace)
     return Violation(
-        str(error).removesuffix(".") or f"{requirement} does not hold in {place.function}",
+        assertion_message(error),
         # Shrinking must not drift to another assertion, even if both are made by one helper.
         diagnosis="-".join(f"{caller.function}-{caller.line}" for caller in stack),
         evidence=_cite_attributes(s, past, error) or _cite_last_call(past),
         property=PROPERTY,
         seq=max(0, len(s.cluster.trace) - 1),
         time=s.now,
-        statement=f"The scenario asserts {requirement} ({origin}).",
+        statement=f"The scenario asserts {asserted_condition(place)} ({origin}).",
     )
 
 

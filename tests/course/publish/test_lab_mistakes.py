@@ -1,7 +1,8 @@
 """The author of a lab learns of a slip before any student does."""
 
+import csv
 import re
-from pathlib import Path
+import shutil
 
 import pytest
 
@@ -14,51 +15,29 @@ from tests.harness.courses import labkit, replace_in
 from tests.harness.suites import COURSE
 
 AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
-HELPERS = """
-import functools, json, statistics
-class Helpers:
-    @classmethod
-    def inner(cls, node):
-        assert node
-    def method(self, node):
-        return self.inner(node)
-    def harmless(self, node):
-        return bool(node)
-    @property
-    def value(self):
-        return self.inner(0)
-helpers = Helpers()
-bound = functools.partial(helpers.method)
-def outer(node):
-    return Helpers.inner(node)
-"""
 
 
 @pytest.mark.parametrize(
     ("body", "problem"),
     [
-        ("assert moment; return bool(moment)", r".*line 2\) may reach an `assert`.*"),
-        ("return all(outer(node) for node in moment)", r".*line 7\) may reach an `assert`.*"),
-        ("return Helpers.inner(moment)", r".*line 7\) may reach an `assert`.*"),
-        ("return helpers.method(moment)", r".*line 7\) may reach an `assert`.*"),
-        ("return Helpers().method(moment)", r".*line 7\) may reach an `assert`.*"),
-        ("return helpers.value", r".*line 7\) may reach an `assert`.*"),
-        ("return bound(moment)", r".*line 7\) may reach an `assert`.*"),
-        ("return helpers.harmless(moment)", ""),
-        ("return holds(json.dumps(moment)) or statistics.variance(moment)", ""),
-        ("try: outer(moment)\n    except AssertionError: return False", ""),
+        ("assert moment", ""),
+        ("if moment: raise AssertionError", ""),
+        ("helper(moment)", ""),
+        ("for check in CHECKS: check(moment)", ""),
+        ("leader = helpers.only_leader(moment); return True", ""),
+        ("import numpy; numpy.testing.assert_equal(moment, 1)", ""),
         ("bool(moment)", ".*always holds.*"),
         ("if moment: return True", ".*always holds.*"),
         ("if moment: return False", ""),
         ("return bool(moment)", ""),
     ],
 )
-def test_an_invariant_must_return_its_violation(body, problem):
+def test_an_invariant_is_refused_only_if_it_cannot_fail(body, problem):
     names = {}
-    exec(compile_cell("checks.py", f"def holds(moment):\n    {body}{HELPERS}"), names)
+    exec(compile_cell("checks.py", f"def holds(moment):\n    {body}"), names)
     rules = (invariant(names["holds"]), invariant(lambda moment: False))
     exercise = Exercise("Lab", ("Site",), tuple(Part(name, "", 1, print, rules) for name in "ab"))
-    assert re.fullmatch(problem, "\n".join(invariant_problems(exercise, Path())))
+    assert re.fullmatch(problem, "\n".join(invariant_problems(exercise)))
 
 
 @pytest.mark.parametrize(
@@ -87,7 +66,7 @@ def test_the_stock_labs_use_no_undefined_name():
     ("command", "old", "new", "status", "output"),
     [
         (AUDIT, "(in_range,)", "(in_range)", 0, r"passed the audit.\n.*no wrong.*mutants/NAME"),
-        (AUDIT, "return all", "assert all", 1, "in_range .* may reach an `assert`"),
+        (AUDIT, "return all", "assert all", 0, "passed the audit"),
         (["release"], "return all", "all", 2, "in_range .* always holds"),
         (AUDIT, '"Add"', '"Dad"', 1, "may also be in exercises/first/checks.py"),
         (AUDIT, '"Replica"', '"Site"', 3, "`nodes` in checks.py lists 'Site'"),
@@ -117,3 +96,25 @@ def test_a_long_error_of_the_lab_shows_where_it_was_cut():
     with pytest.raises(ValueError, match="state") as raised:
         raise ValueError("state " * 100)
     assert re.search(r"state ?…\)$", str(as_submission_error(raised.value)))
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_the_grader_marks_a_program_that_fails_the_assertion_of_an_invariant(course, tmp_path):
+    lab = course.lab("first")
+    assertion = 'assert moment.state.get("n1", {}).get("largest", 0) < 1, "n1 has grown"'
+    replace_in(lab.folder / "checks.py", "return all", f"{assertion}\n    assert all")
+    use_course(COURSE.root)  # so that the edited file is imported anew
+    assert labkit("release", "--course", course.root).exit_code == 0
+    submissions = tmp_path / "submissions"
+    submissions.mkdir()
+    shutil.copy(lab.solved, submissions / "ann.ipynb")
+
+    result = labkit("grade", submissions, "--lab", "first", "--out", tmp_path / "grades")
+    assert result.exit_code == 0, result.output
+    (marks,) = (tmp_path / "grades").rglob("grades.csv")
+    (row,) = csv.DictReader(marks.read_text("utf-8-sig").splitlines())
+    assert float(row["score"]) == 0, row
+    (page,) = (tmp_path / "grades").rglob("ann.html")
+    feedback = page.read_text("utf-8")
+    assert "n1 has grown" in feedback
+    assert "<iframe" in feedback
