@@ -20,7 +20,6 @@ from labkit.course.files.manifest import MANIFEST, read_manifest
 from labkit.course.program import ipython_startup
 from labkit.course.publish import folders, self_study, start_page
 from labkit.course.publish.text import START
-from labkit.course.publish.trust import trust_new_notebooks
 from labkit.course.updates.sources import is_url
 from labkit.course.updates.state import SELF_STUDY
 from labkit.errors import LabkitError
@@ -77,7 +76,6 @@ def start(arguments: tuple[str, ...], source: str | None, force: bool, no_lab: b
         _prepare(folder, source, force=force, no_lab=no_lab)
         read_course(folder)  # raises if the folder is unusable
         folders.remember(folder)
-        trust_new_notebooks(folder)
 
     if not no_lab:
         _show_progress(folder)

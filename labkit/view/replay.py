@@ -76,9 +76,8 @@ title="{{ title }}: a recording of the run" \
 _STILL = """
 <div class="labkit-still">
   {{ picture.html() }}
-  <p>This is a still image of a recording. It plays here if scripts are allowed\
-{% if is_shared %} and the notebook's player is there, which running its cells restores\
-{% endif %}.</p>
+  <p>This is a still image, because this page cannot play the saved recording. In a notebook, \
+run its cell again to play it.</p>
 </div>
 """
 _PAGE = """
@@ -223,7 +222,7 @@ class Replay:
         player = "" if is_shared else assets.packed_player()
         page = self._page(data, player, still=None)
         picture = pictures.still(pictures.Footage(data))
-        still = markup(_STILL, picture=picture, is_shared=is_shared)
+        still = markup(_STILL, picture=picture)
         offer = take_over.Offer(self.subject, self.views, self.layout, self._focus, self.speed)
         html = markup(
             _FRAGMENT,

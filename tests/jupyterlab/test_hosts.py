@@ -7,10 +7,7 @@ import json
 import pytest
 from playwright.sync_api import expect
 
-from labkit import Cluster
-from labkit.view import Replay
 from tests.harness.browser import inspect
-from tests.view.election import Raft
 
 CELLS = [
     "from labkit import Cluster\nfrom tests.view.election import Raft",
@@ -52,27 +49,30 @@ def test_run_all_shows_the_live_view_and_its_keys_do_not_reach_the_notebook(lab,
         assert any("text/html" in output.get("data", {}) for output in outputs[1])
 
 
-def test_a_notebook_that_is_not_trusted_shows_still_and_table(lab):
+def test_an_untrusted_notebook_shows_stills_until_their_cells_are_run_again(lab):
     lab.guard.allow("widget model not found")
-    path = lab.write("stranger.ipynb", *CELLS)
+    cluster = "cluster = Cluster(Raft, size=5, seed=7)\ncluster.run(0.5)\ncluster"
+    # The first two replays hold the players, and the last one must find them.
+    replay = "from labkit.view import Replay\nReplay(cluster)"
+    path = lab.write("stranger.ipynb", CELLS[0], cluster, replay, replay, replay)
+    page = lab.open(path, height=3000)
+    lab.run_all(page)
+    lab.wait_idle(page)
+    lab.save(page)
+    page.close()
     notebook = json.loads((lab.root / path).read_text())
-    cluster = Cluster(Raft, size=5, seed=7)
-    cluster.run(1.0)
-    for cell, shown in zip(
-        notebook["cells"][1:], (Replay(cluster.trace, at=0.5), cluster), strict=True
-    ):
-        data = shown._repr_mimebundle_()
-        cell["outputs"] = [{"output_type": "display_data", "metadata": {}, "data": data}]
-    # written by another: not signed by this server
+    notebook["metadata"]["title"] = "This change makes the signature invalid"
     (lab.root / path).write_text(json.dumps(notebook))
 
-    page = lab.open(path, kernel=False)
+    page = lab.open(path, height=3000)
     expect(page.locator(".labkit-still table").first).to_be_visible()
-    expect(page.locator(".labkit-still img")).to_have_count(2)
+    expect(page.get_by_text("run its cell again").filter(visible=True)).to_have_count(3)
     expect(page.locator("iframe[srcdoc]")).to_have_count(0)
-    for number in range(2):
-        picture = page.locator(".labkit-still img").nth(number)
-        assert (
-            picture.evaluate("async (img) => { await img.decode(); return img.naturalWidth; }")
-            > 100
-        )
+    pictures = page.locator(".labkit-still img")
+    expect(pictures).to_have_count(4)
+    for picture in pictures.all():
+        assert picture.evaluate("img => img.decode().then(() => img.naturalWidth)") > 100
+
+    page.locator(".jp-CodeCell .cm-content").last.click()
+    page.keyboard.press("Control+Enter")
+    expect(page.frame_locator(".labkit-replay iframe").locator(".lk-node")).to_have_count(5)

@@ -1,21 +1,17 @@
 """The diagrams that a learner sees without running a cell: how they are released and updated."""
 
-import json
-from contextlib import closing
 from pathlib import Path
 
 import nbformat
 import pytest
-from nbformat.sign import NotebookNotary
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
 
 from labkit.catalog import Unit, cells, use_course
 from labkit.course.program.definitions import Cell
 from labkit.course.program.skipped_cells import needed_names
 from labkit.course.publish.diagrams import missing_diagrams
-from labkit.course.publish.trust import has_only_inert_outputs
 from labkit.course.updates.merging import merge_notebook
-from tests.harness.courses import labkit, replace_in
+from tests.harness.courses import labkit
 from tests.harness.suites import COURSE
 
 SVG = {"image/svg+xml": "<svg/>"}
@@ -91,50 +87,6 @@ def test_an_update_keeps_what_a_student_made_of_a_diagram(students, new_source, 
     merged = merge_notebook(*(new_notebook(cells=[cell]) for cell in versions))
     cell = merged.notebook["cells"][0]
     assert (cell["source"], cell["outputs"][0]["data"], merged.note_count) == expected
-
-
-@pytest.mark.usefixtures("slow")
-def test_jupyter_trusts_a_notebook_only_as_it_was_handed_out(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setenv("JUPYTER_DATA_DIR", str(tmp_path / "jupyter"))
-    unit = unit_with(tmp_path / "course", diagram("draw()", TABLE))
-    assert labkit("release").exit_code == 0
-    file = unit.root / "labkit-work" / "notebooks" / unit.notebook.name
-
-    def is_trusted_after_start() -> bool:
-        assert labkit("start", unit.root / "labkit-work", "--no-lab").exit_code == 0
-        notary = NotebookNotary(data_dir=str(tmp_path / "jupyter"))
-        signature = notary.compute_signature(nbformat.read(file, as_version=4))
-        with closing(notary.store) as store:
-            return store.check_signature(signature, notary.algorithm)
-
-    assert is_trusted_after_start()
-    replace_in(file, "<table>", "<script>")
-    assert not is_trusted_after_start()
-
-    replace_in(unit.solved, "<table>", "<script>")
-    assert labkit("release").exit_code == 0
-    file.unlink()
-    assert not is_trusted_after_start()
-
-
-@pytest.mark.parametrize(
-    "data",
-    [
-        {"application/javascript": "alert(1)"},
-        {"image/svg+xml": "<svg/>"},
-        {"text/html": ["<scr", "ipt>alert(1)"]},
-        {"text/html": '<img src="x" onerror="alert(1)">'},
-        {"text/html": '<style><p title="</style><script>alert(1)</script>">'},
-        {"text/html": '<iframe src="x">'},
-    ],
-)
-def test_an_output_that_may_run_a_script_is_not_inert(data: dict) -> None:
-    assert not has_only_inert_outputs({"cells": [{"outputs": [{"data": data}]}]})
-
-
-def test_the_stock_notebooks_have_only_inert_outputs() -> None:
-    for entry in COURSE.entries:
-        assert has_only_inert_outputs(json.loads(entry.notebook.read_bytes())), entry.name
 
 
 @pytest.mark.usefixtures("slow")
