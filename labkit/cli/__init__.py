@@ -51,17 +51,11 @@ SECTIONS = {
     "For authors of labs": FOR_AUTHORS,
     "For developers of protocols": FOR_DEVELOPERS,
 }
+COMMANDS = FOR_LEARNERS | FOR_INSTRUCTORS | FOR_AUTHORS | FOR_DEVELOPERS
 
 
 class LazyGroup(click.Group):
     """A group that prints its help without importing its commands."""
-
-    def __init__(self, *arguments: Any, sections: dict[str, Commands], **options: Any):
-        super().__init__(*arguments, **options)
-        self.sections = sections
-        self.lazy: Commands = {}
-        for commands in sections.values():
-            self.lazy |= commands
 
     def main(self, *arguments: Any, **options: Any) -> Any:  # type: ignore[override]
         # On Windows, piped output has a legacy encoding that lacks characters such as arrows.
@@ -71,24 +65,22 @@ class LazyGroup(click.Group):
         return super().main(*arguments, **options)
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return list(self.lazy)
+        return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in self.lazy:
+        if cmd_name not in COMMANDS:
             return None
-        location, _ = self.lazy[cmd_name]
+        location, _ = COMMANDS[cmd_name]
         module, _, attribute = location.partition(":")
         return getattr(importlib.import_module(module), attribute)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        for heading, commands in self.sections.items():
+        for heading, commands in SECTIONS.items():
             with formatter.section(heading):
                 formatter.write_dl([(name, line) for name, (_, line) in commands.items()])
 
 
-@click.group(
-    cls=LazyGroup, sections=SECTIONS, context_settings={"help_option_names": ["-h", "--help"]}
-)
+@click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="labkit-course")
 def main() -> None:
     """labkit: a distributed-systems laboratory in Jupyter."""

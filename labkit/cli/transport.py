@@ -192,13 +192,12 @@ def maelstrom() -> None:
 
 
 @maelstrom.command()
-@click.argument("program", metavar="MODULE:CLASS")
+@click.argument("program")
 @click.option("--data", type=FOLDER, help="A folder for the node's disk; else it is in memory.")
 def serve(program: str, data: Path | None) -> None:
     """Run a labkit node as a Maelstrom node, on stdin and stdout.
 
-    PROGRAM is a class that derives from Node, in a module or in a file: mypackage.echo:Echo, or
-    echo.py:Echo.
+    PROGRAM is module:Class or file.py:Class, such as echo.py:EchoNode.
     """
     try:
         status = stdio.serve(program, data)

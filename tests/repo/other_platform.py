@@ -82,7 +82,7 @@ def main() -> None:
             *module.name.split(".")
         }:
             importlib.import_module(module.name)
-    for command in importlib.import_module("labkit.cli").main.lazy:
+    for command in importlib.import_module("labkit.cli").COMMANDS:
         labkit(command, "--help")
     labkit("course", "new", folder / "课程")
     labkit("lab", "new", "largest")

@@ -13,9 +13,8 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from labkit.cli import main
+from labkit.cli import COMMANDS, main
 
-COMMANDS = main.lazy
 REPOSITORY = Path(__file__).parents[2]
 MAKEFILE = (REPOSITORY / "Makefile").read_text()
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.cli import main
+from labkit.cli import COMMANDS
 from tests.harness.suites import COURSE
 from tests.repo.unit_table import with_current_table
 
@@ -38,7 +38,7 @@ def test_every_make_target_and_command_in_the_readme_exists() -> None:
     )
     assert set(
         re.findall(r"(?:`|^(?=labkit [a-z]+(?:$| .*#)))labkit ([a-z-]+)", text, re.MULTILINE)
-    ) <= set(main.lazy)
+    ) <= set(COMMANDS)
 
 
 def test_the_readmes_table_of_units_is_current() -> None:

@@ -263,7 +263,7 @@ def rules_out(name: str) -> list[str]:
     return []
 
 
-def level_number(level: str) -> int:
+def _level_number(level: str) -> int:
     """Return the position of an isolation level, where 0 is the weakest."""
     return list(LEVELS).index(level)
 
@@ -421,7 +421,7 @@ class _LevelSearch:
 
     def _prove(self, level: str) -> None:
         """Record that a level and all weaker ones hold, unless an anomaly violates them."""
-        for weaker_level in list(LEVELS)[: level_number(level) + 1]:
+        for weaker_level in list(LEVELS)[: _level_number(level) + 1]:
             if self.levels[weaker_level] == UNKNOWN:
                 self.levels[weaker_level] = HOLDS
 

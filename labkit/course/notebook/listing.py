@@ -29,8 +29,8 @@ def source(*objects: Any) -> Any:
 def save_program(file: str | Path, *classes: type) -> None:
     """Write classes of the notebook, with everything that they need, to a standalone Python file.
 
-    For example, after `save_program("echo.py", Echo)`, the command
-    `labkit maelstrom serve echo.py:Echo` runs the node.
+    For example, after `save_program("echo.py", EchoNode)`, the command
+    `labkit maelstrom serve echo.py:EchoNode` runs the node.
 
     Args:
         file: The file to write. An existing file is replaced.
