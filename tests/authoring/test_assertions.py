@@ -179,6 +179,7 @@ def set_seven(s):
     [
         ("assert number < 7, 'too large'", "too large"),
         ("assert number < 7", "`number < 7` does not hold in small"),
+        ("assert number < 7, number", "`number < 7` does not hold in small: 7"),
         ("for check in [helper]: check(number)", "n1 has 7"),
         ("if number: raise AssertionError", "a condition does not hold in small"),
         ("unittest.TestCase().assertLess(number, 7)", "7 not less than 7"),
@@ -201,6 +202,17 @@ def test_a_search_reports_a_failed_assertion_in_an_invariant(strategy):
     model = SystemModel(clusters=1, asynchronous=True)
     report = explore(Durable, set_seven, rules, model, strategy=strategy)
     assert report.counterexample.violation.message == "n1 has 7"
+
+
+def test_an_invariant_may_be_an_object_with_a_condition_of_its_own():
+    class Never:
+        def __init__(self, condition):
+            self.condition = condition
+
+        def __call__(self, moment):
+            assert not self.condition(moment)
+
+    assert judged(lab(set_seven, invariant(Never(lambda moment: True)))).cause == ("Never", "")
 
 
 def test_an_assertion_in_a_node_explains_that_of_the_scenario():

@@ -17,35 +17,46 @@ _PREDEFINED_NAMES = {*dir(builtins), "display", "get_ipython"}
 
 
 def invariant_problems(exercise: Exercise) -> Iterator[str]:
-    """Yield a sentence for each invariant that cannot fail, as when it lacks its `return`."""
+    """Yield a sentence for each invariant that computes a condition, and forgets to return it."""
     linecache.checkcache()  # This process may have read an earlier version of the checks.
     rules = [rule for part in exercise.parts if isinstance(part, Part) for rule in part.rules]
     for invariant in dict.fromkeys(rule for rule in rules if isinstance(rule, Invariant)):
+        if hasattr(invariant.condition, "__wrapped__"):
+            continue  # Its decorator decides what the result means.
         place = definition_of(invariant.condition)
-        if place and (function := function_at(place)) and _always_holds(function):
+        if place and (function := function_at(place)) and _ignores_condition(function):
             yield (
                 f"the invariant {invariant.__name__} ({label_of(place.file)}, line {place.line}) "
-                "returns only None or True, so it always holds. Assert its condition, or return "
-                "False or a sentence if the invariant is violated."
+                "ignores the result of its condition. Return or assert the condition, because an "
+                "invariant that only returns None or True always holds."
             )
 
 
-def _always_holds(function: ast.FunctionDef) -> bool:
-    nodes = [node for statement in function.body for node in ast.walk(statement)]
-    names = [node for node in nodes if isinstance(node, ast.Name)]
-    own_names = {name.id for name in names if isinstance(name.ctx, ast.Store)}
-    if len(function.args.args) == 1:  # With more, it is not known which one is the state.
-        own_names.add(function.args.args[0].arg)
-    # Any other name may lead to a helper that asserts.
-    is_self_contained = {name.id for name in names} <= own_names | _PREDEFINED_NAMES
-    return is_self_contained and not any(map(_may_report_violation, nodes))
+def _ignores_condition(function: ast.FunctionDef) -> bool:
+    # The lack of a `return` alone proves nothing, because a helper may assert.
+    nodes = list(ast.walk(function))
+    if any(map(_may_return_violation, nodes)):
+        return False
+    match function.body[-1]:
+        case ast.If(body=[ast.Return()], orelse=[]):
+            return True
+    return any(isinstance(node, ast.Expr) and _is_condition(node.value) for node in nodes)
 
 
-def _may_report_violation(node: ast.AST) -> bool:
+def _is_condition(expression: ast.expr) -> bool:
+    match expression:
+        case ast.Call(func=ast.Name(id="all" | "any" | "bool")):
+            return True
+        case ast.BoolOp(values=[*_, last]):
+            return _is_condition(last)
+    return isinstance(expression, ast.Compare | ast.UnaryOp)
+
+
+def _may_return_violation(node: ast.AST) -> bool:
     match node:
         case ast.Return(value=None | ast.Constant(value=None | True)):
             return False
-    return isinstance(node, ast.Return | ast.Assert | ast.Raise)
+    return isinstance(node, ast.Return)
 
 
 def name_problems(sources: Sequence[str]) -> Iterator[str]:

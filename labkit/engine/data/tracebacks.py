@@ -211,7 +211,7 @@ def enclosing_loops(stack: Sequence[SourceLocation]) -> list[SourceLocation]:
     return sorted(ranks, key=lambda loop: ranks[loop])
 
 
-def asserted_condition(place: SourceLocation) -> str:
+def describe_condition(place: SourceLocation) -> str:
     """Quote the condition of the `assert` statement at a line, or else return "a condition"."""
     for node in _syntax_nodes(place.file):
         if isinstance(node, ast.Assert) and node.lineno <= place.line <= (node.end_lineno or 0):
@@ -222,10 +222,14 @@ def asserted_condition(place: SourceLocation) -> str:
 def assertion_message(error: Exception) -> str:
     """Return the message of a program's failed assertion, or quote its condition if it has none."""
     # The assertions of NumPy, unittest and pytest spread their messages over several lines.
-    if message := " ".join(str(error).split()):
-        return message.removesuffix(".")
+    lines = [line.strip() for line in str(error).splitlines()]
+    message = " ".join(filter(None, lines)).removesuffix(".")
+    if message and all(isinstance(argument, str) for argument in error.args):
+        return message
     place = program_stack(error)[-1]
-    return f"{asserted_condition(place)} does not hold in {place.function}"
+    sentence = f"{describe_condition(place)} does not hold in {place.function}"
+    # A value alone, as from `assert count <= 1, count`, would explain nothing.
+    return f"{sentence}: {message}" if message else sentence
 
 
 def function_at(place: SourceLocation) -> ast.FunctionDef | None:
@@ -241,6 +245,11 @@ def _syntax_nodes(file: str) -> Iterator[Any]:
         return ast.walk(ast.parse("".join(linecache.getlines(file))))
     except SyntaxError:
         return iter(())
+
+
+def is_labkit_file(filename: str) -> bool:
+    """Return whether a file belongs to labkit, including its reference protocols."""
+    return filename.startswith(_LABKIT_FOLDER)
 
 
 def is_hidden(filename: str) -> bool:

@@ -20,7 +20,7 @@ from labkit.check.runs.past import Past
 from labkit.check.runs.rules import Rule, first_violation
 from labkit.check.runs.steps import Step, read_steps
 from labkit.engine.data.changes import NodeState
-from labkit.engine.data.tracebacks import assertion_message, describe_error, is_hidden
+from labkit.engine.data.tracebacks import assertion_message, describe_error, is_labkit_file
 from labkit.engine.data.violation import Evidence
 from labkit.engine.trace.descriptions import describe
 from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState
@@ -69,8 +69,9 @@ class Invariant:
     __name__: str
 
     def __init__(self, condition: Callable[[ClusterState], Any]):
+        # The attributes of a callable object are not copied, since they could replace ours.
+        functools.update_wrapper(self, condition, updated=())
         self.condition = condition
-        functools.update_wrapper(self, condition)
         self.__name__ = name_of(condition)
         # A `partial` has the docstring of its class, which says nothing about the condition.
         docstring = inspect.getdoc(condition) if inspect.isfunction(condition) else None
@@ -148,8 +149,9 @@ class Invariant:
 
 def _is_authors_assertion(error: Exception) -> bool:
     """Return whether a condition has failed an assertion, itself or in a helper outside labkit."""
-    _, *condition_frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-    is_in_labkit = any(is_hidden(frame.f_code.co_filename) for frame in condition_frames)
+    # The first frame is that of `Invariant.check`, which has caught the exception.
+    _, *frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    is_in_labkit = any(is_labkit_file(frame.f_code.co_filename) for frame in frames)
     return isinstance(error, AssertionError) and not is_in_labkit
 
 
@@ -179,7 +181,7 @@ def invariant(condition: Callable[[ClusterState], Any]) -> Invariant:
         >>> explore(Usurper, rules=[one_leader], progress=False).headline()
         'Violated: one_leader'
     """
-    return Invariant(condition)
+    return condition if isinstance(condition, Invariant) else Invariant(condition)
 
 
 def as_properties(rules: Any) -> tuple[Property, ...]:

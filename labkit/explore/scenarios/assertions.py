@@ -10,8 +10,8 @@ from types import CodeType
 from labkit.check import Evidence, Past, Violation, cite_stall, describe_value
 from labkit.engine.data.course_modules import is_course_module
 from labkit.engine.data.tracebacks import (
-    asserted_condition,
     assertion_message,
+    describe_condition,
     is_hidden,
     program_stack,
 )
@@ -57,7 +57,7 @@ def assertion_violation(s: Scenario, error: Exception) -> Violation:
         property=PROPERTY,
         seq=max(0, len(s.cluster.trace) - 1),
         time=s.now,
-        statement=f"The scenario asserts {asserted_condition(place)} ({origin}).",
+        statement=f"The scenario asserts {describe_condition(place)} ({origin}).",
     )
 
 

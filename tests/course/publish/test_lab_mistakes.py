@@ -26,13 +26,15 @@ AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
         ("for check in CHECKS: check(moment)", ""),
         ("leader = helpers.only_leader(moment); return True", ""),
         ("import numpy; numpy.testing.assert_equal(moment, 1)", ""),
+        ("moment and helper(moment)", ""),
+        ("moment and leaders(moment) <= LIMIT", ".*always holds.*"),
         ("bool(moment)", ".*always holds.*"),
         ("if moment: return True", ".*always holds.*"),
         ("if moment: return False", ""),
         ("return bool(moment)", ""),
     ],
 )
-def test_an_invariant_is_refused_only_if_it_cannot_fail(body, problem):
+def test_an_invariant_is_refused_if_it_ignores_its_condition(body, problem):
     names = {}
     exec(compile_cell("checks.py", f"def holds(moment):\n    {body}"), names)
     rules = (invariant(names["holds"]), invariant(lambda moment: False))
