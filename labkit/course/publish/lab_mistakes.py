@@ -35,7 +35,7 @@ def invariant_problems(exercise: Exercise) -> Iterator[str]:
 def _ignores_condition(function: ast.FunctionDef) -> bool:
     # The lack of a `return` alone proves nothing, because a helper may assert.
     nodes = list(ast.walk(function))
-    if any(map(_may_return_violation, nodes)):
+    if any(map(_may_report_violation, nodes)):
         return False
     match function.body[-1]:
         case ast.If(body=[ast.Return()], orelse=[]):
@@ -52,11 +52,11 @@ def _is_condition(expression: ast.expr) -> bool:
     return isinstance(expression, ast.Compare | ast.UnaryOp)
 
 
-def _may_return_violation(node: ast.AST) -> bool:
+def _may_report_violation(node: ast.AST) -> bool:
     match node:
         case ast.Return(value=None | ast.Constant(value=None | True)):
             return False
-    return isinstance(node, ast.Return)
+    return isinstance(node, ast.Return | ast.Assert | ast.Raise)
 
 
 def name_problems(sources: Sequence[str]) -> Iterator[str]:

@@ -3,6 +3,7 @@
 import csv
 import re
 import shutil
+from functools import wraps
 
 import pytest
 
@@ -22,6 +23,8 @@ AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
     [
         ("assert moment", ""),
         ("if moment: raise AssertionError", ""),
+        ("assert moment\n    if moment: return", ""),
+        ("if moment: return True\nholds = wraps(holds)(lambda _: False)", ""),
         ("helper(moment)", ""),
         ("for check in CHECKS: check(moment)", ""),
         ("leader = helpers.only_leader(moment); return True", ""),
@@ -35,7 +38,7 @@ AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
     ],
 )
 def test_an_invariant_is_refused_if_it_ignores_its_condition(body, problem):
-    names = {}
+    names = {"wraps": wraps}
     exec(compile_cell("checks.py", f"def holds(moment):\n    {body}"), names)
     rules = (invariant(names["holds"]), invariant(lambda moment: False))
     exercise = Exercise("Lab", ("Site",), tuple(Part(name, "", 1, print, rules) for name in "ab"))
