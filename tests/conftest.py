@@ -43,7 +43,7 @@ os.environ["LABKIT_WORKERS"] = "1"  # the tests themselves use every core
 os.environ["LABKIT_RECORDINGS"] = "1"  # no notebook starts a real database
 
 # The tests that share one of these run in one process, so that it is built only once.
-COSTLY_FIXTURES = {"played", "stock", "wheel"}
+COSTLY_FIXTURES = {"learners_course", "played", "stock", "wheel"}
 
 IN_CI = os.environ.get("CI", "").lower() in {"1", "true", "yes"}
 

@@ -1,5 +1,7 @@
 """Test pages that hold the live view, with the fake kernel of `harness.js`."""
 
+import json
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -57,6 +59,15 @@ def import_sources(page: Page, names: list[str], variable: str) -> None:
     )
 
 
+def _with_story(document: dict[str, Any]) -> dict[str, Any]:
+    return {"story": story(document)} | document
+
+
+@cache
+def _default_document() -> dict[str, Any]:
+    return _with_story(eventful_run())
+
+
 def open_widget(
     page: Page,
     document: dict[str, Any] | None = None,
@@ -68,8 +79,7 @@ def open_widget(
 
     In the page, `view.model.sent` lists the messages that the view has sent to the kernel.
     """
-    document = document or eventful_run()
-    document = {"story": story(document)} | document
+    document = _with_story(document) if document else _default_document()
     if options.get("fork"):
         options["fork"] = options["fork"] | {"story": story(document | options["fork"])}
     page.set_content(f"<!DOCTYPE html><html lang='en'><style>{assets.style()}</style><body></body>")
@@ -77,7 +87,9 @@ def open_widget(
     import_bundle(page, "widget.js", "labkitWidget")
     page.add_script_tag(content=HARNESS, type="module")
     page.wait_for_function("'mount' in window")
-    page.evaluate("([run, options]) => { window.view = mount(run, options); }", [document, options])
+    # Playwright transfers one string far faster than the thousands of values in it.
+    arguments = json.dumps([document, options])
+    page.evaluate("json => { window.view = mount(...JSON.parse(json)); }", arguments)
     page.wait_for_selector(wait_for)
     page.wait_for_function("view.model.sent.length")
     drawn(page)

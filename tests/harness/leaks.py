@@ -55,9 +55,9 @@ def _strings(value: object) -> Iterator[str]:
             yield from _strings(element)
 
 
-def _phrases(text: str) -> set[Phrase]:
+def _phrases(text: str) -> Iterator[Phrase]:
     words = re.findall(r"\w+", text)
-    return set(zip(*(words[start:] for start in range(PHRASE_LENGTH)), strict=False))
+    return zip(*(words[start:] for start in range(PHRASE_LENGTH)), strict=False)
 
 
 @cache
@@ -65,12 +65,12 @@ def _answers() -> dict[str, set[Phrase]]:
     """Return the phrases of each correct program and worked answer that its task does not give."""
     answers = {}
     for lab in COURSE.labs:
-        task = _phrases("\n".join(cells.read_sources(lab.notebook)))
+        task = set(_phrases("\n".join(cells.read_sources(lab.notebook))))
         for name, program in lab_suite(lab.name).correct.items():
-            answers[f"{lab.name}: {name}"] = _phrases(str(program)) - task
+            answers[f"{lab.name}: {name}"] = set(_phrases(str(program))) - task
     for unit in COURSE.units:
-        task = _phrases("\n".join(cells.read_sources(unit.notebook)))
-        answers[f"unit {unit.name}"] = _phrases(unit.answers.read_text("utf-8")) - task
+        task = set(_phrases("\n".join(cells.read_sources(unit.notebook))))
+        answers[f"unit {unit.name}"] = set(_phrases(unit.answers.read_text("utf-8"))) - task
     return answers
 
 
@@ -80,7 +80,8 @@ def leaks(files: Mapping[str, bytes]) -> set[tuple[str, str]]:
     phrases_by_place: dict[str, set[Phrase]] = {}
     for path, content in files.items():
         for place, text in _texts_in(path, content):
-            phrases_by_place.setdefault(place, set()).update(_phrases(text) & all_phrases)
+            shared_phrases = all_phrases.intersection(_phrases(text))
+            phrases_by_place.setdefault(place, set()).update(shared_phrases)
     return {
         (name, place)
         for place, phrases in phrases_by_place.items()

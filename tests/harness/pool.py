@@ -1,5 +1,6 @@
 """Makes even a short search hand its runs to worker processes, however slow they are to start."""
 
+import sys
 from collections.abc import Iterator
 from concurrent.futures import wait
 from contextlib import contextmanager
@@ -26,8 +27,10 @@ def workers_at_once() -> Iterator[list[int]]:
             return super().submit(seeds)
 
     def fingerprints_without_patches():
-        loaded = fingerprints.loaded_fingerprints()
-        return {name: loaded[name] for name in loaded.keys() - PATCHED_MODULES}
+        # pytest has loaded hundreds of test modules, whose fingerprints would take seconds.
+        modules = [name for name in list(sys.modules) if not name.startswith(("test_", "tests."))]
+        compared_modules = set(modules) - {"__main__", *PATCHED_MODULES}
+        return {name: fingerprints.fingerprint(name) for name in compared_modules}
 
     with (
         patch.multiple(workers, SECONDS_BEFORE_POOL=0, MIN_SECONDS_PER_WORKER=1e-9),

@@ -2,7 +2,7 @@
 
 import shutil
 
-from playwright.sync_api import expect
+from playwright.sync_api import Page, expect
 
 from tests.harness.lab import Lab
 from tests.harness.suites import COURSE
@@ -37,10 +37,10 @@ def test_run_all_goes_on_after_a_cell_that_drives_a_coroutine(lab: Lab) -> None:
     lab.run_all(page)
     lab.wait_idle(page)
     assert [cell["count"] for cell in lab.cells(page)] == [1, 2, 3, 4, 5, 6]
+    assert_reaches_this_machine_only(lab, page)
 
 
-def test_a_page_of_the_lab_reaches_this_machine_only(lab: Lab) -> None:
-    page = lab.open(lab.write("outside.ipynb", "1"))
+def assert_reaches_this_machine_only(lab: Lab, page: Page) -> None:
     reached = page.evaluate("() => fetch('https://example.org/').then(() => true, () => false)")
     outside = lab.guard.outside.copy()
     lab.guard.outside.clear()

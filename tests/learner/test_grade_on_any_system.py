@@ -6,6 +6,7 @@ Like its neighbour, this file needs only what installing labkit brings.
 import csv
 import json
 import os
+import re
 import subprocess
 import sys
 import zipfile
@@ -61,8 +62,13 @@ def notebook_with(lab: Lab, answer: str) -> str:
 def test_three_students_get_their_marks_into_the_upload(tmp_path: Path) -> None:
     folder = tmp_path / "Zoë's 课程"
     labkit("course", "new", folder.name, "--stock", "--lab", LAB, folder=tmp_path)
-    labkit("release", "--handout", "../handout.zip", folder=folder)
     lab = read_course(folder).lab(LAB)
+    # A few runs of every kind suffice. `--seeds` would make a trial, which writes no upload.
+    checks = lab.folder / "checks.py"
+    short_checks, edit_count = re.subn(r"runs=\d+", "runs=2", checks.read_text("utf-8"))
+    assert edit_count
+    checks.write_text(short_checks, "utf-8")
+    labkit("release", "--handout", "../handout.zip", folder=folder)
     _, solution = cells.read_sources(lab.solved)
     answers = {
         "abelann_101_9001": solution,
