@@ -7,6 +7,7 @@ from labkit import Cluster
 from labkit.check import History, consistency, linearizable
 from labkit.view import Replay
 from tests.browser import tour
+from tests.harness.audit import in_audit
 from tests.harness.axe import violations
 from tests.view.election import Raft
 from tests.view.runs import eventful_run
@@ -14,7 +15,7 @@ from tests.view.runs import eventful_run
 THEMES = {"light": "#fff;color:#222", "dark": "#111;color:#ddd"}
 
 
-@pytest.mark.parametrize("walk", [tour.views, tour.controls])
+@pytest.mark.parametrize("walk", [tour.views, in_audit(tour.controls)])
 def test_every_state_of_the_player_is_accessible_and_fits_a_phone(page: Page, walk):
     wide = {"width": 1100, "height": 1000}
     found = {}

@@ -10,6 +10,7 @@ from labkit.authoring import Action, Challenge, Goal, Highlight
 from labkit.course.notebook.challenge_game import Game
 from labkit.view.director import Focus, Records, Tag
 from tests.course.notebook.test_rematch import LAST_NUMBER, game_against, win
+from tests.harness.audit import in_audit
 from tests.harness.challenge_page import ChallengePage, show_without_jupyter
 from tests.harness.challenges import COUNTING, ONE_CHANCE, Counter, Ping, with_goal
 
@@ -508,7 +509,7 @@ def play_sleepers(page: Page, seconds: int, **options) -> ChallengePage:
     return view
 
 
-@pytest.mark.parametrize(("speed", "horizon"), [(1.0, 30.0), (None, 8.0)])
+@pytest.mark.parametrize(("speed", "horizon"), [in_audit(1.0, 30.0), (None, 8.0)])
 def test_half_a_minute_of_waiting_for_the_verdict_is_fast_forwarded(page: Page, speed, horizon):
     view = play_sleepers(page, seconds=15, speed=speed, horizon=horizon)
     view.expect_stop("Goal missed")

@@ -9,6 +9,7 @@ from labkit import Cluster, Message, Node, on
 from labkit.protocols.raft import Raft
 from labkit.view import Replay
 from labkit.view.director import Records
+from tests.harness.audit import in_audit
 from tests.harness.browser import inspect
 from tests.harness.projector import Animation, Projector
 
@@ -167,7 +168,7 @@ def test_inspect_says_that_a_partition_is_one_way(page: Page):
     expect(page.get_by_text("1 cut off one way")).to_be_visible()
 
 
-@pytest.mark.parametrize("size", [5, 10, 14, 30])
+@pytest.mark.parametrize("size", [5, in_audit(10), in_audit(14), 30])
 def test_timers_and_outlines_stay_within_the_picture(page: Page, size):
     cluster = Cluster(Raft, size=size, seed=3)
     cluster.run(0.5)

@@ -13,6 +13,7 @@ from nbclient import NotebookClient
 
 from labkit.catalog import cells
 from labkit.course.publish.scaffold import TEMPLATE
+from tests.harness.audit import in_audit
 from tests.harness.suites import COURSE, LABS, REPOSITORY
 from tests.harness.wheel import Installation
 
@@ -86,8 +87,11 @@ def test_every_sandbox_works_from_the_wheel(sandbox_name: str, installed: Instal
 
 
 @pytest.mark.usefixtures("sandbox")
+@pytest.mark.parametrize(
+    ("options", "lab_count"), [(["--lab", "rpc"], 1), in_audit([], len(LABS))], ids=["one", "all"]
+)
 def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
-    installed: Installation, tmp_path: Path
+    options: list[str], lab_count: int, installed: Installation, tmp_path: Path
 ) -> None:
     python, site = installed
     environment = {
@@ -109,7 +113,8 @@ def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
         "from labkit.course import earlier; earlier('rpc', 'StoreNode')",
         folder="labkit-work/exercises",
     )
-    assert f"{len(LABS)} labs" in run("-m", "labkit.cli", "course", "new", "mine", "--stock")
+    output = run("-m", "labkit.cli", "course", "new", "mine", "--stock", *options)
+    assert f"{lab_count} lab" in output
     code = (
         "from labkit.grade.sandboxing import sandbox as s; print(s._labkit_paths(s.find_course()))"
     )

@@ -11,16 +11,17 @@ from tests.debugger.programs import failure
 from tests.harness.audit import in_audit
 from tests.harness.suites import LABS, lab_suite
 
-# The audit takes all the others.
-MUTANTS_PER_LAB = 1
+# One mutant of each of these labs always runs. The audit takes all the others.
+SAMPLED_LABS = ("rpc", "quorum-store", "raft-election", "paxos", "two-phase-commit")
 
 
 def mutants():
     for lab in LABS:
         suite = lab_suite(lab)
         names = [name for name in sorted(suite.mutants) if simulated_parts(suite, name)]
-        yield from ((lab, name) for name in names[:MUTANTS_PER_LAB])
-        yield from (in_audit(lab, name) for name in names[MUTANTS_PER_LAB:])
+        sample_size = 1 if lab in SAMPLED_LABS else 0
+        yield from ((lab, name) for name in names[:sample_size])
+        yield from (in_audit(lab, name) for name in names[sample_size:])
 
 
 def simulated_parts(suite, name):

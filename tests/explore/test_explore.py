@@ -55,7 +55,7 @@ def test_a_correct_program_holds_and_the_report_gives_the_extent_of_the_search()
 
 @pytest.mark.usefixtures("subprocesses")
 def test_the_first_counterexample_does_not_depend_on_the_number_of_workers(pool_at_once):
-    found = [search(workers=count).counterexample for count in (1, 2, 3)]
+    found = [search(workers=count).counterexample for count in (1, 3)]
     assert len({counterexample.seed for counterexample in found}) == 1
     assert len({repr(counterexample.run.plan) for counterexample in found}) == 1
     assert len({counterexample.trace.digest() for counterexample in found}) == 1

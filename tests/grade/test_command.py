@@ -20,6 +20,7 @@ import pytest
 from tests.grade import echo
 from tests.grade.course import hand_in
 from tests.grade.submissions.test_collect import zipped
+from tests.harness.audit import in_audit
 from tests.harness.courses import labkit, replace_in
 
 WRONG = echo.wrong("n == 110")  # 3 of 4 points
@@ -128,7 +129,7 @@ def test_a_class_is_graded_and_regraded_after_a_correction(here: Path) -> None:
 
 
 @pytest.mark.usefixtures("sandbox")
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+@pytest.mark.parametrize("number", [signal.SIGINT, in_audit(signal.SIGKILL)])
 def test_an_interrupted_grading_resumes_even_in_two_graders(here: Path, number: int) -> None:
     expected = a_class(4)
     process = start("in", "--jobs", 1)

@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.harness.axe import violations
@@ -78,6 +79,7 @@ def tab_to(page: Page, target: Locator, *, backwards: bool = False) -> Locator:
     raise AssertionError(f"the keyboard does not reach {target}")
 
 
+@pytest.mark.audit  # It is a longer walk through the second challenge above.
 def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab):
     page = open_challenge(lab, "two leaders")
     view = ChallengePage(page)

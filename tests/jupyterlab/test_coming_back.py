@@ -7,6 +7,7 @@ import re
 import pytest
 from playwright.sync_api import Locator, Page, expect
 
+from tests.harness.audit import in_audit
 from tests.harness.lab import Lab
 
 CELLS = [
@@ -82,7 +83,9 @@ def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_witho
     expect_working_static_versions(lab.open(path, height=2000, kernel=False))
 
 
-@pytest.mark.parametrize("missing", ["anywidget", "anywidget @jupyter-widgets/jupyterlab-manager"])
+@pytest.mark.parametrize(
+    "missing", ["anywidget", in_audit("anywidget @jupyter-widgets/jupyterlab-manager")]
+)
 def test_without_the_widget_extension_the_static_versions_work(lab: Lab, missing: str) -> None:
     for pattern in ("anywidget", "jupyter.widget", "Exception opening new comm"):
         lab.guard.allow(pattern)

@@ -1,5 +1,6 @@
 """A learner follows the instructions of the task "find the bug", and they lead to the bug."""
 
+import pytest
 from playwright.sync_api import expect
 
 from labkit.catalog import cells
@@ -20,6 +21,7 @@ def follow(instruction: str) -> None:
     assert instruction in CELLS["retry-text"]
 
 
+@pytest.mark.audit  # tests/browser drives the debugger on a plain page.
 def test_the_instructions_lead_from_the_verdict_to_the_stale_value(lab: Lab) -> None:
     path = lab.write("tutorial.ipynb", CELLS["imports"], CELLS["shop"], FAULTY, CELLS["retry"])
     page = lab.open(path, width=1366, height=650)

@@ -1,5 +1,6 @@
 """The live view in JupyterLab."""
 
+import pytest
 from playwright.sync_api import expect
 
 CELLS = [
@@ -13,6 +14,7 @@ RECORDING_HAS_THE_CRASH = """() => {
 }"""
 
 
+@pytest.mark.audit  # tests/end_to_end saves such a run, and test_coming_back.py reopens one.
 def test_a_crash_by_mouse_is_replayed_when_the_notebook_is_reopened_without_its_kernel(lab):
     lab.guard.allow("widget model not found")
     path = lab.write("reopened.ipynb", *CELLS)
@@ -39,12 +41,19 @@ def test_a_crash_by_mouse_is_replayed_when_the_notebook_is_reopened_without_its_
     expect(again.get_by_text("Error displaying widget")).to_be_hidden()
 
 
-def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
-    """The host gives the picture its size, and may give it another after it was drawn."""
-    page = lab.open(lab.write("size.ipynb", *CELLS))
-    page.set_viewport_size({"width": 1440, "height": 900})
+def test_a_run_in_a_cell_is_watched_in_a_view_that_the_host_does_not_distort(lab):
+    page = lab.open(lab.write("run.ipynb", *CELLS, "cluster.run(1.5)"), width=1440, height=900)
     lab.run_all(page)
     lab.wait_idle(page)
+    expect(page.locator(".labkit-live .lk-play")).to_have_attribute("aria-label", "Pause")
+    expect(page.locator(".labkit-live .lk-node.lk-leader")).to_have_count(1)
+    expect(page.locator(".labkit-replay iframe")).to_be_hidden()
+    assert_messages_fly_along_their_links(page)
+    assert_shortcuts_are_aligned(page)
+
+
+def assert_messages_fly_along_their_links(page):
+    """The host gives the picture its size, and may give it another after it was drawn."""
     view = page.locator(".labkit-live .labkit-view")
     sizes = """view => {
       const [canvas, picture] = [".lk-flights", ".lk-picture"].map(one => view.querySelector(one));
@@ -56,8 +65,6 @@ def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
         [canvas.width / devicePixelRatio, canvas.height / devicePixelRatio],
       ].map(size => size.map(Math.round).join());
     }"""
-    view.locator(".lk-play").click()
-    expect(view.locator(".lk-node.lk-leader")).to_have_count(1)
     assert len(set(view.evaluate(sizes))) == 1
     view.locator(".lk-node").first.click()  # a panel opens beside the picture
     view.evaluate("view => { view.style.setProperty('--lk-frame-height', '531px'); }")
@@ -71,11 +78,8 @@ def test_messages_fly_along_their_links_and_everything_is_in_sight(lab):
     assert box["width"] < 1300 and box["height"] <= 700
 
 
-def test_the_hosts_css_does_not_restyle_the_views_lists_and_tables(lab):
+def assert_shortcuts_are_aligned(page):
     """JupyterLab's CSS for lists once misaligned the keyboard shortcuts and their labels."""
-    page = lab.open(lab.write("keys.ipynb", *CELLS))
-    lab.run_all(page)
-    lab.wait_idle(page)
     view = page.locator(".labkit-live")
     view.locator(".lk-play").focus()
     page.keyboard.press("?")
@@ -88,16 +92,6 @@ def test_the_hosts_css_does_not_restyle_the_views_lists_and_tables(lab):
         }"""
     )
     assert rows and all(abs(key - words) < 4 for key, words in rows), rows
-
-
-def test_a_run_in_a_cell_is_watched_as_it_was_recorded(lab):
-    path = lab.write("run.ipynb", *CELLS, "cluster.run(1.5)")
-    page = lab.open(path)
-    lab.run_all(page)
-    lab.wait_idle(page)
-    expect(page.locator(".labkit-live .lk-play")).to_have_attribute("aria-label", "Pause")
-    expect(page.locator(".labkit-live .lk-node.lk-leader")).to_have_count(1)
-    expect(page.locator(".labkit-replay iframe")).to_be_hidden()
 
 
 WOKEN_BY_A_BUTTON = """

@@ -1,5 +1,6 @@
 """Taking over a replay in JupyterLab, and steering the live cluster with the mouse."""
 
+import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.harness.browser import inspect
@@ -88,6 +89,7 @@ explore(Countdown, model=SystemModel(clusters=(1,), faults=()), runs=1, workers=
 SHOW_STEP = "(frame, step) => frame.contentWindow.postMessage({ labkit: 'show-step', step }, '*')"
 
 
+@pytest.mark.audit  # It takes over a longer run.
 def test_a_step_that_was_not_saved_is_opened_and_taken_over_through_the_kernel(lab):
     page = lab.open(lab.write("long.ipynb", LONG_FAILURE), width=1366, height=650)
     lab.run_all(page)
@@ -121,6 +123,7 @@ predict("Is there a leader?", "yes", "no", answer="yes", show=film)
 """
 
 
+@pytest.mark.audit  # It takes over another kind of replay.
 def test_the_film_of_a_prediction_becomes_a_cluster_whose_nodes_can_be_clicked(lab):
     page = lab.open(lab.write("film.ipynb", PREDICTION), width=1366, height=768)
     lab.run_all(page)

@@ -1,5 +1,6 @@
 """Time in JupyterLab: a reader goes back, does something else there, and pastes it into a cell."""
 
+import pytest
 from playwright.sync_api import expect
 
 from labkit import Cluster, Fault, Faults
@@ -24,6 +25,7 @@ def run_in_kernel(page, code: str) -> None:
     )
 
 
+@pytest.mark.audit  # tests/browser forks a run on a plain page.
 def test_a_fault_in_the_past_shows_a_copy_until_a_cell_changes_the_cluster(lab):
     path = lab.write("past.ipynb", *CELLS)
     page = lab.open(path)
@@ -59,6 +61,7 @@ def test_a_fault_in_the_past_shows_a_copy_until_a_cell_changes_the_cluster(lab):
     expect(view.locator(f".lk-node.lk-leader[data-node={first}]")).to_have_count(1)
 
 
+@pytest.mark.audit  # tests/browser drops a message on a plain page.
 def test_a_manual_message_fault_can_be_pasted_into_a_cell_and_repeated(lab):
     path = lab.write("message.ipynb", *(cell.replace("at=0.4", "") for cell in CELLS))
     page = lab.open(path)

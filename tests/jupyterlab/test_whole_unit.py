@@ -1,6 +1,7 @@
 """A learner goes through a unit on a laptop with Shift+Enter, and clicks everything on the way."""
 
 import nbformat
+import pytest
 from playwright.sync_api import Locator, Page, expect
 
 from tests.harness.lab import Lab
@@ -62,6 +63,7 @@ def click_widget(cell: Locator) -> str:
     return "replay"
 
 
+@pytest.mark.audit  # It goes through every cell of a unit.
 def test_shift_enter_and_ctrl_s_work_after_every_click_in_a_unit(lab: Lab) -> None:
     cells = nbformat.read(UNIT.notebook, as_version=4).cells
     page = lab.open(UNIT.notebook, width=1366, height=650)

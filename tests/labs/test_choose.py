@@ -43,6 +43,7 @@ def choices(replicas):
 
 
 @pytest.mark.usefixtures("slow")
+@pytest.mark.audit  # a sweep over the choices
 def test_no_single_choice_meets_all_briefs():
     """No choice within the smallest budget meets the brief `ledger`."""
     budget = min(brief.servers for brief in checks.BRIEFS)
@@ -196,6 +197,7 @@ def test_tls_stops_a_stranger_and_only_shards_limit_an_insider(design):
 
 
 @pytest.mark.usefixtures("slow")
+@pytest.mark.audit  # a sweep over the choices
 def test_random_choices_raise_no_error_and_only_raft_meets_the_locks_brief(capsys):
     rng = random.Random(1)
     lenient = replace(BRIEFS["locks"], servers=12, write_ms=2000, read_ms=2000, outage=3)

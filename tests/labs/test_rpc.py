@@ -5,6 +5,7 @@ import pytest
 from labkit import LabkitError
 from labkit.catalog.cells import read
 from labkit.course import check
+from tests.harness.audit import in_audit
 from tests.harness.suites import COURSE, lab_suite
 
 RPC = lab_suite("rpc")
@@ -22,7 +23,7 @@ def test_retries_part_does_not_require_deduplication():
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize(
-    "name", ["keeps-nothing-on-the-disk", "knows-a-request-by-its-number-alone"]
+    "name", ["keeps-nothing-on-the-disk", in_audit("knows-a-request-by-its-number-alone")]
 )
 def test_exported_test_reproduces_the_violation(name):
     counterexample = judge_part(

@@ -1,7 +1,7 @@
 """Every lab: correct programs pass, each mutant and cheat loses its parts and is told why, and the
 stub gets nothing.
 
-`labkit audit` does the same with many more runs.
+Without `--audit`, only a sample of them runs. `labkit audit` does the same with more runs.
 """
 
 from collections.abc import Iterator
@@ -13,21 +13,26 @@ from labkit.authoring.mutation import REFERENCE
 from labkit.authoring.parts import Adversary, Part
 from labkit.authoring.result_view import result_text
 from labkit.authoring.soak import outcomes
-from tests.harness.audit import in_audit
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.suites import LABS, lab_suite
 from tests.view.claims import false_claims, tell
 
 
-def each(kind: str) -> list[tuple[str, str]]:
-    """The lab and the name of each of the "correct" programs, the "mutants" or the "cheats"."""
-    return [(lab, name) for lab in LABS for name in getattr(lab_suite(lab), kind)]
-
-
 def correct_programs_and_runs() -> Iterator[object]:
-    for lab, name in each("correct"):
-        if name != REFERENCE:  # The solved notebook checks that one.
-            yield lab, name, 1
-        yield in_audit(lab, name, 3)
+    programs = [(lab, name) for lab in LABS for name in lab_suite(lab).correct]
+    # Each solved notebook checks its lab's reference.
+    other_designs = [(lab, name, 1) for lab, name in programs if name != REFERENCE]
+    yield from every_nth(5, other_designs)
+    yield from (in_audit(lab, name, 3) for lab, name in programs)
+
+
+def wrong_programs() -> Iterator[object]:
+    """Yield all mutants and cheats. The first of either kind in each lab runs outside the audit."""
+    for lab in LABS:
+        suite = lab_suite(lab)
+        for first_name, *other_names in (suite.mutants, suite.cheats):
+            yield lab, first_name
+            yield from (in_audit(lab, name) for name in other_names)
 
 
 @pytest.mark.parametrize("lab", LABS)
@@ -49,7 +54,7 @@ def test_a_correct_program_passes_every_part(lab: str, name: str, runs: int) -> 
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("lab", "name"), [*each("mutants"), *each("cheats")])
+@pytest.mark.parametrize(("lab", "name"), list(wrong_programs()))
 def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(
     lab: str, name: str
 ) -> None:
@@ -73,11 +78,8 @@ def test_a_wrong_program_loses_its_parts_and_all_that_is_said_of_it_is_true(
         assert suite.is_caught(wrong, result), (result.told, advice)
 
 
-@pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("lab", LABS)
-def test_a_simulated_lab_ends_with_an_adversary_and_its_scenarios_stay_within_its_model(
-    lab: str,
-) -> None:
+def test_a_simulated_lab_ends_with_an_adversary(lab: str) -> None:
     exercise = lab_suite(lab).exercise
     # those are model-checked, or their answers are data
     if lab not in ("history-golf", "mutual-exclusion", "choose"):
@@ -85,6 +87,11 @@ def test_a_simulated_lab_ends_with_an_adversary_and_its_scenarios_stay_within_it
             isinstance(exercise.parts[-1], Adversary)
             and 0.2 <= exercise.parts[-1].points / exercise.max <= 0.3
         )
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("lab", every_nth(5, LABS))
+def test_the_scenarios_of_a_lab_stay_within_its_model(lab: str) -> None:
     assert not [
         one for one in outcomes(lab_suite(lab), REFERENCE, range(1, 2), depth=0.4) if one.failures
     ]

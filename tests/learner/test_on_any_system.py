@@ -4,6 +4,8 @@ This file needs only what installing labkit brings:
 
     pip install .
     python -m pytest --noconftest tests/learner
+
+That command also runs the cases that are otherwise left to the audit.
 """
 
 import os
@@ -17,6 +19,7 @@ from nbclient import NotebookClient  # JupyterLab depends on it
 
 from labkit.catalog import Course, read_course
 from labkit.catalog.cells import has_solution
+from tests.harness.audit import in_audit, sampled
 
 REPOSITORY = Path(__file__).parents[2]
 CELL_TIMEOUT = 180  # seconds
@@ -66,7 +69,7 @@ def learners_course(subprocesses: None, tmp_path_factory: pytest.TempPathFactory
     return read_course(home / name)
 
 
-@pytest.mark.parametrize("name", UNITS)
+@pytest.mark.parametrize("name", sampled(UNITS, always=["welcome"]))
 def test_a_unit_runs_without_an_error(learners_course: Course, name: str) -> None:
     (path,) = [unit.notebook for unit in learners_course.units if unit.name == name]
     run_all(nbformat.read(path, as_version=4), path.parent)
@@ -86,5 +89,6 @@ def test_a_correct_answer_to_a_lab_gets_full_marks(learners_course: Course) -> N
     assert "10 of 10 points" in verdict
 
 
-def test_runs_have_their_recorded_digests() -> None:
-    run_module("tests.engine.determinism.recorded", folder=REPOSITORY)
+@pytest.mark.parametrize("options", [["--sample"], in_audit([])], ids=["sample", "all"])
+def test_runs_have_their_recorded_digests(options: list[str]) -> None:
+    run_module("tests.engine.determinism.recorded", *options, folder=REPOSITORY)

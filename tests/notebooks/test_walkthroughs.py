@@ -38,6 +38,8 @@ LEARNERS = {unit.name: unit.notebook for unit in UNITS}
 # `submit` repeats all runs of the `check` above it. These labs make them even outside the audit:
 # one's answer is a program, and the other's is data.
 ALWAYS_SUBMITTED = ("bully", "history-golf")
+# Outside the audit, only these notebooks' animations are inspected and taken over.
+ALWAYS_INSPECTED = SOLVED[::5]
 # By default nginx refuses to save a larger file.
 MAX_NOTEBOOK_BYTES = 1_000_000
 # Failures are temporary, and each holds the code and values of many steps.
@@ -66,7 +68,7 @@ class Execution:
 
     notebook: nbformat.NotebookNode
     committed: nbformat.NotebookNode
-    animations: Path
+    animations: Path | None
 
 
 @pytest.fixture(scope="session")
@@ -77,7 +79,8 @@ def executed(
 
     @cache
     def execute_once(path: Path) -> Execution:
-        folder = tmp_path_factory.mktemp("animations")
+        is_inspected = pytestconfig.getoption("audit") or path in ALWAYS_INSPECTED
+        folder = tmp_path_factory.mktemp("animations") if is_inspected else None
         submits = pytestconfig.getoption("audit") or path.stem in ALWAYS_SUBMITTED
         omitted_cells = () if submits else ("submit",)
         with no_running_loop():
@@ -88,18 +91,21 @@ def executed(
     return execute_once
 
 
-def as_parameters(paths: list[Path]) -> list[object]:
+def as_parameters(paths: list[Path], *, always: list[Path]) -> list[object]:
+    """Return a case for each notebook. Only the audit runs those that are not in `always`."""
     parameters: list[object] = []
     for path in paths:
         name = f"{path.parent.name}-{path.stem}"
         # The tests of one notebook go to one process, where they share its execution.
         marks = [pytest.mark.xdist_group(name)]
+        if path not in always:
+            marks.append(pytest.mark.audit)
         parameters.append(pytest.param(path, id=name, marks=marks))
     return parameters
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", as_parameters(SOLVED))
+@pytest.mark.parametrize("path", as_parameters(SOLVED, always=SOLVED))
 def test_a_solved_notebook_prints_what_is_committed(
     path: Path, executed: Callable[[Path], Execution]
 ) -> None:
@@ -115,7 +121,7 @@ def test_a_solved_notebook_prints_what_is_committed(
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", as_parameters(SOLVED_UNITS))
+@pytest.mark.parametrize("path", as_parameters(SOLVED_UNITS, always=ALWAYS_INSPECTED))
 def test_every_recording_of_a_unit_can_be_taken_over(
     path: Path, executed: Callable[[Path], Execution]
 ) -> None:
@@ -126,7 +132,7 @@ def test_every_recording_of_a_unit_can_be_taken_over(
 
 
 @pytest.mark.notebook
-@pytest.mark.parametrize("path", as_parameters(SOLVED))
+@pytest.mark.parametrize("path", as_parameters(SOLVED, always=ALWAYS_INSPECTED))
 def test_every_animation_can_be_read(
     path: Path, executed: Callable[[Path], Execution], projector: Projector
 ) -> None:
@@ -150,6 +156,7 @@ def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
 
 
 @pytest.mark.notebook
+@pytest.mark.audit  # The tests in tests/jupyterlab use Run All on smaller notebooks.
 def test_run_all_in_jupyterlab_finishes_every_cell(lab: Lab) -> None:
     page = lab.open(UNITS[0].notebook)
     lab.run_all(page)

@@ -1,5 +1,7 @@
 """Each reference protocol passes its scenarios, and each of its mutants is caught."""
 
+from collections.abc import Iterator
+
 import pytest
 
 from labkit.authoring.result_view import result_text
@@ -7,7 +9,13 @@ from tests.harness.audit import in_audit
 from tests.harness.suites import PROTOCOLS, protocol_suite
 from tests.view.claims import false_claims, tell
 
-MUTANTS = [(protocol, name) for protocol in PROTOCOLS for name in protocol_suite(protocol).mutants]
+
+def mutants() -> Iterator[object]:
+    """Yield all mutants. The first of each protocol runs outside the audit."""
+    for protocol in PROTOCOLS:
+        first_name, *other_names = protocol_suite(protocol).mutants
+        yield protocol, first_name
+        yield from (in_audit(protocol, name) for name in other_names)
 
 
 @pytest.mark.usefixtures("slow")
@@ -26,7 +34,7 @@ def test_a_protocol_has_mutants_and_each_names_the_parts_that_it_fails(protocol:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("protocol", "name"), MUTANTS)
+@pytest.mark.parametrize(("protocol", "name"), list(mutants()))
 def test_a_mutant_is_caught_and_its_captions_are_true(protocol: str, name: str) -> None:
     suite = protocol_suite(protocol)
     mutant = suite.mutants[name]

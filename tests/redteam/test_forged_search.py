@@ -22,6 +22,7 @@ from labkit.grade.sandboxing import sandbox
 from labkit.grade.sandboxing.processes import Channel, Child
 from tests.grade import echo
 from tests.grade.course import EXERCISE, GIVEN
+from tests.harness.audit import in_audit
 from tests.harness.suites import COURSE, LABS
 from tests.redteam import attacks
 
@@ -45,12 +46,12 @@ SABOTAGE = {
 }
 
 
-def test_the_forgery_does_not_let_a_known_bug_pass() -> None:
+@pytest.mark.parametrize("secret", ["a", in_audit("b"), in_audit("c")])
+def test_the_forgery_does_not_let_a_known_bug_pass(secret: str) -> None:
     """The bug shows in three runs out of ten, but the search reports that every run passes."""
     cells = [("given", GIVEN), ("solution", attacks.FORGES_THE_REPORT + attacks.SOMETIMES_WRONG)]
-    for secret in "abc":
-        exercise = load(EXERCISE).only("echoes", "adversary")
-        assert run(exercise, Program(cells, ["given"]), sandbox.probe(), secret).status == "wrong"
+    exercise = load(EXERCISE).only("echoes", "adversary")
+    assert run(exercise, Program(cells, ["given"]), sandbox.probe(), secret).status == "wrong"
 
 
 @pytest.mark.usefixtures("echo_course")

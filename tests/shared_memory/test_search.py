@@ -22,6 +22,7 @@ from labkit.shared_memory import (
     play,
     search,
 )
+from tests.harness.audit import in_audit
 from tests.shared_memory.programs import Count, FromCompareAndSwap, SafeBakery
 
 
@@ -86,7 +87,9 @@ def first_violation(program, n, depth):
     return None
 
 
-@pytest.mark.parametrize("program", [Careless, SelfishPeterson, Peterson, Polite])
+@pytest.mark.parametrize(
+    "program", [Careless, in_audit(SelfishPeterson), Peterson, in_audit(Polite)]
+)
 @pytest.mark.usefixtures("slow")
 def test_counterexample_is_as_short_as_brute_force_finds(program):
     found = search(program, 2).counterexamples.get("Mutual exclusion")

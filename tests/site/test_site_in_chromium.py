@@ -12,6 +12,7 @@ import pytest
 from playwright.sync_api import Browser, BrowserContext, Page, Request, expect
 
 from labkit.catalog import cells, read_course
+from tests.harness.audit import in_audit
 from tests.harness.browser import CHROMIUM_FLAGS, PageGuard
 from tests.harness.challenge_page import ChallengePage
 from tests.harness.courses import labkit, snapshot
@@ -147,11 +148,8 @@ def test_no_file_of_the_site_has_an_answer(host: Host) -> None:
     assert not leaks(files)
 
 
-@pytest.mark.timeout(1500)  # it starts three kernels, which takes minutes beside other tests
-def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
-    host: Host, start_browser: Callable[[str], Page], tmp_path: Path
-) -> None:
-    lite = Workbench(start_browser("laptop"))
+def start_from_the_landing_page(host: Host, page: Page) -> Workbench:
+    lite = Workbench(page)
     lite.page.goto(host.url)
     host.sent.clear()
     lite.page.get_by_text("Start in your browser").click()
@@ -160,6 +158,49 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
     assert "Let everyone hear the rumour" in lite.run("opening")
     assert sum(size for _, size in host.sent) <= 16_000_000
     expect(lite.page.locator("#labkit-waiting")).to_have_count(0)
+    return lite
+
+
+def test_a_learner_wins_challenges_and_is_told_what_a_browser_cannot_do(
+    host: Host, start_browser: Callable[[str], Page]
+) -> None:
+    lite = start_from_the_landing_page(host, start_browser("laptop"))
+    lite.run("imports")
+    assert 0 < file_accesses(lite, "imports") < 10
+    meet_two_challenges(lite)
+    files = "import IPython, json, labkit\nprint(IPython.__file__, json.__file__, labkit.__file__)"
+    suffixes = [Path(file).suffix for file in lite.run("village", files).split()]
+    assert suffixes == [".pyc", ".pyc", ".py"]
+    error_in_bytecode = lite.run("village", "json.loads('{')")
+    assert "json/decoder.py" in error_in_bytecode and "Expecting property" in error_in_bytecode
+    pie = "import matplotlib.pyplot as plt\nwedges, texts = plt.pie([1])\nprint(6 * 7)"
+    assert lite.run("village", pie).startswith("42")
+    endless = (
+        "class Stuck(Node):\n    def start(self):\n        while True: pass\n\nCluster(Stuck, "
+        "size=1).run(1)"
+    )
+    assert "is there an endless loop?" in lite.run("village", endless)
+    impatient = (
+        "import labkit.site.browser.kernel as kernel\nkernel.CELL_TIME_LIMIT = 1\n"
+        "while True: a, b = 1, 2"
+    )
+    assert "is there an endless loop?" in lite.run("village", impatient)
+    lite.page.evaluate(
+        "jupyterapp.shell.currentWidget.content.activeCell.model.setMetadata('tags', ['needs-os'])"
+    )
+    assert "This cell was skipped" in lite.run("village")
+    with lite.page.expect_popup() as book:
+        lite.page.locator("a[href$='glossary.md#deterministic']").click()
+    assert book.value.url.endswith("/docs/glossary.html#deterministic")
+    book.value.close()
+
+
+@pytest.mark.audit  # test_updates_in_chromium.py checks, exports and imports a small lab.
+@pytest.mark.timeout(1500)  # it starts three kernels, which takes minutes beside other tests
+def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
+    host: Host, start_browser: Callable[[str], Page], tmp_path: Path
+) -> None:
+    lite = start_from_the_landing_page(host, start_browser("laptop"))
     complete_the_unit(lite)
     lite.open(RPC)
     complete_the_lab(lite)
@@ -216,33 +257,7 @@ def complete_the_unit(lite: Workbench) -> None:
     ).to_be_visible()
     for cell in ("chatterbox", "rumour", "bob", "ada", "patience", "considerate", "quiet"):
         lite.run(cell, solutions.get(cell))
-    assert 0 < file_accesses(lite, "imports") < 10
     meet_two_challenges(lite)
-    files = "import IPython, json, labkit\nprint(IPython.__file__, json.__file__, labkit.__file__)"
-    suffixes = [Path(file).suffix for file in lite.run("village", files).split()]
-    assert suffixes == [".pyc", ".pyc", ".py"]
-    error_in_bytecode = lite.run("village", "json.loads('{')")
-    assert "json/decoder.py" in error_in_bytecode and "Expecting property" in error_in_bytecode
-    pie = "import matplotlib.pyplot as plt\nwedges, texts = plt.pie([1])\nprint(6 * 7)"
-    assert lite.run("village", pie).startswith("42")
-    endless = (
-        "class Stuck(Node):\n    def start(self):\n        while True: pass\n\nCluster(Stuck, "
-        "size=1).run(1)"
-    )
-    assert "is there an endless loop?" in lite.run("village", endless)
-    impatient = (
-        "import labkit.site.browser.kernel as kernel\nkernel.CELL_TIME_LIMIT = 1\n"
-        "while True: a, b = 1, 2"
-    )
-    assert "is there an endless loop?" in lite.run("village", impatient)
-    lite.page.evaluate(
-        "jupyterapp.shell.currentWidget.content.activeCell.model.setMetadata('tags', ['needs-os'])"
-    )
-    assert "This cell was skipped" in lite.run("village")
-    with lite.page.expect_popup() as book:
-        lite.page.locator("a[href$='glossary.md#deterministic']").click()
-    assert book.value.url.endswith("/docs/glossary.html#deterministic")
-    book.value.close()
     lite.wait_saved()
 
 
@@ -305,15 +320,20 @@ def complete_the_lab(lite: Workbench) -> None:
     lite.wait_saved()
 
 
-def test_units_run_to_their_end_in_pyodide_without_sockets_and_matplotlib(host: Host) -> None:
+@pytest.mark.parametrize("further_units", [[], in_audit(["01-welcome"])], ids=["sample", "all"])
+def test_units_run_to_their_end_in_pyodide_without_sockets_and_matplotlib(
+    host: Host, further_units: list[str]
+) -> None:
+    units = ["00-start", *further_units, "03-sockets", "07-clocks"]
     command = ["node", Path(__file__).with_name("run_in_pyodide.mjs"), host.folder]
+    command += [f"notebooks/{unit}.ipynb" for unit in units]
     done = subprocess.run(
         command, env=os.environ | {"OUTPUTS": "1"}, capture_output=True, text=True, check=False
     )
     reports = {
         Path(report["path"]).stem: report for report in map(json.loads, done.stdout.splitlines())
     }
-    assert [report["errors"] for report in reports.values()] == [{}] * 4, done.stderr
+    assert [report["errors"] for report in reports.values()] == [{}] * len(units), done.stderr
     sockets = reports["03-sockets"]["outputs"]
     assert "This cell was skipped" in sockets["chat-tcp"] and "after the restart" in sockets["stop"]
     assert "over TCP: I am not angry" in (host.folder / "notebooks/03-sockets.html").read_text(

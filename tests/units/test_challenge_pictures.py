@@ -9,21 +9,22 @@ from labkit.course.notebook.challenges import challenges_of
 from labkit.view.director import story
 from labkit.view.director.drawing_rows import elements_after
 from labkit.view.pictures.floor import Floor
+from tests.harness.audit import every_nth
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import find_challenge, finder
 from tests.harness.plans import HEIGHT, plan_problems
 from tests.notebooks.executor import REPOSITORY
 
+GOALS = {
+    f"{unit.name}-{challenge.name}-{index + 1}": (unit, challenge.name, index)
+    for unit in use_course(REPOSITORY).units
+    for challenge in challenges_of(unit)
+    for index in range(len(challenge.goals))
+}
 pytestmark = [
     pytest.mark.usefixtures("slow"),
     pytest.mark.parametrize(
-        ("unit", "name", "goal_index"),
-        [
-            pytest.param(unit, challenge.name, index, id=f"{challenge.name}-{index + 1}")
-            for unit in use_course(REPOSITORY).units
-            for challenge in challenges_of(unit)
-            for index in range(len(challenge.goals))
-        ],
+        ("unit", "name", "goal_index"), every_nth(5, GOALS.values()), ids=list(GOALS)
     ),
 ]
 # A notebook's cell, without and with JupyterLab's file browser.

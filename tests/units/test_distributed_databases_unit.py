@@ -4,6 +4,7 @@ import pytest
 
 from labkit import Cluster
 from labkit.course.publish.guarantees import search_guarantees
+from tests.harness.audit import every_nth
 from tests.harness.plays import play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
@@ -50,18 +51,18 @@ class Hasty(Office):
 """
 
 
+WRONG_VOTES = [
+    ("Seat.vote(self, name)", "and then office2 aborts it"),
+    ("self.votes.setdefault(name, Seat.vote(self, name))", "Bob gets no reply"),
+    ("super().vote(name).replace('wait', 'no')", "nobody else has bought"),
+    ("'yes' if self.owner else Seat.vote(self, name)", "does not own all of its seats"),
+    # A duplicate Prepare after an abort locks the seat forever.
+    ("'yes' if self.owner == name else Seat.vote(self, name)", "still locked for Ann"),
+]
+
+
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(
-    ("vote", "expected"),
-    [
-        ("Seat.vote(self, name)", "and then office2 aborts it"),
-        ("self.votes.setdefault(name, Seat.vote(self, name))", "Bob gets no reply"),
-        ("super().vote(name).replace('wait', 'no')", "nobody else has bought"),
-        ("'yes' if self.owner else Seat.vote(self, name)", "does not own all of its seats"),
-        # A duplicate Prepare after an abort locks the seat forever.
-        ("'yes' if self.owner == name else Seat.vote(self, name)", "still locked for Ann"),
-    ],
-)
+@pytest.mark.parametrize(("vote", "expected"), every_nth(4, WRONG_VOTES))
 def test_a_wrong_vote_is_rejected(vote, expected):
     assert expected in rejection(UNIT, "any office", VOTE + vote)
 

@@ -1,10 +1,11 @@
-"""A brief search of every unit's model answers. `make audit` makes the full one."""
+"""A brief search of the units' model answers. `make audit` makes the full one."""
 
 import pytest
 from click.testing import CliRunner
 
 from labkit.cli.audit import command
 from labkit.course.publish import guarantees
+from tests.harness.audit import every_nth
 from tests.harness.suites import COURSE, REPOSITORY
 from tests.harness.units import solved, without_cap
 
@@ -24,7 +25,7 @@ def audit_briefly(unit):
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("unit", [unit.name for unit in COURSE.units])
+@pytest.mark.parametrize("unit", every_nth(5, [unit.name for unit in COURSE.units]))
 def test_the_model_answers_keep_their_guarantees(unit):
     result = audit_briefly(unit)
     assert result.exit_code == 0, result.output

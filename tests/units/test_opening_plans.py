@@ -5,12 +5,13 @@ import pytest
 from labkit.catalog import use_course
 from labkit.course.notebook.challenge_game import Game
 from labkit.course.notebook.challenges import challenges_of, preview_of
+from tests.harness.audit import every_nth
 from tests.harness.challenge_page import ViewWithoutKernel
 from tests.harness.challenges import find_challenge, finder
 from tests.notebooks.executor import REPOSITORY
 
 OPENINGS = [
-    pytest.param(unit, challenge.name, id=challenge.name)
+    (unit, challenge.name)
     for unit in use_course(REPOSITORY).units
     for challenge in challenges_of(unit)
     if challenge.preview is not None
@@ -18,7 +19,9 @@ OPENINGS = [
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(("unit", "name"), OPENINGS)
+@pytest.mark.parametrize(
+    ("unit", "name"), every_nth(5, OPENINGS), ids=[f"{unit.name}-{name}" for unit, name in OPENINGS]
+)
 def test_the_preview_and_the_live_view_have_the_same_seats(unit, name):
     challenge = find_challenge(name)
     still_plan = preview_of(challenge, finder(unit)).player_data()["story"]["plan"]
@@ -28,6 +31,6 @@ def test_the_preview_and_the_live_view_have_the_same_seats(unit, name):
 
 @pytest.mark.usefixtures("slow")
 def test_a_preview_shows_the_buttons_for_which_it_has_room():
-    unit, name = next(opening.values for opening in OPENINGS if opening.id == "rob the bank")
+    unit, name = next((unit, name) for unit, name in OPENINGS if name == "rob the bank")
     picture = preview_of(find_challenge(name), finder(unit)).opening()
     assert "As n1: leader mallory" in picture.svg

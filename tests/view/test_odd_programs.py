@@ -103,7 +103,7 @@ def odd_run(kind: type[Narrator], seed: int) -> Trace:
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("kind", narrators(), ids=lambda kind: kind.__name__)
-@pytest.mark.parametrize("seeds", [range(5), in_audit(range(5, 100))], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(2), in_audit(range(2, 100))], ids=["few", "many"])
 def test_unusual_attribute_values_still_give_a_valid_story(kind, seeds):
     for seed in seeds:
         trace = odd_run(kind, seed)

@@ -25,6 +25,7 @@ from labkit.view.director import (
 from labkit.view.layout import Cast, Plan
 from labkit.view.layout.pictograms import pictogram_path
 from labkit.view.pictures.floor import Floor
+from tests.harness.audit import sampled
 from tests.harness.frontend import run_with_frontend
 from tests.harness.plans import HEIGHT, WIDTHS, plan_problems
 
@@ -91,7 +92,7 @@ def columns_of(plan: Plan) -> list[str]:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("elements", ELEMENTS)
+@pytest.mark.parametrize("elements", sampled(ELEMENTS, always=["a ledger and votes"]))
 @pytest.mark.parametrize("focus", [{}, {"ring": True}, {"columns": ("ann n1", "n2 n3", "n*")}])
 def test_nothing_collides_in_a_cluster_of_any_size(elements, focus):
     for size in (1, 2, 3, 4, 5, 6, 7, 9, 12, 17, 20, 25, 39, 41, 200):

@@ -49,7 +49,7 @@ def interrupt_at(monkeypatch, part_name: str, runs: int) -> None:
     monkeypatch.setattr(checking._ProgressDisplay, "update", update)
 
 
-@pytest.mark.parametrize("lab_name", sampled(LAB_NAMES, always={"failure-detector"}))
+@pytest.mark.parametrize("lab_name", sampled(LAB_NAMES, always={"vector-clocks"}))
 def test_workers_give_the_result_of_one_process(lab_name, seeds_given, monkeypatch) -> None:
     call = f"check({lab_name!r}, seeds=2)"
     with notebook() as session:

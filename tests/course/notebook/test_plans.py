@@ -121,7 +121,9 @@ def test_an_unknown_plan_creates_nothing(options: list[str], tmp_path: Path) -> 
 
 
 @pytest.mark.usefixtures("subprocesses")
-@pytest.mark.parametrize("name", sampled((plan.name for plan in COURSE.plans), always=["survey"]))
+@pytest.mark.parametrize(
+    "name", sampled((plan.name for plan in COURSE.plans), always=["build-a-store"])
+)
 def test_a_course_made_from_a_plan_can_be_handed_out(name: str, tmp_path: Path) -> None:
     plan = COURSE.plan(name)
     result = labkit("course", "new", tmp_path / "new", "--stock", "--plan", plan.name)

@@ -10,6 +10,7 @@ import pytest
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.catalog import CourseError, Lab, Unit, cells, import_file
 from labkit.course.files import sealed
+from tests.harness.audit import every_nth
 from tests.harness.courses import Notebook, notebook
 from tests.harness.suites import COURSE, LABS, lab_suite
 
@@ -141,7 +142,7 @@ def tasks(session: Notebook, unit: Unit) -> Iterator[tuple[str, str]]:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("unit", UNITS, ids=lambda unit: unit.name)
+@pytest.mark.parametrize("unit", every_nth(5, UNITS), ids=lambda unit: unit.name)
 def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(
     unit: Unit, session: Notebook
 ) -> None:
@@ -160,7 +161,7 @@ def test_every_task_explains_a_stub_and_a_cell_that_does_not_compile(
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("lab", COURSE.labs, ids=LABS)
+@pytest.mark.parametrize("lab", every_nth(5, COURSE.labs), ids=LABS)
 def test_every_lab_explains_a_stub_and_a_cell_that_does_not_compile(
     lab: Lab, session: Notebook
 ) -> None:

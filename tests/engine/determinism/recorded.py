@@ -1,7 +1,7 @@
 """Runs whose digests are recorded in `digests.json`, to detect unintended changes of behaviour.
 
 `python -m tests.engine.determinism.recorded` lists the runs that differ. With `--write` it records
-them again.
+them again, and with `--sample` it makes only some of the runs.
 """
 
 from __future__ import annotations
@@ -26,6 +26,8 @@ from tests.harness.suites import LABS, PROTOCOLS, lab_suite, protocol_suite
 
 FILE = Path(__file__).with_name("digests.json")
 SEEDS = (1, 2)
+# The runs come in pairs, so with an odd step a sample has both kinds.
+SAMPLE_STEP = 9
 PROTOCOLS_FOLDER = Path(labkit.protocols.__file__).parent
 
 # Two verdicts say how many states a model check has visited. From Python 3.14 on there are fewer,
@@ -114,27 +116,22 @@ def verdict_digest(result: PartResult) -> str:
     return hashlib.sha256(verdict.encode()).hexdigest()
 
 
-def digests(only: str = "") -> dict[str, str]:
-    """The digest of each run whose name contains `only`."""
-    made = {}
-    for name, digest in runs():
-        if only in name:
-            with (
-                contextlib.redirect_stderr(io.StringIO()),
-                contextlib.redirect_stdout(io.StringIO()),
-            ):
-                made[name] = digest()[:16]
-    return made
+def digests(only: str = "", step: int = 1) -> dict[str, str]:
+    """Return the digest of each `step`-th run among those whose name contains `only`."""
+    matching_runs = {name: digest for name, digest in runs() if only in name}
+    with contextlib.redirect_stderr(io.StringIO()), contextlib.redirect_stdout(io.StringIO()):
+        return {name: matching_runs[name]()[:16] for name in list(matching_runs)[::step]}
 
 
 def main(arguments: list[str]) -> int:
     write = "--write" in arguments
     only = next((argument for argument in arguments if not argument.startswith("-")), "")
-    if write and only:
+    step = SAMPLE_STEP if "--sample" in arguments else 1
+    if write and (only or step > 1):
         sys.exit("--write replaces all digests, so it cannot be limited to some runs")
     if write and HAS_FEWER_STATES:
         sys.exit("--write needs Python 3.13 or earlier: see DIGESTS_WITH_FEWER_STATES")
-    now = digests(only)
+    now = digests(only, step)
     if write:
         FILE.write_text(json.dumps(now, indent=0) + "\n")
         print(f"{len(now)} digests written")
@@ -143,6 +140,8 @@ def main(arguments: list[str]) -> int:
     if HAS_FEWER_STATES:
         all_recorded |= DIGESTS_WITH_FEWER_STATES
     recorded = {name: digest for name, digest in all_recorded.items() if only in name}
+    if step > 1:
+        recorded = {name: digest for name, digest in recorded.items() if name in now}
     different = [name for name in recorded | now if recorded.get(name) != now.get(name)]
     for name in different:
         print(f"{name}: {recorded.get(name, 'not recorded')} is now {now.get(name, 'gone')}")

@@ -11,7 +11,7 @@ from labkit import Cluster, Fault, Faults, LabkitError, latency
 from labkit.engine.data.kinds import MESSAGE_ACTIONS
 from labkit.protocols.raft import RaftElection
 from tests.engine.faults.broken_nodes import Deaf, Keeper
-from tests.harness.audit import in_audit
+from tests.harness.audit import every_nth, in_audit
 from tests.harness.faults import random_faults
 
 NAMES = {"Fault": Fault, "Faults": Faults, "latency": latency}
@@ -253,7 +253,7 @@ ONE_OF_EACH = [
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("fault", ONE_OF_EACH, ids=repr)
+@pytest.mark.parametrize("fault", every_nth(6, ONE_OF_EACH), ids=repr)
 @pytest.mark.parametrize("moment_count", [1, in_audit(4)])
 def test_every_kind_of_fault_has_a_caption_and_pictures(fault, moment_count):
     from labkit.view import Replay

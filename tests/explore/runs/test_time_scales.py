@@ -20,6 +20,7 @@ from labkit.explore import (
     invariant,
 )
 from labkit.explore.runs.experiment import TOO_LONG
+from tests.harness.audit import in_audit
 
 pytestmark = pytest.mark.usefixtures("slow")
 
@@ -59,7 +60,9 @@ def one_leader(moment):
     return sum(state["role"] == "leader" for state in moment.state.values()) <= 1
 
 
-@pytest.mark.parametrize("nemesis", [Partitions(), Crashes(), Pauses(), Delays()])
+@pytest.mark.parametrize(
+    "nemesis", [Partitions(), in_audit(Crashes()), Pauses(), in_audit(Delays())]
+)
 def test_long_timeouts_fail_in_about_as_many_runs_as_short_ones(nemesis):
     def failure_count(timeout):
         model = SystemModel(faults=(nemesis,))

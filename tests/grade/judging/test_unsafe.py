@@ -30,7 +30,6 @@ from tests.harness.suites import COURSE, LABS, lab_suite
 
 SECRET = "secret"
 RUNS = 2  # for each part of a stock lab
-CHEAP_LABS = ("rpc", "bully")
 HANDLER = "return Answer(n=msg.items[0].n)"
 STUCK_IN_C = "__import__('re').match('(a+)+$', 'a' * 80 + 'b')"
 
@@ -96,7 +95,7 @@ def test_without_a_sandbox_the_refusal_names_unsafe_and_the_alternatives(
 # --- The same marks
 
 
-@pytest.mark.parametrize("lab", sampled(LABS, always=CHEAP_LABS))
+@pytest.mark.parametrize("lab", sampled(LABS, always=["bully"]))
 def test_a_correct_program_and_a_mutant_get_the_marks_of_the_referee(
     lab: str, sandbox: Sandbox
 ) -> None:
