@@ -34,13 +34,24 @@ def invariant_problems(exercise: Exercise) -> Iterator[str]:
 
 def _ignores_condition(function: ast.FunctionDef) -> bool:
     # The lack of a `return` alone proves nothing, because a helper may assert.
-    nodes = list(ast.walk(function))
+    nodes = [node for statement in function.body for node in ast.walk(statement)]
     if any(map(_may_report_violation, nodes)):
         return False
+    if not any(map(_may_call_helper, nodes)):
+        return True
     match function.body[-1]:
         case ast.If(body=[ast.Return()], orelse=[]):
             return True
     return any(isinstance(node, ast.Expr) and _is_condition(node.value) for node in nodes)
+
+
+def _may_call_helper(node: ast.AST) -> bool:
+    match node:
+        case ast.Call(func=ast.Name(id=name)):
+            return name in ("map", "filter") or not hasattr(builtins, name)
+        case ast.Call(func=ast.Attribute(attr=name)):
+            return not any(hasattr(kind, name) for kind in (dict, list, set, str))
+    return isinstance(node, ast.Call)
 
 
 def _is_condition(expression: ast.expr) -> bool:
