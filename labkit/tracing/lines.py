@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from types import CodeType, FrameType
 from typing import Any
 
+from labkit.engine.runtime.process import Process
 from labkit.tracing.contents import ATOMS
 from labkit.tracing.invocations import COMPREHENSION_NAMES, Invocations, is_resumable, is_resumed
 from labkit.tracing.reads import Reads
@@ -78,6 +79,7 @@ class LineTracer:
         files: The files of the run, which this adds to.
         reads: Collects what the lines read.
         invocations: Is told about the frames that it wants to follow, if there is one.
+        process: The node's process. What Python still runs after its crash is left out.
         allowance: After this many executed lines, the step runs on without tracing.
         traced_since: The step from which on all steps of this node have been traced.
 
@@ -95,6 +97,7 @@ class LineTracer:
         reads: Reads,
         invocations: Invocations | None,
         *,
+        process: Process,
         allowance: int,
         traced_since: int,
     ):
@@ -102,6 +105,7 @@ class LineTracer:
         self._files = files
         self._reads = reads
         self._invocations = invocations
+        self._process = process
         self._allowance = allowance
         self._traced_since = traced_since
         self._own_error: Exception | None = None
@@ -143,7 +147,7 @@ class LineTracer:
         return lines
 
     def _on_call(self, frame: FrameType, event: str, argument: Any) -> Any:
-        if not (self._step.is_traced or is_resumable(frame)):
+        if not (self._process.alive and (self._step.is_traced or is_resumable(frame))):
             return None
         code: CodeType = frame.f_code
         try:
@@ -226,6 +230,8 @@ class LineTracer:
             if type(current_tracer) is not LineTracer:
                 return None
             return current_tracer.adopt(frame, event, argument)
+        if event == "line" and not self._process.alive:
+            return None
         try:
             if event == "line":
                 self._on_line(frame)

@@ -190,7 +190,13 @@ class Recorder:
             texts = self._texts if detail is Detail.VALUES else None
             invocations = Invocations(step.number, memory, suspended, texts)
         tracer = LineTracer(
-            step, self._files, reads, invocations, allowance=allowance, traced_since=memory.since
+            step,
+            self._files,
+            reads,
+            invocations,
+            process=process,
+            allowance=allowance,
+            traced_since=memory.since,
         )
         self._traced = _TracedStep(step, tracer, reads, invocations)
         # JupyterLab's debugger prints a warning when its trace function is replaced.

@@ -19,6 +19,7 @@ from typing import Any
 
 from labkit.engine.data.changes import abbreviate
 from labkit.engine.data.kinds import RawEvent
+from labkit.engine.runtime.arguments import checked_sender
 from labkit.engine.runtime.disk import Store
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.process import Clock, Process
@@ -302,7 +303,8 @@ class Host:
         reaches = self._reaches
         numbers = self._message_ids
 
-        def send(to: str, message: Any, call: int | None = None, reply: int | None = None) -> None:
+        @checked_sender
+        def send(to: str, message: Any, call: int | None, reply: int | None) -> None:
             if to != src and not reaches(to):
                 raise UnknownNode(
                     f"{src} cannot send to {to!r}: no such node; its peers are "

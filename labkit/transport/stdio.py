@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import IO
 
 from labkit.engine.data.handlers import by_base, handled
-from labkit.engine.runtime.process import CALLS_PER_BOOT
+from labkit.engine.runtime.arguments import CALLS_PER_BOOT
 from labkit.errors import LabkitError, MessageError
 from labkit.message import Error, Message
 from labkit.node import Node

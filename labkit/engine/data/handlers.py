@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from types import FunctionType
 from typing import Any
 from weakref import WeakKeyDictionary
 
@@ -12,6 +13,8 @@ Handler = Callable[..., Any]  # handler(node, message, sender)
 _MARK_ATTRIBUTE = (
     "labkit_handles"  # the attribute of a method that holds the message classes it handles
 )
+# What other frameworks, and slips of the finger, call the method `start`.
+_MISNAMED_STARTS = ("on_start", "onStart", "on_startup", "on_boot", "on_init", "Start", "__start__")
 _handler_names_cache: WeakKeyDictionary[type, dict[type, str]] = WeakKeyDictionary()
 
 
@@ -37,6 +40,27 @@ def own(program: type) -> dict[type, str]:
                 )
             method_names[kind] = name
     return method_names
+
+
+def refuse_misnamed_start(program: type) -> None:
+    """Raise HandlerError if a class that lacks `start` has a method that was meant to be it."""
+    for name in _MISNAMED_STARTS:
+        method = vars(program).get(name)
+        if type(method) is FunctionType and not hasattr(method, _MARK_ATTRIBUTE):
+            raise HandlerError(
+                f"labkit never calls {program.__name__}.{name}: if it should run at boot, rename "
+                "it to start, and otherwise choose another name"
+            )
+
+
+def refuse_unregistered(program: type, kind: type) -> None:
+    """Raise HandlerError if a class without handlers has a method that is named like one."""
+    for name in ("on_message", "on_receive", f"on_{kind.__name__.lower()}"):
+        if hasattr(program, name) and not handled(program):
+            raise HandlerError(
+                f"labkit never calls {program.__name__}.{name}: to make it the handler of "
+                f"{kind.__name__}, put @on({kind.__name__}) above it"
+            )
 
 
 def handled(program: type) -> dict[type, str]:

@@ -11,7 +11,7 @@ from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.faults.faults import TRIGGER_KINDS, Fault, TriggerKind
-from labkit.engine.runtime.process import MidStepCrash
+from labkit.engine.runtime.process import abort_step
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 
@@ -94,4 +94,4 @@ class FaultTriggers:
             fault = self._pending_crash
             self._pending_crash = None
             self._inject(fault)
-            raise MidStepCrash(f"{id} crashed here")
+            abort_step()

@@ -34,6 +34,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import msgspec
 
 from labkit.engine.data.tracebacks import drop_frames_without_a_line
+from labkit.engine.runtime import arguments
 from labkit.engine.runtime.watchdog import PENDING_LIMIT, EndlessLoop, watchdog
 from labkit.engine.stdlib.isolation import isolation
 from labkit.engine.stdlib.restrictions import refuse_unsupported
@@ -41,6 +42,7 @@ from labkit.errors import BudgetExceeded, LabkitError
 
 if TYPE_CHECKING:
     from labkit.engine.runtime.process import Process
+    from labkit.engine.runtime.tasks import Tasks
 
 # Budgets are checked only between batches of this many steps, which keeps the inner loop short.
 BATCH_STEPS = 10_000
@@ -178,6 +180,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         ready: The callbacks that still have to run in the current step.
         overdue: Callbacks that were scheduled in the current step for a time that had passed.
         current: The process whose code is running.
+        task_owners: The tasks of each process that has started any, until they are abandoned.
         is_simulated: False if the nodes run on a real network, with real clocks and randomness.
         tidy_up: Called between batches of steps. The cluster compacts its trace here.
         steps_taken: The number of steps so far.
@@ -192,6 +195,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self.ready: deque[Handle] = deque()
         self.overdue: list[Handle] = []
         self.current: Process | None = None
+        self.task_owners: set[Tasks] = set()
         self.is_simulated = True
         self.tidy_up: Callable[[], None] = lambda: None
         self.steps_taken = 0
@@ -382,6 +386,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             if outer_interrupt_handler is not None:
                 signal.signal(signal.SIGINT, outer_interrupt_handler)
             watchdog.watch(outer_watched_loop)
+            if self.is_simulated:  # Nobody closes a simulation, so each piece may be its last.
+                for tasks in self.task_owners:
+                    tasks.disarm()
 
     def make_overdue_ready(self) -> None:
         """Append the overdue callbacks to the ready ones, as asyncio does between two rounds."""
@@ -419,12 +426,13 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def call_later(  # type: ignore[override]
         self, delay: float, callback: Callable[..., Any], *args: Any, context: Any = None
     ) -> Handle:
-        return self._schedule(self.time() + delay, callback, args, context)
+        when = self.time() + arguments.seconds(delay, "the delay")
+        return self._schedule(when, callback, args, context)
 
     def call_at(  # type: ignore[override]
         self, when: float, callback: Callable[..., Any], *args: Any, context: Any = None
     ) -> Handle:
-        return self._schedule(when, callback, args, context)
+        return self._schedule(arguments.seconds(when, "the deadline"), callback, args, context)
 
     def _schedule(
         self, when: float, callback: Callable[..., Any], args: tuple[Any, ...], context: Any
@@ -440,9 +448,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             # Overdue callbacks join the next round of ready callbacks, so make sure of a round.
             self.call_soon(_do_nothing)
         else:
-            due = process.global_time(when)
-            if not due > self.now:  # The conversion between the clocks may have rounded down.
-                due = self.now
+            # The conversion between the clocks may round down.
+            due = max(process.global_time(when), self.now)
             process.wake_at(due, process.run_handle, handle)
         return handle
 

@@ -87,9 +87,9 @@ class PartProcess:
         self.node.__dict__ = {}  # for faster attribute access, as in `Process`
         self.watcher = Watcher(self.node, main_process.parts.node_object_ids)
 
-    def send(self, to: str, message: Any) -> None:
+    def send(self, to: str, msg: Any) -> None:
         """Send a message to the same part of another node."""
-        self.main.send(to, to_part(message, self.path))
+        self.main.send(to, to_part(msg, self.path))
 
     async def call(self, to: str, message: Any, timeout: float | None) -> Any:
         reply = without_part(await self.main.call(to, to_part(message, self.path), timeout))

@@ -4,7 +4,7 @@ A process runs the learner's code one step at a time. A step runs the handler of
 every callback that became ready, and then records the changes to the node's public attributes.
 
 An exception ends the process and becomes an event of the trace. Timers and replies that belong to
-a process that has ended are ignored.
+a process that has ended are ignored, and its coroutines never resume.
 """
 
 from __future__ import annotations
@@ -14,7 +14,9 @@ import random
 from bdb import BdbQuit
 from collections import deque
 from collections.abc import Callable, Collection, Coroutine
+from contextlib import ExitStack
 from functools import partial
+from math import inf
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
@@ -29,13 +31,16 @@ from labkit.engine.data.tracebacks import (
     student_traceback,
 )
 from labkit.engine.data.values import without_addresses
-from labkit.engine.runtime import parts, watchdog
+from labkit.engine.runtime import arguments, parts, watchdog
+from labkit.engine.runtime.arguments import CALLS_PER_BOOT
 from labkit.engine.runtime.disk import open_disk
 from labkit.engine.runtime.futures import Later, Waiter
 from labkit.engine.runtime.loop import Handle, VirtualLoop
 from labkit.engine.runtime.tasks import Tasks
 from labkit.engine.runtime.timers import Timer
 from labkit.engine.runtime.world import NodeProgram, World
+from labkit.engine.stdlib.callers import calling_process
+from labkit.engine.stdlib.quiet import silently
 from labkit.engine.stdlib.virtual_random import MakeRandom, RandomStreams
 from labkit.errors import BudgetExceeded, HandlerError, NodeDown, RemoteError
 from labkit.message import Error, Message
@@ -47,18 +52,34 @@ if TYPE_CHECKING:
 # `sleep(0)`.
 MAX_CALLBACKS_PER_STEP = 100_000
 
-# Each boot numbers its calls in a separate range of this size, so that a late reply to a call from
-# before a crash is never mistaken for the reply to a new call.
-CALLS_PER_BOOT = 1 << 32
-
 
 class MidStepCrash(BaseException):
     """Raised in a node's code when the node crashes there, so that the rest of the step is lost."""
 
 
+def abort_step() -> None:
+    """End the step that is running, if any, because its node has just been stopped.
+
+    Only an exception can take Python out of a function, and the program may catch it, or have a
+    `finally` block. So until the step ends, the node's calls have no effect, its output is
+    discarded, and its first `await` never returns.
+
+    Raises:
+        MidStepCrash: A node's code has led to this call.
+    """
+    process = calling_process()
+    if process is None:
+        return
+    process.unwinding = ExitStack()
+    process.unwinding.enter_context(silently())
+    process.error = MidStepCrash(f"{process.id} crashed here")
+    raise process.error
+
+
 # The exceptions that end only the node that raised them. KeyboardInterrupt ends the whole run.
 NODE_ERRORS = (
     Exception,
+    BaseExceptionGroup,
     asyncio.CancelledError,
     SystemExit,
     GeneratorExit,
@@ -114,6 +135,7 @@ class Process:
 
     path = ""  # A `PartProcess` has its part's name here. For a whole node it is empty.
     traceback = ""  # the formatted traceback, if an exception has ended the process
+    unwinding: ExitStack | None = None  # open from `abort_step` to the end of that step
     _refused_coroutine: Any = None  # an async handler whose result could not be sent as a reply
 
     def __init__(
@@ -166,7 +188,8 @@ class Process:
         self.streams = RandomStreams(seed, make_random)
         self.parts = parts.Parts(seed)
         self.send = world.sender(self)
-        self.wake_at: Callable[[float, Callable[[Any], Any], Any], Any] = world.wake_at
+        self.send.__qualname__ = "Node.send"  # Python's errors about its arguments quote this.
+        self._wake_in_world = world.wake_at
         # Maps the class of an event to its handler. `deliver` adds further classes as they occur.
         self._handlers = handlers.table(program) | _INTERNAL_HANDLERS
 
@@ -227,6 +250,9 @@ class Process:
         except NODE_ERRORS as error:
             self._fail(error, message)
             return
+        except BaseException:
+            self._finish_unwinding()
+            raise
 
         if not self.traced:
             return
@@ -333,19 +359,27 @@ class Process:
     def _fail(self, error: BaseException, event: Any) -> None:
         """Record an exception in the step that handles an event, and end the process."""
         self.error = None
+        self.loop.current = None  # The watchdog must not interrupt what follows.
+        self._finish_unwinding()
         if isinstance(error, BdbQuit):  # The user has typed `quit` in pdb, which ends the run.
             raise error
         if not self.alive:  # A fault crashed the node in mid-step, and has been recorded.
-            self.loop.ready.clear()
             return
 
         details = self._error_details(error, event)
-        self.traceback = student_traceback(error, details.stack)
+        self.traceback = arguments.text(student_traceback(error, details.stack))
         if details.advice:
             self.traceback += f"{details.advice}.\n"
         self.world.record((self.loop.now, "error", self.id, None, None, None, details))
         self.stop()
         self.world.failed(self, error)
+
+    def _finish_unwinding(self) -> None:
+        """After `abort_step`, restore the output, and abandon what the step has begun since."""
+        if self.unwinding is not None:
+            self.unwinding.close()
+            self.unwinding = None
+            self.stop()
 
     def _error_details(self, error: BaseException, event: Any) -> ErrorDetails:
         """Return what the trace says about an exception, with the lines that led to it."""
@@ -366,9 +400,7 @@ class Process:
             where = f"line {stack[-1].line}, in {stack[-1].function}"
 
         text = without_addresses(f"{type(error).__name__}: {error}".removesuffix(": "))
-        # Reports quote this text, and neither a page nor a terminal can hold a lone surrogate.
-        text = text.encode(errors="backslashreplace").decode()
-        details = ErrorDetails(error=text, where=where)
+        details = ErrorDetails(error=arguments.text(text), where=where)
         details.stack = stack
         details.missing_code = missing_code_in(error)
         details.is_endless_loop = isinstance(error, watchdog.EndlessLoop)
@@ -386,18 +418,12 @@ class Process:
     def stop(self) -> None:
         """End the process, as in a crash. None of its code runs again."""
         self.alive = False
-        self.send = self._refuse_to_send
-        self.node.send = self._refuse_to_send
+        self.send = self._send_while_down
+        self.node.send = self._send_while_down
         self.traced = False  # The rest of an interrupted step must leave nothing in the trace.
-
-        # Closing the tasks can finalize async generators. That must be attributed to this process,
-        # not to the one that happened to run last.
-        self.loop.current = self
-        self._discard_callbacks()
-        self.tasks.close()
-        self._waiters_by_call.clear()
-        self._inbox_waiters.clear()
-        self._discard_callbacks()  # The tasks' `finally` blocks may have scheduled new ones.
+        self.loop.ready.clear()
+        self.loop.overdue.clear()
+        self.tasks.abandon()
 
     def reseed(self, seed: str) -> None:
         """Draw the random numbers of the node and its parts from another `seed` from now on."""
@@ -407,15 +433,12 @@ class Process:
         for path, part in self.parts.items():
             part.random.seed(f"{seed}/{path}")
 
-    def _discard_callbacks(self) -> None:
-        self.loop.ready.clear()
-        self.loop.overdue.clear()
-
-    def _refuse_to_send(self, *message: Any) -> None:
-        raise NodeDown(
-            f"{self.id} is down, so it cannot send; after a restart, get the new node from "
-            "cluster.nodes"
-        )
+    def _send_while_down(self, *args: Any, **options: Any) -> None:
+        if self.unwinding is None:
+            raise NodeDown(
+                f"{self.id} is down, so it cannot send; after a restart, get the new node from "
+                "cluster.nodes"
+            )
 
     # --- handlers and their results
 
@@ -439,6 +462,8 @@ class Process:
         if base_handler is not None:
             return base_handler
         if self._uses_inbox:
+            if not (self.tasks.waiting or self.timers_created):  # Nothing could call `receive`.
+                handlers.refuse_unregistered(type(self.node), kind)
             return self._deliver_to_inbox
         raise HandlerError(handlers.why_none(type(self.node), kind))
 
@@ -481,7 +506,7 @@ class Process:
                 self._refused_coroutine = coroutine  # unless `_reply` returns
                 self._reply(result, sender, call)
                 self._refused_coroutine = None
-        except (Exception, SystemExit, watchdog.EndlessLoop, MidStepCrash) as error:
+        except (Exception, BaseExceptionGroup, SystemExit, watchdog.EndlessLoop) as error:
             self.error = error  # The task would swallow the error, so the current step raises it.
 
     def _reply(self, result: Any, sender: str | None, call: int | None) -> None:
@@ -523,11 +548,19 @@ class Process:
             return local_time
         return (local_time - clock.offset) / clock.rate
 
+    def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
+        """Have `callback(argument)` called at a virtual time. Infinity means never."""
+        if due != inf and self.alive:
+            self._wake_in_world(due, callback, argument)
+
     async def call(self, to: str, message: Message, timeout: float | None) -> Any:
         """Implement `Node.call`."""
         call_number = self._last_call_number + 1
         self._last_call_number = call_number
-        self.send(to, message, call_number)
+        try:  # noqa: SIM105
+            self.send(to, message, call_number)
+        except MidStepCrash:
+            pass  # The coroutine stops at the `await` below, so not even its `finally` blocks run.
         waiter = Waiter(self.loop)
         self._waiters_by_call[call_number] = waiter
         if timeout is not None:
@@ -574,7 +607,8 @@ class Process:
     def note(self, text: str) -> None:
         """Implement `Node.note`."""
         if self.alive:
-            self.world.record((self.loop.now, "note", self.id, None, None, None, str(text)))
+            note = arguments.text(text)
+            self.world.record((self.loop.now, "note", self.id, None, None, None, note))
 
     # --- queries for the exhaustive search
 

@@ -1,6 +1,6 @@
 """The asyncio tasks of one process.
 
-They are closed when the process crashes. An exception that nobody retrieves from a task crashes
+They are abandoned when the process crashes. An exception that nobody retrieves from a task crashes
 the process, where asyncio would only log it.
 """
 
@@ -12,6 +12,7 @@ from collections.abc import Coroutine
 from contextvars import Context
 from typing import Any
 
+from labkit.engine.runtime.abandoning import never_finalize
 from labkit.engine.runtime.loop import Task, VirtualLoop
 
 # Finished tasks are removed whenever the list has doubled and grown by this many more. The cost
@@ -69,6 +70,7 @@ class Tasks:
 
     def _add(self, task: Task) -> None:
         self._tasks.append(task)
+        self._loop.task_owners.add(self)
         if len(self._tasks) > self._prune_threshold:
             self._tasks = self.waiting
             self._prune_threshold = 2 * len(self._tasks) + _PRUNE_MARGIN
@@ -103,20 +105,14 @@ class Tasks:
                 assert error is not None
                 raise error
 
-    def close(self) -> None:
-        """Close the coroutines of all unfinished tasks."""
-        for task in self._tasks:
-            if task.done():
-                continue
-            task._log_destroy_pending = False  # type: ignore[attr-defined]
-            try:
-                # Its `finally` blocks must not set the context variables of whoever crashes it.
-                self.context.copy().run(task.get_coro().close)  # type: ignore[union-attr]
-            except KeyboardInterrupt:
-                raise
-            except BaseException:
-                pass  # A `finally` or `except` block failed, but the node has crashed anyway.
-        self._tasks.clear()
+    def disarm(self) -> None:
+        """Make sure that freeing the tasks, where they wait now, runs none of the node's code."""
+        never_finalize(task.get_coro() for task in self.waiting)
+
+    def abandon(self) -> None:
+        """Disarm the tasks, and let them be freed before the loop is."""
+        self.disarm()
+        self._loop.task_owners.discard(self)
 
 
 def _has_unretrieved_exception(task: asyncio.Task[Any]) -> bool:

@@ -6,8 +6,10 @@ A timer that is reset or cancelled leaves a stale entry on the heap, which is la
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING, Any
 
+from labkit.engine.runtime import arguments
 from labkit.errors import HandlerError, NodeDown
 
 if TYPE_CHECKING:
@@ -28,7 +30,7 @@ class Timer:
         interval: Seconds between the calls of a periodic timer, or None.
 
     Raises:
-        HandlerError: `method` is not callable, or `delay` is negative.
+        HandlerError: `method` is not callable, or `delay` is not a number.
 
     Example:
         >>> from labkit import Cluster, Node
@@ -95,7 +97,7 @@ class Timer:
             delay: The new delay in seconds. By default it keeps the previous one.
 
         Raises:
-            HandlerError: The delay is negative.
+            HandlerError: The delay is not a number.
             NodeDown: The node has crashed.
         """
         self.cancelled = False
@@ -115,17 +117,15 @@ class Timer:
 
     def _schedule(self, delay: float) -> None:
         process = self._process
-        if not process.alive:
+        if not process.alive and process.unwinding is None:
             raise NodeDown(f"{process.id} is down: its timers were cancelled when it crashed")
-        if not delay >= 0:
-            raise HandlerError(
-                f"the timer {self.name} was set to {delay!r} s; a delay must be a non-negative "
-                "number of seconds"
-            )
 
-        self.delay = delay
+        self.delay = arguments.duration(delay, "the timer's delay")
         now = process.loop.now
-        due = now + delay / process.local_clock.rate
+        due = now + self.delay / process.local_clock.rate
+        if due == inf:
+            self.cancel()
+            return
         self.due = due
         if process.traced:
             process.world.record((now, "set", process.id, None, self.id, due, self.name))

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from labkit.engine.network.gate import Gate
     from labkit.engine.runtime.process import Process
 
-Send = Callable[..., None]  # send(to, message, call=None, reply=None)
+Send = Callable[..., None]  # send(to, msg, _call=None, _reply=None)
 
 
 class NodeProgram(Protocol):
@@ -59,14 +59,15 @@ class World(Protocol):
     def now(self) -> float: ...
 
     def sender(self, process: Process) -> Send:
-        """Return the process's function `send(to, message, call=None, reply=None)`.
+        """Return the process's function `send(to, msg, _call=None, _reply=None)`.
 
-        `call` is the sender's number for a call that awaits a reply. `reply` is the number of the
-        call that the message answers.
+        `_call` is the sender's number for a call that awaits a reply. `_reply` is the number of the
+        call that the message answers. The function is also `Node.send`, so it must treat its
+        arguments as `arguments.checked_sender` does.
         """
 
     def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
-        """Call `callback(argument)` at the time `due`, as a separate step."""
+        """Call `callback(argument)` as a separate step at `due`, which is finite and not past."""
 
     def record(self, event: RawEvent) -> None:
         """Add a state, set, cancel, timer, note or error event to the trace."""

@@ -117,6 +117,18 @@ def quietly(seed: int = 0) -> Iterator[None]:
 
 
 @contextmanager
+def silently() -> Iterator[None]:
+    """Discard what is printed or logged, even within `aloud`, and tell nobody."""
+    disabled_level = logging.root.manager.disable
+    logging.disable()
+    try:
+        with _streams(io.StringIO(), io.StringIO()):
+            yield
+    finally:
+        logging.disable(disabled_level)
+
+
+@contextmanager
 def aloud() -> Iterator[None]:
     """Let even a search print, log and stop at breakpoints. Endless output is cut short."""
     budget = _Budget()

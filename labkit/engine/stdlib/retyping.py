@@ -1,6 +1,7 @@
 """Gives an object another class, where Python refuses an assignment to `__class__`.
 
-Only this module and `freezing` depend on how CPython lays out its objects. Pyodide is CPython too.
+Only this module, `abandoning` and `freezing` depend on how CPython lays out its objects. Pyodide is
+CPython too.
 """
 
 from __future__ import annotations

@@ -15,13 +15,14 @@ from labkit.engine.data.changes import abbreviate
 from labkit.engine.data.envelope import Envelope
 from labkit.engine.data.tracebacks import with_advice
 from labkit.engine.runtime import signatures
+from labkit.engine.runtime.arguments import checked_sender
 from labkit.engine.runtime.disk import Write
 from labkit.engine.runtime.futures import Waiter
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.observation import StepObserver, process_factory
-from labkit.engine.runtime.process import CALLS_PER_BOOT, Clock, MidStepCrash, Process
+from labkit.engine.runtime.process import Clock, Process, abort_step
 from labkit.engine.runtime.timers import Timer
-from labkit.errors import HandlerError, LabkitError, UnknownNode
+from labkit.errors import LabkitError, UnknownNode
 from labkit.explore.runs.random_choices import Unsearchable
 from labkit.message import by_value
 from labkit.node import Node
@@ -212,6 +213,8 @@ class Harness:
     def _end_step(self) -> None:
         self._loop.current = None
         self._loop.ready.clear()
+        if self.process is not None:  # A search may drop the harness after any step.
+            self.process.tasks.abandon()
         self.alarms = [alarm for alarm in self.alarms if not self._is_stale(alarm)]
 
     def _is_stale(self, alarm: Alarm) -> bool:
@@ -240,7 +243,7 @@ class Harness:
             assert self.process is not None
             self.process.stop()
             self._mark_down("fault")
-            raise MidStepCrash(f"{self.spec.id} crashed here")
+            abort_step()
 
     def _make_durable(self, writes: list[Write]) -> None:
         for key, value, deleted in writes:
@@ -256,21 +259,15 @@ class Harness:
         return self._loop.now
 
     def sender(self, process: Process) -> Callable[..., None]:
-        return self._send
+        return checked_sender(self._send)
 
-    def _send(
-        self, to: str, message: Any, call: int | None = None, reply: int | None = None
-    ) -> None:
+    def _send(self, to: str, message: Any, call: int | None, reply: int | None) -> None:
         id = self.spec.id
         linked_ids = self.spec.peers if self.spec.reach is None else self.spec.reach
         if to not in self._clients and to != id and to not in linked_ids:
             peers = ", ".join(self.spec.peers)
             raise UnknownNode(f"{id} cannot send to {to!r}: its peers are {peers}")
         if call is not None:
-            if not (type(call) is int and call > CALLS_PER_BOOT):
-                raise HandlerError(
-                    f"send takes a receiver and a message, but got the extra argument {call!r}"
-                )
             self.last_call = call
 
         message = by_value(message)

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from labkit.engine.data.envelope import Envelope
 from labkit.engine.data.values import plain
+from labkit.engine.runtime.arguments import CALLS_PER_BOOT
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.observation import StepObserver
-from labkit.engine.runtime.process import CALLS_PER_BOOT
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
 from labkit.explore.runs.isolated_node import EVENT_SPACING, Harness, NodeSpec, NotSearched

@@ -29,6 +29,7 @@ from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.values import SCALARS
 from labkit.engine.faults.faulty_disk import disk_full
 from labkit.engine.network.network import Network
+from labkit.engine.runtime.arguments import checked_sender
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.parts import PartProcess
 from labkit.engine.runtime.process import Clock, Process
@@ -370,14 +371,9 @@ class Outbox(Network):
         callback(argument)
 
     def sender(self, process: Any, copies: bool = True) -> Send:
-        machines = self.machines
-        src = process.id
-        reach = machines[src].reach
-
-        def send(to: str, message: Any, call: int | None = None, reply: int | None = None) -> None:
-            target = machines.get(to)
-            if target is None or (reach is not None and to not in reach and not target.is_client):
-                raise self._unreachable(src, to)
+        @checked_sender
+        def send(to: str, message: Any, call: int | None, reply: int | None) -> None:
+            self._check_link(process.id, to)
             self.effects.append(wire.Send(to, wire.pack(by_value(message)), call, reply))
 
         return send

@@ -24,7 +24,6 @@ from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.tracebacks import ErrorDetails, describe_failure
 from labkit.engine.network.gate import Gate
 from labkit.engine.network.network import Machine, Network
-from labkit.engine.runtime.process import MidStepCrash
 from labkit.engine.runtime.world import ProcessHandle
 from labkit.explore.scenarios.requests import StandIn
 from labkit.grade.confined import wire
@@ -250,8 +249,8 @@ class RemoteProcess:
             self._seq += 1
             for effect in answer.effects:
                 self._apply_effect(effect)
-        except MidStepCrash:
-            pass  # The node crashed in the middle of the step, so its other effects never happen.
+                if not self.alive and type(effect) is not wire.Failed:
+                    break  # A fault has crashed the node here, so its other effects never happen.
         except (wire.WireError, msgspec.MsgspecError, RecursionError) as error:
             raise self._child.fail("tampered", f"{self.id} broke the protocol: {error}") from None
 

@@ -192,7 +192,7 @@ def test_a_handler_that_returns_a_non_message_gets_an_error(capsys):
             "n1 cannot send to 'n9': no such node; the nodes are n1, n2",
         ),
         (lambda node: node.send("n2", {"n": 1}), "only a Message can be sent, not 'dict'"),
-        (lambda node: node.after(-1, node.start), "non-negative"),
+        (lambda node: node.after("1", node.start), "must be a number of seconds"),
         (lambda node: node.after(1, node.start()), "without parentheses"),
         (lambda node: node.every(0, node.start), "positive number"),
     ],

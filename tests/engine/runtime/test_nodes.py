@@ -161,46 +161,6 @@ def test_disk_values_are_not_shared_with_memory():
     assert cluster.nodes["n1"].again == ["x"]
 
 
-@pytest.mark.usefixtures("slow")
-def test_a_dead_nodes_code_never_runs_again():
-
-    late = []
-
-    class Ghost(Node):
-        async def start(self):
-            try:
-                while True:
-                    await asyncio.sleep(0.1)
-            finally:
-                late.append("finally")
-                self.send("n2", Ask(n=1))
-
-    cluster = pair(Ghost)
-    cluster.run(0.55)
-    sent = len(kinds(cluster, "send"))
-    cluster.crash("n1")
-    cluster.run(5.0)
-    assert len(kinds(cluster, "send")) == sent
-
-
-def test_cleanup_code_of_a_crashed_coroutine_is_not_traced():
-    class Clinger(Node):
-        async def start(self):
-            try:
-                await self.sleep(10)
-            finally:
-                self.note("not yet!")
-                self.disk["last"] = "words"
-                self.after(0.1, self.start)
-
-    cluster = Cluster(Clinger, size=1)
-    cluster.run(1.0)
-    cluster.crash("n1")
-    cluster.run(1.0)
-    assert not kinds(cluster, "note", "disk", "set")
-    assert cluster.trace[-1].kind == "crash"
-
-
 def test_tasks_are_named_after_their_node():
     class Namer(Node):
         async def start(self):

@@ -1,0 +1,132 @@
+"""A node that has crashed runs no more code, and a bare `except:` cannot keep it going."""
+
+import asyncio
+import gc
+import logging
+import weakref
+
+import pytest
+
+from labkit import Cluster, Fault, Message, Node
+from tests.tracing.recording import code_of, record_run
+
+CRASH_AT_A_SEND = Fault(0.5, "crash", "n1", when=("send", "n1", 1))
+
+
+class Ask(Message):
+    pass
+
+
+async def in_generator(node):
+    async def ticks():
+        yield await node.attempt(lambda node: node.sleep(10))
+
+    async for _ in ticks():
+        pass
+
+
+WAITS = {
+    "sleep": lambda node: node.sleep(10),
+    "call": lambda node: node.call("n1", Ask(), timeout=10),
+    "asyncio.sleep": lambda node: asyncio.sleep(10),
+    "event": lambda node: asyncio.Event().wait(),
+    "wait_for": lambda node: asyncio.wait_for(node.attempt(WAITS["event"]), 10),
+    "generator": in_generator,
+}
+
+
+def waiting_cluster(wait, cleanups, faults=()):
+    class Waiter(Node):
+        async def start(self):
+            await self.sleep(1)
+            await self.attempt(wait)
+
+        async def attempt(self, wait):
+            try:
+                await wait(self)
+            finally:
+                cleanups.append(self.now)
+
+    cluster = Cluster(Waiter, size=1, faults=faults)
+    cluster.run(2)
+    return cluster
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("crashes", [True, False])
+def test_coroutines_are_freed_without_running(crashes):
+    cleanups = []
+    clusters = [waiting_cluster(wait, cleanups) for wait in WAITS.values()]
+    nodes = [weakref.ref(cluster.nodes["n1"]) for cluster in clusters]
+    if crashes:
+        for cluster in clusters:
+            cluster.crash("n1")
+            cluster.run(20)
+    else:
+        clusters.clear()
+
+    gc.collect()
+    assert not cleanups
+    assert not any(node() for node in nodes)
+    # The collector clears weak references even to objects that it then cannot free.
+    assert not any(
+        type(value).__qualname__.startswith("waiting_cluster") for value in gc.get_objects()
+    )
+
+
+@pytest.mark.parametrize("wait", ["sleep", "asyncio.sleep"])
+def test_a_coroutine_that_goes_on_in_a_later_run_still_cleans_up(wait):
+    cleanups = []
+    waiting_cluster(WAITS[wait], cleanups).run(20)
+    assert cleanups == [11]
+
+
+def test_a_crash_while_a_call_is_sent_runs_no_cleanup():
+    cleanups = []
+    assert not waiting_cluster(WAITS["call"], cleanups, [CRASH_AT_A_SEND]).up("n1")
+    assert not cleanups
+
+
+class Stubborn(Node):
+    async def start(self):
+        await self.sleep(1)
+        while True:
+            try:
+                self.after(5, self.start)
+                self.send("n1", Ask())
+                await asyncio.sleep(0)
+            except:  # noqa: E722
+                print("caught")
+                logging.error("caught")
+                self.disk["caught"] = True
+
+
+def test_catching_a_crash_within_a_step_has_no_effect(capsys, caplog):
+    cluster = Cluster(Stubborn, size=1, faults=[CRASH_AT_A_SEND])
+    cluster.run(10)
+    print("afterwards")
+    logging.error("afterwards")
+    assert [event.kind for event in cluster.trace][-3:] == ["send", "crash", "drop"]
+    assert capsys.readouterr().out.split() == caplog.messages == ["afterwards"]
+
+
+def test_the_debugger_shows_no_line_after_a_crash():
+    recording = record_run(Stubborn, faults=[CRASH_AT_A_SEND])
+    assert code_of(recording, recording.steps[1])[-1] == 'self.send("n1", Ask())'
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_watchdog_ends_a_loop_that_catches_its_own_typo():
+    class Careless(Node):
+        async def start(self):
+            while True:
+                try:
+                    await self.call("n1", Ask(), timeout="soon")
+                except:  # noqa: E722
+                    continue
+
+    cluster = Cluster(Careless, size=2)
+    cluster.loop.step_cpu_limit = 0.1
+    cluster.run(1)
+    errors = [event.data["error"] for event in cluster.trace.select("error")]
+    assert [error.partition(":")[0] for error in errors] == ["EndlessLoop"] * 2
