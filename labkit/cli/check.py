@@ -5,11 +5,13 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import click
 
+from labkit.catalog import CourseError, find_course
 from labkit.check.checkers.consistency import IMPLIES, consistency, consistent
 from labkit.check.checkers.timeline import timeline
 from labkit.check.histories.history import History
@@ -48,8 +50,25 @@ class CheckCommand(click.Command):
             raise
 
 
+def _refuse_notebook(context: click.Context, parameter: click.Parameter, file: str) -> str:
+    """Redirect a student who takes this command for the `check` of a lab."""
+    course = None
+    with suppress(CourseError):  # A history needs no course.
+        course = find_course()
+    path = Path(file)
+    is_lab = course is not None and any(lab.name == path.stem for lab in course.labs)
+    if path.suffix.lower() == ".ipynb" or (is_lab and not path.suffix and not path.is_file()):
+        name = path.stem if is_lab else "NAME"
+        raise click.UsageError(
+            "This command judges a history of operations, not a notebook. To judge your work as "
+            f'the grader will, open the notebook with `labkit start`, and run `submit("{name}")` '
+            "in it. Instructors use `labkit grade`."
+        )
+    return file
+
+
 @click.command(cls=CheckCommand)
-@click.argument("file", type=click.Path())
+@click.argument("file", type=click.Path(), callback=_refuse_notebook, is_eager=True)
 @click.option(
     "--model",
     required=True,

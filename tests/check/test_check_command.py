@@ -127,3 +127,9 @@ def test_an_initial_value_can_be_given(tmp_path):
     parse_history("b:rx=0 a:wx=1 b:rx=1").save(tmp_path / "h.jsonl")
     assert run(tmp_path / "h.jsonl", "--model", "kv").exit_code == 1
     assert run(tmp_path / "h.jsonl", "--model", "kv", "--initial", "0").exit_code == 0
+
+
+@pytest.mark.parametrize("arguments", ["rpc.ipynb", "rpc", "--model kv exercises/rpc/rpc.ipynb"])
+def test_a_notebook_is_referred_to_submit(arguments):
+    result = run(*arguments.split())
+    assert result.exit_code == 3 and 'submit("rpc")' in result.output
