@@ -299,6 +299,7 @@ def test_submit_finds_a_renamed_notebook_and_names_what_is_unsaved_or_missing(
 
     receipt = submit("week-1").text
     assert "as saved in `notebooks/mine.ipynb`: 1 of 4 done" in receipt
+    assert "The code in `notebooks/01-sums.ipynb` differs" in receipt
     assert "“four” is not done. It has passed before: save its notebook" in receipt
     assert "`notebooks/02-signs.ipynb` is missing or damaged" in receipt
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -25,22 +25,18 @@ from labkit.catalog import CourseError, Lab, UnitAssignment, current_course
 from labkit.catalog.schedule import describe_deadline
 from labkit.check import Rule, Violation
 from labkit.course.files import sealed
+from labkit.course.files.work import short_path
 from labkit.course.notebook import remembered
 from labkit.course.notebook.hand_in import submit_units
+from labkit.course.notebook.open_file import file_to_judge, has_unsaved_changes
 from labkit.course.notebook.overview import link_after
 from labkit.course.notebook.progress import record_lab, recorded_share
 from labkit.course.notebook.version_warnings import added_to_errors, version_warning
 from labkit.course.program import skipped_cells
 from labkit.course.program.answer import Find, answer, earlier_labs, run_program, unavailable_labs
-from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook, saved_program
-from labkit.course.program.definitions import statements
-from labkit.course.program.kernel import executed_cells
+from labkit.course.program.assembly import Program, lab_of, read_notebook, saved_program
 from labkit.course.program.prerequisites import save_passing_answer
-from labkit.course.program.unrun_edits import (
-    find_unrun_edit,
-    open_notebook_path,
-    reported_notebook_path,
-)
+from labkit.course.program.unrun_edits import find_unrun_edit, reported_notebook_path
 from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import Card, markup
 from labkit.engine.stdlib import debuggers
@@ -303,7 +299,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult | Card:
 
     Raises:
         LabkitError: There is no such lab, or the file cannot be read, holds no answer, or holds one
-            that does not run.
+            that does not run. Or it is unclear which of several copies of a lab is open.
     """
     notebook = sys._getframe(1).f_globals
     lab = current_course().assignment(name)
@@ -314,13 +310,13 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult | Card:
     warning = version_warning(lab, may_download=True)
     with added_to_errors(warning):
         exercise = load(name)
-    path = Path(file).resolve() if file else open_notebook_path(notebook, own_notebook(lab))
+    path, file_notes = file_to_judge(lab, exercise.nodes, notebook, file)
 
     program = saved_program(lab, exercise.nodes, _read_submission(path, lab))
-    notes = list(program.objections)
+    notes = [*file_notes, *program.objections]
     notes += [f"the saved file does not define {missing}" for missing in program.missing]
     if len(program.missing) == len(exercise.nodes):
-        reasons = "; ".join([notes[-1], *program.notes])
+        reasons = "; ".join([notes[-1], *program.notes, *file_notes])
         raise CourseError(
             f"{path} contains no solution: {reasons}. Save the notebook, and run this cell again."
         )
@@ -352,10 +348,10 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult | Card:
     if deadline := describe_deadline(lab.due):
         notes.insert(0, deadline)
 
-    short_path = path.relative_to(lab.root).as_posix() if path.is_relative_to(lab.root) else path
-    if file is None and _has_unsaved_changes(lab, program, notebook):
+    file_name = short_path(path, lab.root)
+    if file is None and has_unsaved_changes(lab, program, notebook):
         reminder = (
-            f"save the notebook, and run this cell again: {short_path} differs from the cells as "
+            f"save the notebook, and run this cell again: {file_name} differs from the cells as "
             "you last ran them"
         )
         if lost_points:
@@ -364,15 +360,15 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult | Card:
         notes.append(reminder)
 
     if result.is_provisional:
-        advice = f"nothing was sent, and {short_path} is unchanged but not fully checked"
+        advice = f"nothing was sent, and {file_name} is unchanged but not fully checked"
         return replace(result, notes=(advice, *notes, *result.notes))
 
     record_lab(result, notebook)
     if result.score > 0:
-        advice = f"hand in the file {short_path}"
+        advice = f"hand in the file {file_name}"
         notes.append(HAND_IN_NOTICE)
     else:
-        advice = f"{short_path} earns no points yet: work on it, save it, and run this cell again"
+        advice = f"{file_name} earns no points yet: work on it, save it, and run this cell again"
     result = replace(result, notes=(advice, *notes, *result.notes))
     return _with_next_link(_with_survived(result, exercise), lab)
 
@@ -383,29 +379,20 @@ def own_notebook(lab: Lab) -> Path:
 
 
 def _read_submission(path: Path, lab: Lab) -> dict[str, Any]:
+    advice = f'To judge another file, name it: submit("{lab.name}", "FILE").'
     try:
         notebook = read_notebook(path.read_bytes())
-        if lab_of(notebook) not in ("", lab.name):
-            raise CourseError(f"it is for the lab {lab_of(notebook)}")
     except (OSError, CourseError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
         raise CourseError(
-            f'{path} cannot be judged: {reason}. Specify the file: submit("{lab.name}", "FILE").'
+            f"{path} cannot be judged: {reason}. If it is open, save it. If it is damaged, "
+            f"`labkit start` looks for a good copy. {advice}"
         ) from None
+    if lab_of(notebook) not in ("", lab.name):
+        raise CourseError(
+            f"{path} cannot be judged: it is for the lab {lab_of(notebook)}. {advice}"
+        )
     return notebook
-
-
-def _has_unsaved_changes(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -> bool:
-    """Return whether the answer that the kernel has executed differs from the saved one."""
-    executed_program, _ = assemble(lab, saved.names, executed_cells(notebook), saved=False)
-    return bool(executed_program.own) and _normalized_statements(
-        executed_program
-    ) != _normalized_statements(saved)
-
-
-def _normalized_statements(program: Program) -> set[str]:
-    """Return the learner's statements in a form that ignores their order, layout and comments."""
-    return {statement.tree for source in program.own for statement in statements(source)}
 
 
 def _evaluate(

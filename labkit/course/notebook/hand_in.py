@@ -16,7 +16,9 @@ import msgspec
 from labkit.catalog import Course, CourseError, Unit, UnitAssignment, cells, current_course
 from labkit.catalog.schedule import describe_deadline
 from labkit.course.files.manifest import encode_notebook
+from labkit.course.files.work import short_path, write_atomically
 from labkit.course.notebook import progress
+from labkit.course.notebook.open_file import added_notebooks
 from labkit.course.notebook.progress import (
     Answer,
     Choice,
@@ -95,7 +97,8 @@ def submit_units(course: Course, assignment: UnitAssignment, other_file: Path | 
     Args:
         course: The current course.
         assignment: The assignment.
-        other_file: A notebook to consider besides those in the units' folder.
+        other_file: A notebook to consider besides those in the course's folder, and to prefer
+            among equally good copies.
 
     Raises:
         CourseError: There is no notebook of any of the units, or the file cannot be written.
@@ -104,12 +107,13 @@ def submit_units(course: Course, assignment: UnitAssignment, other_file: Path | 
         raise CourseError(f"{other_file} does not exist. Correct that name, or leave it out.")
     participation = _participation()
     warnings = [
-        f"The record `{_short(file, course)}` is damaged. If something that you have done is "
-        "listed below, do it again, and delete that file."
+        f"The record `{short_path(file, course.root)}` is damaged. If something that you have "
+        "done is listed below, do it again, and delete that file."
         for file in progress.damaged_files(FirstVote, TriedChallenge)
     ]
     notebooks = _saved_notebooks(course, assignment, other_file)
     hand_in_cells = []
+    choices = []
     works: dict[Unit, UnitWork] = {}
     files: dict[Unit, Path] = {}
     for unit in assignment.units:
@@ -117,21 +121,28 @@ def submit_units(course: Course, assignment: UnitAssignment, other_file: Path | 
             warnings.append(f"Unit {unit.number} is not in this folder yet. Run `labkit start`.")
             continue
         copies = {file: _tagged(notebook, unit) for file, notebook in notebooks[unit].items()}
-        file, works[unit] = _best_copy(unit, copies, participation)
+        file, works[unit] = _best_copy(unit, copies, participation, other_file)
         if file is None:
             warnings.append(
-                f"`{_short(unit.notebook, course)}` is missing or damaged. Put your notebook of "
-                "that unit into its folder, under any name, and run this cell again."
+                f"`{short_path(unit.notebook, course.root)}` is missing or damaged. Put your "
+                "notebook of that unit into its folder, under any name, or run `labkit start`, "
+                "which looks for a good copy of a damaged one. Then run this cell again."
             )
-        else:
-            files[unit] = file
-            hand_in_cells += copies[file]
+            continue
+        files[unit] = file
+        hand_in_cells += copies[file]
+        if others := [other for other in copies if copies[other] != copies[file]]:
+            names = join_names([f"`{short_path(other, course.root)}`" for other in others])
+            choices.append(
+                f"Unit {unit.number} is taken from `{short_path(file, course.root)}`. The code in "
+                f"{names} differs, but earns no more."
+            )
     if not files:
         raise CourseError(f"There is nothing to hand in for {assignment.name}. {warnings[-1]}")
 
     target = course.root / FOLDER / f"{assignment.name}.ipynb"
     _write(target, assignment, hand_in_cells, _limited_to(participation, list(works.values())))
-    return _receipt(assignment, target, works, files, warnings)
+    return _receipt(assignment, target, works, files, warnings, choices=choices)
 
 
 def _participation() -> Participation:
@@ -159,7 +170,7 @@ def _saved_notebooks(
 ) -> dict[Unit, dict[Path, Notebook]]:
     """Return each unit's notebook, and the copies that the learner has made or renamed."""
     unit_of_file = {unit.notebook: unit for unit in course.units}
-    files = set(assignment.units[0].notebook.parent.glob("*.ipynb"))
+    files = {*unit_of_file, *added_notebooks(course)}
     if other_file is not None:
         files.add(other_file)
     files -= {unit.notebook for unit in course.units if unit not in assignment.units}
@@ -192,7 +203,10 @@ def _tagged(notebook: Notebook, unit: Unit) -> list[dict[str, Any]]:
 
 
 def _best_copy(
-    unit: Unit, copies: Mapping[Path, list[dict[str, Any]]], participation: Participation
+    unit: Unit,
+    copies: Mapping[Path, list[dict[str, Any]]],
+    participation: Participation,
+    preferred: Path | None,
 ) -> tuple[Path | None, UnitWork]:
     """Judge each copy of a unit's notebook. The work may be in a renamed one."""
     works: dict[Path | None, UnitWork] = {}
@@ -200,9 +214,9 @@ def _best_copy(
         notebook = cells_of_unit({"cells": copy}, unit)
         works[file], _ = judge_unit(unit, notebook, participation, run_task)
 
-    def merit(file: Path | None) -> tuple[float, int, bool]:
+    def merit(file: Path | None) -> tuple[float, int, bool, bool]:
         attempted_count = sum(task.state != "untouched" for task in works[file].tasks)
-        return works[file].share, attempted_count, file == unit.notebook
+        return works[file].share, attempted_count, file == preferred, file == unit.notebook
 
     best_file = max(works, key=merit)
     return best_file, works[best_file]
@@ -226,17 +240,12 @@ def _write(
         "nbformat_minor": 4,  # the last version in which cells need no ids
     }
     try:
-        target.parent.mkdir(exist_ok=True)  # without the `.gitignore` that records get
-        progress.write_atomically(target, encode_notebook(notebook))
+        write_atomically(target, encode_notebook(notebook))
     except OSError as error:
         raise CourseError(
             f"{target} cannot be written: {error.strerror}. Free some space, or work in a copy of "
             "the course in a folder of your own. Your notebooks are unchanged."
         ) from None
-
-
-def _short(file: Path, course: Course) -> str:
-    return (file.relative_to(course.root) if file.is_relative_to(course.root) else file).as_posix()
 
 
 def _receipt(
@@ -245,17 +254,21 @@ def _receipt(
     works: Mapping[Unit, UnitWork],
     files: Mapping[Unit, Path],
     warnings: Sequence[str],
+    *,
+    choices: Sequence[str],
 ) -> Card:
     course = current_course()
     points = {unit: (unit.points or 0) * work.share for unit, work in works.items()}
     total = round(sum(points.values()), 2)
     headline = (
-        f"Hand in the file `{_short(target, course)}`. It should earn {total:g} of "
+        f"Hand in the file `{short_path(target, course.root)}`. It should earn {total:g} of "
         f"{assignment.points:g} points. {describe_deadline(assignment.due)}"
     ).strip()
     units = []
     for unit, work in works.items():
-        saved_file = f", as saved in `{_short(files[unit], course)}`" if unit in files else ""
+        saved_file = (
+            f", as saved in `{short_path(files[unit], course.root)}`" if unit in files else ""
+        )
         title = (
             f"Unit {unit.number}{saved_file}: {sum(work.counts)} of {len(work.counts)} done, "
             f"{round(points[unit], 2):g} of {unit.points:g} points."
@@ -271,12 +284,14 @@ def _receipt(
         _RECEIPT_HTML,
         state="holds" if is_complete else "partly",
         headline=with_code(headline),
-        warnings=map(with_code, warnings),
+        warnings=map(with_code, [*warnings, *choices]),
         units=[(with_code(title), list(map(with_code, remarks))) for title, remarks in units],
         footer=footer,
     )
     unit_lines = [line for title, remarks in units for line in (title, *remarks)]
-    return Card(verdict_html(str(html)), "\n".join([headline, *warnings, *unit_lines, footer]))
+    return Card(
+        verdict_html(str(html)), "\n".join([headline, *warnings, *choices, *unit_lines, footer])
+    )
 
 
 def _what_is_left(work: UnitWork) -> list[str]:

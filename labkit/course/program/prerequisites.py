@@ -21,6 +21,7 @@ from typing import Any
 from labkit.catalog import CourseError, Lab, cells, current_course, reference_module
 from labkit.catalog.course import PASSED
 from labkit.course.files import sealed
+from labkit.course.files.work import write_atomically
 from labkit.course.program.assembly import PLACEHOLDER, read_notebook, saved_program
 from labkit.course.program.definitions import Definitions, Statement, statements
 from labkit.course.program.given import given_messages, given_names, given_source
@@ -215,8 +216,7 @@ def save_passing_answer(
         candidates = [*given_names(lab), *_solution_names(lab), *node_class_names]
         names = [name for name in candidates if name in notebook and not name.startswith("__")]
         code = as_module(names, notebook)
-        file.parent.mkdir(exist_ok=True)
-        file.write_text(f"{docstring}\n\n{code}", "utf-8")
+        write_atomically(file, f"{docstring}\n\n{code}".encode())
     except OSError as error:
         return f"your code cannot be saved for later labs: {error}"
     return f"your code is saved in {file.relative_to(lab.root).as_posix()}"

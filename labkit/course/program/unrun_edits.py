@@ -19,22 +19,24 @@ from labkit.course.program.kernel import executed_cells
 from labkit.run_times import run_times
 
 
-def open_notebook_path(notebook: Mapping[str, Any], default: Path) -> Path:
-    """Return the running notebook's file as Jupyter or VS Code reports it, or else the default."""
-    return reported_notebook_path(notebook) or default
-
-
 def reported_notebook_path(notebook: Mapping[str, Any]) -> Path | None:
     """Return the running notebook's file, if Jupyter or VS Code reports it."""
-    reported_path = Path(
-        notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", "")
-    )
+    reported_path = _path_at_start(notebook)
     # Some servers report a path relative to their root, but a kernel starts in the notebook's
     # folder. Then only the bare file name leads to the file.
     for path in (reported_path, Path(reported_path.name)):
         if path.suffix == ".ipynb" and path.is_file():
             return path.resolve()
     return None
+
+
+def was_renamed(notebook: Mapping[str, Any]) -> bool:
+    """Return whether the notebook for which the kernel was started is no longer at its path."""
+    return _path_at_start(notebook).suffix == ".ipynb" and not reported_notebook_path(notebook)
+
+
+def _path_at_start(notebook: Mapping[str, Any]) -> Path:
+    return Path(notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
 
 
 def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file: Path) -> str:
@@ -49,7 +51,9 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file
         A warning for the learner, or "" if there is no such edit.
     """
     times = run_times(notebook)
-    file = open_notebook_path(notebook, default_file)
+    if was_renamed(notebook):
+        return ""
+    file = reported_notebook_path(notebook) or default_file
     try:
         saved_at = file.stat().st_mtime
         older_cells = {label for label, run_at in times.items() if run_at < saved_at}

@@ -124,10 +124,51 @@ def test_submit_finds_a_renamed_notebook(
 ) -> None:
     (mine := tmp_path / "mine.ipynb").write_bytes(course.lab("first").solved.read_bytes())
     monkeypatch.setenv("JPY_SESSION_NAME", str(mine))
-    assert session.run("submit('first')").notes == (f"hand in the file {mine}", HAND_IN_NOTICE)
+    assert session.run("submit('first')").notes[0] == f"hand in the file {mine}"
     mine.write_text(json.dumps({"cells": []}))
     with pytest.raises(CourseError, match="contains no solution"):
         session.run("submit('first')")
+
+
+@pytest.mark.parametrize(
+    ("name_at_start", "solved_names", "last_saved", "judged_name"),
+    [
+        pytest.param("copy", ["mine"], "mine", "mine", id="saved as, and renamed"),
+        pytest.param("", ["mine"], "mine", "mine", id="a host that reports no name"),
+        pytest.param("first", ["first", "mine"], "mine", "first", id="duplicated"),
+        pytest.param("first", ["mine"], "first", None, id="renamed, and a fresh one in its place"),
+        pytest.param("copy", ["first", "mine"], "mine", None, id="equal copies"),
+        pytest.param("copy", ["first"], "mine", None, id="an edit that has not run"),
+        pytest.param("copy", [], "mine", None, id="an edit that is not saved"),
+    ],
+)
+def test_submit_says_which_copy_it_has_judged_or_asks(
+    *,
+    course: Course,
+    session: Notebook,
+    monkeypatch,
+    name_at_start,
+    solved_names,
+    last_saved,
+    judged_name,
+) -> None:
+    lab = course.lab("first")
+    monkeypatch.chdir(lab.folder)
+    monkeypatch.setenv("JPY_SESSION_NAME", f"{name_at_start}.ipynb" if name_at_start else "")
+    stub = json.loads(lab.notebook.read_bytes())
+    solved = stub | {"cells": json.loads(lab.solved.read_bytes())["cells"]}
+    for name in ("first", "mine"):
+        Path(f"{name}.ipynb").write_text(json.dumps(solved if name in solved_names else stub))
+        if name != last_saved:
+            os.utime(f"{name}.ipynb", (1e9, 1e9))
+
+    if judged_name is None:
+        with pytest.raises(CourseError, match=r'submit\("first", "mine.ipynb"\)'):
+            session.run("submit('first')")
+    else:
+        result = session.run("submit('first')")
+        assert result.score == 10
+        assert f"judged exercises/first/{judged_name}.ipynb, and not" in repr(result)
 
 
 @pytest.mark.parametrize(("expression", "warns"), [("next(self.counter)", True), ("1", False)])
