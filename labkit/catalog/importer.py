@@ -43,6 +43,17 @@ def use_course(folder: str | Path) -> Course:
     return current_course()
 
 
+@contextmanager
+def using_course(folder: Path) -> Iterator[Course]:
+    """Make a course the current one like `use_course`, but only for the duration of a block."""
+    previous_folder = os.environ.get(VARIABLE, "")
+    try:
+        yield use_course(folder)
+    finally:
+        os.environ[VARIABLE] = previous_folder
+        make_course_importable()
+
+
 def find_course() -> Course | None:
     """Return the current course, or None if there is none.
 

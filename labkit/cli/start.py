@@ -4,19 +4,21 @@ import errno
 import json
 import os
 from contextlib import suppress
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import click
 
 import labkit
-from labkit.catalog import CourseError, read_course, use_course
+from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE
-from labkit.catalog.importer import VARIABLE
+from labkit.catalog.importer import VARIABLE, using_course
 from labkit.catalog.stock import has_stock_course
 from labkit.cli.options import reporting_errors
 from labkit.course import updates
 from labkit.course.files.manifest import MANIFEST, read_manifest
+from labkit.course.notebook import notices
 from labkit.course.program import ipython_startup
 from labkit.course.publish import folders, self_study, start_page
 from labkit.course.publish.text import START
@@ -34,6 +36,24 @@ _FIRST_WORKSPACE = {
     "data": {"layout-restorer:data": {"left": {"collapsed": True}}},
     "metadata": {"id": "default"},
 }
+
+
+@dataclass
+class _Messages:
+    """Prints what the student should know, and collects it for the start page.
+
+    Attributes:
+        news: What has happened to the folder.
+        problems: What is wrong now, and may be gone at the next start.
+    """
+
+    news: list[str] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
+
+    def tell(self, lines: list[str], indent: str = "") -> None:
+        self.news += lines
+        for line in lines:
+            click.echo(indent + line)
 
 
 @click.command(context_settings={"ignore_unknown_options": True})
@@ -73,37 +93,44 @@ def start(arguments: tuple[str, ...], source: str | None, force: bool, no_lab: b
             folder = folders.default_folder(Path.cwd().resolve(), handout_path)
             lab_options = arguments
 
-        _prepare(folder, source, force=force, no_lab=no_lab)
+        messages = _Messages()
+        try:
+            _prepare(folder, source, messages, force=force, no_lab=no_lab)
+        finally:  # A hub opens the start page after a failure too.
+            _refresh_start_page(folder, messages)
         read_course(folder)  # raises if the folder is unusable
         folders.remember(folder)
 
     if not no_lab:
-        _show_progress(folder)
         click.echo(f"Opening JupyterLab in {folder}. To stop it, press Ctrl-C twice.")
         _open_lab(folder, lab_options)
 
 
-def _prepare(folder: Path, source: str | None, *, force: bool, no_lab: bool) -> None:
+def _prepare(
+    folder: Path, source: str | None, messages: _Messages, *, force: bool, no_lab: bool
+) -> None:
     if folder.is_file():
         raise CourseError(
             f"{folder} is a file. For a handout, write `labkit start DIR --from ZIP`."
         )
     if updates.undo_interrupted_update(folder):
-        click.echo("The last update was interrupted, and has been undone.")
+        messages.tell(["The last update was interrupted, and has been undone."])
     is_new = not (folder / FILE).exists()
     if is_new:
         _refuse_nested_copy(folder)
     else:
         _refuse_unreadable_folder(folder)
+        with suppress(OSError):  # On Windows, a read-only folder cannot be locked.
+            messages.tell(updates.recover(folder))
 
     usual_source = updates.remembered_source(folder)
     if is_new:
-        _update(folder, source or usual_source or _self_study_source(folder), force)
+        _update(folder, source or usual_source or _self_study_source(folder), messages, force)
     elif source and (no_lab or source != usual_source):
         # A script or a new source needs to know of a failure. A repeated command opens offline.
-        _update(folder, source, force)
+        _update(folder, source, messages, force)
     else:
-        _update_if_possible(folder, usual_source, force)
+        _update_if_possible(folder, usual_source, messages, force)
 
 
 def _refuse_nested_copy(folder: Path) -> None:
@@ -148,7 +175,7 @@ def _refuse_unreadable_folder(folder: Path) -> None:
         ) from None
 
 
-def _update(folder: Path, source: str, force: bool) -> None:
+def _update(folder: Path, source: str, messages: _Messages, force: bool) -> None:
     """Create or update a folder, and say what is new, or raise `CourseError`."""
     is_self_study = source.startswith(SELF_STUDY)
     origin = self_study.course_folder(source) if is_self_study else source
@@ -164,6 +191,9 @@ def _update(folder: Path, source: str, force: bool) -> None:
             files = updates.fetch(source)
         report = updates.apply_update(folder, files, source=source, force=force)
     except (LabkitError, OSError) as error:
+        messages.problems.append(
+            f"Your course could not be updated from {origin}: {_explain(error)}"
+        )
         raise CourseError(
             f"Could not get the course from {origin}\n{_explain(error)}\n"
             f"The attempt has changed nothing in {folder}."
@@ -178,8 +208,8 @@ def _update(folder: Path, source: str, force: bool) -> None:
         click.echo(f"Updated {folder} from {origin}")
     else:
         click.echo(f"{folder} is up to date with {origin}")
-    _print_report(report)
-    _compare_labkit(folder)
+    _print_report(report, messages)
+    _compare_labkit(folder, messages)
 
 
 def _point_to_answers(course: Path) -> None:
@@ -189,23 +219,25 @@ def _point_to_answers(course: Path) -> None:
         click.echo(f"The units' written problems have worked answers, such as {answers[0]}.")
 
 
-def _compare_labkit(folder: Path) -> None:
+def _compare_labkit(folder: Path, messages: _Messages) -> None:
     manifest = read_manifest(folder)
     if manifest is not None and manifest.labkit != labkit.__version__:
-        click.echo(
+        problem = (
             f"This handout was made with labkit {manifest.labkit}, but you have "
             f"{labkit.__version__}. Install the wheel in your instructor's zip, so that your "
             "checks match the grader's."
         )
+        click.echo(problem)
+        messages.problems.append(problem)
 
 
-def _update_if_possible(folder: Path, source: str, force: bool) -> None:
+def _update_if_possible(folder: Path, source: str, messages: _Messages, force: bool) -> None:
     """Try to update a folder. No failure keeps the student from their work."""
     if not source:
         click.echo(f"{folder} does not know where its updates come from. Say so with --from.")
         return
     try:
-        _update(folder, source, force)
+        _update(folder, source, messages, force)
     except CourseError as error:
         click.echo(str(error), err=True)
         click.echo("You can work with what you have. To use another handout, add --from.", err=True)
@@ -213,7 +245,7 @@ def _update_if_possible(folder: Path, source: str, force: bool) -> None:
             report = updates.repair(folder)
             if report.lines():
                 click.echo("Updated your notebooks from the handout that you already have:")
-                _print_report(report)
+                _print_report(report, messages)
 
 
 def _explain(error: Exception) -> str:
@@ -224,18 +256,22 @@ def _explain(error: Exception) -> str:
     return f"{error}. Check that the files are accessible, and not open in another program."
 
 
-def _print_report(report: updates.UpdateReport) -> None:
-    for line in report.lines():
-        click.echo(f"  {line}")
+def _print_report(report: updates.UpdateReport, messages: _Messages) -> None:
+    messages.tell(report.lines(), indent="  ")
     if report.rewrote_notebooks:
         click.echo("  If a notebook is still open, close it and open it again, with a new kernel.")
 
 
-def _show_progress(folder: Path) -> None:
-    if not (folder / MANIFEST).is_file():
+def _refresh_start_page(folder: Path, messages: _Messages) -> None:
+    """Keep the messages with the progress, and store both in the start page."""
+    if not os.path.isfile(folder / MANIFEST):
         return  # The start page of a course's source is handed out.
-    with suppress(OSError):  # as in a read-only folder; running the page's cell still works
-        start_page.show_progress(use_course(folder))
+    # A folder that has never been updated may be the instructor's handout, which must not change.
+    problems = messages.problems if folders.is_started(folder) else []
+    # The folder may be read-only, or unusable, which the caller reports.
+    with suppress(OSError, CourseError), using_course(folder) as course:
+        notices.keep(messages.news, problems)
+        start_page.show_progress(course)
 
 
 def _prepare_workspaces(folder: Path) -> Path | None:

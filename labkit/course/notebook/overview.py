@@ -22,6 +22,7 @@ from labkit.catalog.schedule import (
 from labkit.course.files.manifest import original_files
 from labkit.course.files.openings import Opening, stored_opening
 from labkit.course.notebook import plans, progress
+from labkit.course.notebook.notices import Notices, recent_notices
 from labkit.course.notebook.progress import (
     Answer,
     BrokenFix,
@@ -32,6 +33,7 @@ from labkit.course.notebook.progress import (
 )
 from labkit.display import Card, markup
 from labkit.engine.trace.descriptions import count_of
+from labkit.explore.counterexamples.counterexample_view import with_code
 from labkit.view.kernel import main_loop
 
 NOTE_ON_UNITS = (
@@ -148,7 +150,10 @@ def learners_map(course: Course, folder: Path) -> Card:
     """Draw the current course's map with the learner's progress, and links relative to `folder`."""
     records = _load_records(PartScore, PassedStep, Answer, ReachedGoal)
     notebooks = _original_notebooks(course)
-    return course_map(course, notebooks, folder, records=records, plan=plans.chosen_plan(course))
+    plan = plans.chosen_plan(course)
+    return course_map(
+        course, notebooks, folder, records=records, plan=plan, notices=recent_notices()
+    )
 
 
 def _original_notebooks(course: Course) -> dict[Unit | Lab, bytes]:
@@ -166,8 +171,10 @@ def course_map(
     course: Course,
     notebooks: Mapping[Unit | Lab, bytes],
     folder: Path,
+    *,
     records: Sequence[Record] = (),
     plan: CoursePlan | None = None,
+    notices: Sequence[Notices] = (),
 ) -> Card:
     """Draw the start page: what comes next, the map of the course, and its weeks.
 
@@ -178,6 +185,7 @@ def course_map(
         records: The learner's progress. A handout's map has none, and also reaches learners who
             have earned points. So it never says that they have none.
         plan: The plan that the learner follows. The map marks everything else as an elective.
+        notices: What recent updates have told the learner.
     """
     followed_course = course.following(plan) if plan else course
     # A plan has its own copies of the entries, with other weeks, so the key is the package.
@@ -207,6 +215,8 @@ def course_map(
     upcoming_cards = (card for card in cards if upcoming in (card.status, *card.labs))
     html = markup(
         Path(__file__).with_name("start_page.html.j2").read_text("utf-8"),
+        notices=notices,
+        with_code=with_code,
         headline=headline,
         upcoming=upcoming,
         featured=next(upcoming_cards, cards[0]).status,
@@ -221,7 +231,7 @@ def course_map(
         url=lambda status: _url(status.entry, folder),
     )
 
-    rows = []
+    rows = [f"{notice.day}: {line}" for notice in notices for line in notice.lines]
     for status in [*statuses, *electives]:
         label = f"{status.label} (elective)" if status in electives else status.label
         rows.append(f"{label}  {status.summary}" if status.updated else label)

@@ -10,7 +10,6 @@ from __future__ import annotations
 import hashlib
 import os
 import time
-import uuid
 from collections.abc import Container
 from contextlib import suppress
 from pathlib import Path
@@ -22,6 +21,7 @@ from labkit.authoring.result import ExerciseResult
 from labkit.catalog import find_course
 from labkit.catalog.course import SOLUTIONS
 from labkit.course.files import sealed
+from labkit.course.files.work import write_atomically
 from labkit.course.notebook.attacks import SavedAttack
 from labkit.course.program.kernel import is_notebook
 
@@ -136,6 +136,9 @@ def save(record: Record) -> str:
         return ""
 
     try:
+        if not folder.is_dir():
+            # The course's folder may be a Git repository, which the records should stay out of.
+            write_atomically(folder / ".gitignore", b"*\n")
         write_atomically(folder / file_name, msgspec.json.encode(record))
     except OSError as error:
         if folder in _warned_folders:
@@ -148,6 +151,12 @@ def save(record: Record) -> str:
         )
     del _unsaved[folder, file_name]
     return ""
+
+
+def as_files(record: Record) -> dict[str, bytes]:
+    """Return the file that stores a record, by its path in a course's folder."""
+    file_name = _file_name(type(record), record.name, record.key)
+    return {f"{FOLDER}/{file_name}": msgspec.json.encode(record)}
 
 
 def save_first(record: Record) -> str:
@@ -225,18 +234,3 @@ def _read_record(kind: type[R], folder: Path | None, file_name: str) -> R | None
         return msgspec.json.decode((folder / file_name).read_bytes(), type=kind)
     except (OSError, ValueError, msgspec.MsgspecError):
         return None
-
-
-def write_atomically(file: Path, content: bytes) -> None:
-    """Replace a file of the learner's in one step, or raise `OSError` and leave it as it is."""
-    if not file.parent.is_dir():
-        file.parent.mkdir(parents=True, exist_ok=True)
-        # The course's folder may be a Git repository, which the records should stay out of.
-        (file.parent / ".gitignore").write_text("*\n")
-
-    draft = file.with_name(f".{uuid.uuid4().hex}")  # unique, as kernels may write at the same time
-    try:
-        draft.write_bytes(content)
-        os.replace(draft, file)
-    finally:
-        draft.unlink(missing_ok=True)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-import tempfile
 from pathlib import Path
 from typing import Any
 
 from labkit.catalog import Course
 from labkit.course.files.generated import Files
 from labkit.course.files.manifest import encode_notebook
+from labkit.course.files.work import write_atomically
 from labkit.course.notebook.overview import course_map, learners_map
 from labkit.course.notebook.plans import describe_plans
 from labkit.course.publish.text import START
@@ -57,13 +57,8 @@ def show_progress(course: Course) -> None:
     if start is None:
         return
     new_content = _with_map(start, learners_map(course, file.parent), course)
-    if new_content == content:
-        return
-    # The page may hold the learner's notes, which a full disk must not cut off.
-    with tempfile.TemporaryDirectory(dir=file.parent, prefix=".labkit-drafts-") as drafts:
-        draft = Path(drafts, file.name)
-        draft.write_bytes(new_content)
-        draft.replace(file)
+    if new_content != content:
+        write_atomically(file, new_content)  # The page may hold the learner's notes.
 
 
 def _with_map(start: Notebook, card: Card, course: Course) -> bytes:

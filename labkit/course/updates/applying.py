@@ -19,6 +19,7 @@ from labkit.course.files.manifest import (
     read_manifest,
 )
 from labkit.course.updates.planning import Planner
+from labkit.course.updates.recovery import Recovery
 from labkit.course.updates.report import UpdateReport
 from labkit.course.updates.state import SELF_STUDY, STATE, State, read_state
 from labkit.course.updates.transaction import STAGING, Transaction, locked, roll_back
@@ -32,7 +33,7 @@ def apply_update(
 ) -> UpdateReport:
     """Create a student's folder from a handout, or bring it up to date.
 
-    If this raises an error, the folder is as it was.
+    If this raises an error, the folder is as it was, apart from what `recover` does.
 
     Args:
         folder: The student's folder, which need not exist.
@@ -59,6 +60,7 @@ def apply_update(
                 _refuse_older(old, new, is_usual_source)
         if not report.is_first:
             report.note_news(old, new, read_course(Path(), files[FILE].decode("utf-8-sig")))
+            report.notices += Recovery(folder, old, state).run()
 
         transaction = Transaction(folder)
         Planner(transaction, old, state, report).update(new, files)
@@ -85,6 +87,7 @@ def repair(folder: Path) -> UpdateReport:
         if manifest is None:
             return report
         state = _read_safe_state(folder)
+        report.notices += Recovery(folder, manifest, state).run()
         transaction = Transaction(folder)
         planner = Planner(transaction, manifest, state, report)
         for notebook_id, path in manifest.editable_notebooks().items():
@@ -98,6 +101,19 @@ def repair(folder: Path) -> UpdateReport:
         transaction.write(STATE, msgspec.json.encode(state))
         transaction.commit()
     return report
+
+
+def recover(folder: Path) -> list[str]:
+    """Restore each damaged file from its newest readable copy, and keep its other copies.
+
+    Every update begins with this too, but this needs neither a handout nor free space.
+
+    Returns:
+        The notices for the student.
+    """
+    folder = folder.resolve()
+    with _exclusive_access(folder):
+        return Recovery(folder, _read_safe_manifest(folder), _read_safe_state(folder)).run()
 
 
 def undo_interrupted_update(folder: Path) -> bool:

@@ -1,11 +1,10 @@
 """Decides what becomes of each file in a student's folder. It only fills in a `Transaction`."""
 
-import os
 import time
 from contextlib import suppress
 from functools import cached_property
 from itertools import count
-from pathlib import Path, PurePosixPath
+from pathlib import PurePosixPath
 
 from labkit.catalog.course import FILE
 from labkit.course.files.generated import Files
@@ -17,6 +16,7 @@ from labkit.course.files.manifest import (
     is_as_released,
     originals_prefix,
 )
+from labkit.course.files.work import BACKUPS, notebooks_in
 from labkit.course.updates.merging import NOTE_TITLE, merge_notebook
 from labkit.course.updates.notebooks import (
     Notebook,
@@ -26,7 +26,7 @@ from labkit.course.updates.notebooks import (
     texts_of,
 )
 from labkit.course.updates.report import UpdateReport, label
-from labkit.course.updates.state import BACKUPS, FormerPath, State
+from labkit.course.updates.state import FormerPath, State
 from labkit.course.updates.transaction import Transaction
 
 # These files decide a score. With an edited one, `check` would disagree with the grader.
@@ -76,7 +76,7 @@ class Planner:
     def update_notebook(self, notebook_id: str, path: str, new_content: bytes) -> None:
         """Plan to put the course's version of a notebook at `path`, with the student's work."""
         students_path = self._locate(notebook_id, path)
-        content = self._read_notebook(students_path) if students_path else None
+        content = self._transaction.read(students_path) if students_path else None
         if students_path != path:
             self._set_aside(path, new_content)
         if content is None or digest(new_content) != self._old.files.get(students_path):
@@ -139,7 +139,7 @@ class Planner:
             if content and digest(new_content) == self._old.files.get(path):
                 self._tell(
                     f"Your {path} cannot be read as a notebook. Repair it, or rename it and run "
-                    "this command again for a fresh one."
+                    "`labkit start` for a fresh one."
                 )
                 return content
             self._back_up(path, content)
@@ -178,7 +178,7 @@ class Planner:
 
     def _drop_notebook(self, notebook_id: str, path: str) -> None:
         self._former_paths[path] = FormerPath(notebook_id)
-        content = self._read_notebook(path)
+        content = self._transaction.read(path)
         if content is None:
             return
         if not is_as_released(notebook_id, content):
@@ -202,27 +202,6 @@ class Planner:
         self._report.rewrote_notebooks = True
         self._tell(f"{path} contains your work, so it was kept as {new_path}, without its checks.")
 
-    def _read_notebook(self, path: str) -> bytes | None:
-        """Return a notebook's content. A damaged one is first replaced by Jupyter's checkpoint."""
-        content = self._transaction.read(path)
-        if content is None or digest(content) == self._old.files.get(path):
-            return content
-        file = PurePosixPath(path)
-        checkpoint_path = f"{file.parent}/.ipynb_checkpoints/{file.stem}-checkpoint.ipynb"
-        checkpoint = self._transaction.read(checkpoint_path)
-        if parse_notebook(content) is not None or parse_notebook(checkpoint) is None:
-            return content
-
-        if content:
-            self._back_up(f"{path}.damaged", content)
-        self._transaction.write(path, checkpoint)
-        self._report.rewrote_notebooks = True
-        self._tell(
-            f"Your {path} could not be read, so it was restored from Jupyter's checkpoint. That "
-            "lacks whatever you wrote after you last saved it by hand."
-        )
-        return checkpoint
-
     def _tell_about_copies(self, notebook_id: str, path: str, students_path: str) -> None:
         """Name the renamed copies of a notebook, which an update leaves as they are."""
         for copy_path, original in self._originals_of_own_notebooks.items():
@@ -230,7 +209,7 @@ class Planner:
             if is_copy and copy_path not in (path, students_path):
                 self._tell(
                     f"Your {copy_path} is a copy of {label(notebook_id)}, and gets no updates. If "
-                    f"you work in it, move it to {path}, and run this command again."
+                    f"you work in it, move it to {path}, and run `labkit start`."
                 )
 
     @cached_property
@@ -238,14 +217,12 @@ class Planner:
         """The original that each notebook names, of those that the course did not put there."""
         root = self._transaction.folder
         originals = {}
-        for folder, subfolders, names in os.walk(root):
-            subfolders[:] = sorted(name for name in subfolders if not _is_set_apart(name))
-            for name in sorted(names):
-                path = Path(folder, name).relative_to(root).as_posix()
-                if path.endswith(".ipynb") and path not in self._old.files:
-                    with suppress(OSError):  # A file that may not be read must not stop an update.
-                        if notebook := parse_notebook(self._transaction.read(path)):
-                            originals[path] = named_original(notebook)
+        for file in notebooks_in(root):
+            path = file.relative_to(root).as_posix()
+            if path not in self._old.files:
+                with suppress(OSError):  # A file that may not be read must not stop an update.
+                    if notebook := parse_notebook(self._transaction.read(path)):
+                        originals[path] = named_original(notebook)
         return originals
 
     # --- Other files
@@ -318,10 +295,6 @@ class Planner:
 
     def _tell(self, notice: str) -> None:
         self._report.notices.append(notice)
-
-
-def _is_set_apart(folder_name: str) -> bool:
-    return folder_name.startswith(".") or folder_name == BACKUPS
 
 
 def _has_work(notebook: Notebook, original: Notebook | None) -> bool:

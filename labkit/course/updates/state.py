@@ -8,7 +8,6 @@ STATE = ".labkit/state.json"
 # The source of a self-study copy is this prefix and a course's folder. The stock course has no
 # folder here, because that changes with the installation.
 SELF_STUDY = "self-study:"
-BACKUPS = "backups"  # not hidden, because JupyterLab neither lists nor opens hidden files
 
 
 class FormerPath(msgspec.Struct, frozen=True):

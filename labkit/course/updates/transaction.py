@@ -19,7 +19,7 @@ import msgspec
 
 from labkit.catalog import CourseError
 from labkit.course.files.manifest import digest
-from labkit.course.updates.state import BACKUPS
+from labkit.course.files.work import BACKUPS
 from labkit.course.updates.validation import leads_outside
 
 STAGING = ".labkit/staging"

@@ -10,8 +10,8 @@ from labkit.catalog import CourseError, read_course
 from labkit.catalog.course import FILE, HIDDEN_SOLUTIONS
 from labkit.course.files.generated import Files
 from labkit.course.files.manifest import MANIFEST, ORIGINALS, Manifest, decode_manifest, digest
+from labkit.course.files.work import BACKUPS
 from labkit.course.updates.notebooks import parse_notebook
-from labkit.course.updates.state import BACKUPS
 
 # A handout is held in memory. These limits leave room for slides and data beside a course.
 MAX_MEGABYTES = 200

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TypedDict
 
 from labkit.course.files.generated import Files
+from labkit.course.notebook import notices, progress
 from labkit.course.updates import apply_update, unpack
 from labkit.course.updates.state import STATE
 
@@ -49,6 +50,8 @@ def plan_update(work: Files, handout_zip: bytes) -> BrowserUpdate:
         report = apply_update(folder, new_handout, force=True)
         new_work = _differing_files(_read_folder(folder), new_handout)
 
+    if report.lines():
+        new_work |= progress.as_files(notices.news_record(report.lines()))
     new_work[STORED_HANDOUT] = handout_zip
     return BrowserUpdate(
         written=_differing_files(new_work, work),

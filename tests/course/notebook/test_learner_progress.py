@@ -146,7 +146,6 @@ def test_the_start_page_keeps_the_learners_cells_and_follows_new_points(course: 
 
     replace_in(course.file, "\nreleased = false", "\npoints = 20")
     labkit("start", folder, "--no-lab")
-    show_progress(use_course(folder))
     text = (folder / START).read_text("utf-8")
     assert "my_notes = 1" in text and "15 of 20 points" in text
 

@@ -9,6 +9,7 @@ import time
 import urllib.request
 from pathlib import Path
 
+import nbformat
 import pytest
 from click.testing import CliRunner, Result
 
@@ -95,7 +96,30 @@ def test_a_copy_still_opens_after_its_source_has_gone(source: Path) -> None:
     copy = (source / "labkit-work").rename(source.parent / "moved")
     (source / "course.toml").unlink()
     before = contents(copy)
-    assert start(copy).exit_code == 0 and contents(copy) == before
+    assert start(copy).exit_code == 0
+    assert {path for path, _ in contents(copy).items() ^ before.items()} == {copy / START}
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_start_page_shows_news_for_two_weeks_and_a_problem_while_it_lasts(
+    source: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def page_after_start(*options: str) -> str:
+        start(source / "labkit-work", *options)
+        notebook = nbformat.read(source / "labkit-work" / START, as_version=4)
+        (cell,) = (cell for cell in notebook.cells if cell.id == "overview")
+        return cell.outputs[0].data["text/html"]
+
+    assert "Recent notices" not in page_after_start()
+    (source / CHECKS).write_text((source / CHECKS).read_text() + "LIMIT = 2\n")
+    assert "Your score may change" in page_after_start()
+    assert "&lt;missing&gt;.zip: There is no such" in page_after_start("--from", "<missing>.zip")
+    page = page_after_start()
+    assert "Your score may change" in page and "could not be updated" not in page
+
+    later = time.time() + 15 * 24 * 3600
+    monkeypatch.setattr(time, "time", lambda: later)
+    assert "Recent notices" not in page_after_start()
 
 
 @pytest.mark.usefixtures("subprocesses")
@@ -139,9 +163,7 @@ def test_jupyterlab_opens_on_the_start_page_of_the_copy(source: Path) -> None:
     environment = os.environ | {
         name: str(source / ".jupyter") for name in ("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR")
     }
-    server = subprocess.Popen(
-        [sys.executable, "-m", "labkit.cli", "start", *options], env=environment
-    )
+    server = subprocess.Popen([sys.executable, "-m", "labkit", "start", *options], env=environment)
 
     def get(path: str):
         headers = {"Authorization": f"token {token}"}

@@ -7,7 +7,9 @@ from pathlib import Path
 import pytest
 
 from labkit.catalog import CourseError
-from labkit.course.updates import apply_update, repair
+from labkit.course.notebook.notices import recent_notices
+from labkit.course.updates import apply_update, pack, repair
+from labkit.site.browser.updating import STORED_HANDOUT, plan_update
 from tests.course.updates.handouts import (
     CHECKS,
     LAB,
@@ -101,7 +103,7 @@ def test_a_damaged_notebook_is_restored_from_its_checkpoint(
     report = apply_update(folder, handout(text, units=units))
     assert texts(folder / new_path) == [text, SOLVED]
     assert any("Jupyter's checkpoint" in notice for notice in report.notices)
-    assert not damaged or damaged in tree(folder / report.backup).values()
+    assert not damaged or damaged in tree(folder / "backups").values()
 
 
 @pytest.mark.parametrize("path", ["notes.md", "notebooks/02-raft.ipynb"])
@@ -204,3 +206,9 @@ def test_a_folder_in_an_earlier_layout_is_left_alone_and_its_work_is_named(tmp_p
     assert result.exit_code == 2
     assert f"your work is in {folder / 'notebooks'} and {folder / 'exercises'}" in result.output
     assert tree(folder) == before
+
+
+def test_the_browser_edition_keeps_its_news_with_the_progress(tmp_path: Path, monkeypatch) -> None:
+    update = plan_update({STORED_HANDOUT: pack(handout())}, pack(handout("Corrected.")))
+    monkeypatch.setenv("LABKIT_PROGRESS", str(copy(update["written"], tmp_path) / ".progress"))
+    assert list(recent_notices()[0].lines) == ["Changed: unit clocks, lab rpc."]
