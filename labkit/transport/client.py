@@ -8,8 +8,9 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+from labkit.engine.data.sending import by_value
 from labkit.errors import LabkitError, NodeDown
-from labkit.message import Message, by_value
+from labkit.message import Message
 from labkit.transport.connection import Refused
 from labkit.transport.frames import Codec, Unreadable
 from labkit.transport.nested_loop import outer_loop_suspended

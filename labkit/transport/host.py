@@ -19,13 +19,13 @@ from typing import Any
 
 from labkit.engine.data.changes import abbreviate
 from labkit.engine.data.kinds import RawEvent
+from labkit.engine.data.sending import by_value
 from labkit.engine.runtime.disk import Store
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.process import Clock, Process
 from labkit.engine.runtime.watchdog import watchdog
 from labkit.engine.runtime.world import ProcessHandle, Send
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
-from labkit.message import by_value
 from labkit.node import Node, check_node_class
 
 # A turn with more steps is taken to be an endless chain of timers or messages without any delay.

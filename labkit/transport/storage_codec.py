@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import enum
 import sys
+from collections import deque
 from typing import Any
 
 from labkit.engine.data import records
@@ -43,6 +44,8 @@ def pack(value: Any) -> Any:
         return ["message", *_module_and_name(kind), packed_fields]
     if isinstance(value, dict):  # keys and values alternate
         return ["dict", *(pack(part) for item in value.items() for part in item)]
+    if kind is deque:
+        return ["deque", pack(list(value)), value.maxlen]
     return [kind.__name__, *(pack(item) for item in value)]
 
 
@@ -60,6 +63,9 @@ def unpack(data: Any) -> Any:
     if tag == "dict":
         parts = [unpack(part) for part in rest]
         return dict(zip(parts[::2], parts[1::2], strict=True))
+    if tag == "deque":
+        items, max_length = rest
+        return deque(unpack(items), max_length)
     if tag == "int":
         return int(rest[0])
     if tag in records.TEXT_TYPES_BY_NAME:

@@ -60,6 +60,13 @@ def field_names(kind: type) -> tuple[str, ...] | None:
     return None
 
 
+def shown_field_names(kind: type) -> tuple[str, ...] | None:
+    """Like `field_names`, but without those that a dataclass leaves out of its `repr`."""
+    if dataclasses.is_dataclass(kind):
+        return tuple(field.name for field in dataclasses.fields(kind) if field.repr)
+    return field_names(kind)
+
+
 def fields_of(value: Any) -> dict[str, Any] | None:
     """Return the fields of a record by name, or None for any other value."""
     names = field_names(type(value))

@@ -1,4 +1,7 @@
-"""Plain data: converting values to JSON data, and copying them for the disk.
+"""Data: converting values to JSON data, and copying them.
+
+`copy` defines what data is. The grader's wire and a real disk must return a copy as it was, and a
+message carries the data that its class can declare (`labkit.engine.data.sending`).
 
 This code runs after almost every step, often on a long log of which only the last entry is new. So
 it tests exact types first, handles scalars inline instead of with a recursive call, and caches the
@@ -8,14 +11,16 @@ work that it has done for each message.
 from __future__ import annotations
 
 import asyncio
-import dataclasses
 import enum
 import re
 import sys
-from collections.abc import Iterator
+from collections import deque
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from math import isfinite
+from operator import lt
 from typing import Any
+from uuid import UUID
 
 import msgspec
 from msgspec.structs import asdict, astuple
@@ -61,7 +66,7 @@ def plain(value: Any) -> Any:
         return value if isfinite(value) else repr(value)
     if kind is dict:
         return _plain_dict(value)
-    if kind is list or isinstance(value, tuple):
+    if kind is list or kind is tuple:
         return _plain_list(value)
     if isinstance(value, msgspec.Struct):
         return _plain_struct(value)
@@ -84,7 +89,7 @@ def likely_key(name: str) -> str | int:
 def _plain_dict(value: dict[Any, Any]) -> dict[str, Any]:
     result = {}
     for key, item in value.items():
-        name = key if isinstance(key, str) else str(plain(key))
+        name = key if type(key) is str else str(plain(key))
         kind = type(item)
         if kind in _ALWAYS_JSON_TYPES or (kind is int and MIN_INT <= item <= MAX_INT):
             result[name] = item
@@ -156,15 +161,16 @@ def _plain_object(value: Any) -> Any:
         return repr(value)
     if isinstance(value, enum.Enum):
         return records.member_name(value)
+    if isinstance(value, tuple):
+        return _plain_list(value)
+    if isinstance(value, str):
+        return str.__str__(value)
     if type(value) in records.TEXT_TYPES:
         return records.to_text(value)
     if isinstance(value, dict):
         return _plain_dict(value)
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        names = [field.name for field in dataclasses.fields(value) if field.repr]
+    if (names := records.shown_field_names(type(value))) is not None:
         return {"$": type(value).__name__} | {name: plain(getattr(value, name)) for name in names}
-    if (fields := records.fields_of(value)) is not None:
-        return {"$": type(value).__name__} | _plain_dict(fields)
     if hasattr(value, "tolist") and not isinstance(value, type):  # a NumPy array or scalar
         return plain(value.tolist())
     if _is_collection(value):
@@ -210,6 +216,20 @@ def in_order(items: Any) -> list[Any]:
         return sorted(items, key=lambda item: (type(item).__name__, repr(item)))
 
 
+def build_set(kind: type, items: Iterable[Any]) -> Any:
+    """Return a set or a frozenset whose order depends only on its items.
+
+    Items that collide in the hash table are placed in the order of their insertion. So `set(other)`
+    may have another order than `other`, and a program could tell how often a set has been copied.
+    """
+    items = list(items)
+    with suppress(TypeError, ArithmeticError):
+        items.sort()
+        if all(map(lt, items, items[1:])):  # Some items, such as sets, are only partially ordered.
+            return kind(items)
+    return kind(sorted(items, key=lambda item: repr(plain(item))))
+
+
 def without_addresses(text: str) -> str:
     """Remove the addresses of objects from a text, because they differ from run to run."""
     return re.sub(r" at 0x[0-9a-fA-F]+", "", text)
@@ -220,7 +240,7 @@ def is_number(value: Any) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool)
 
 
-# --- copies for the disk
+# --- copies
 
 
 class _NotData(Exception):
@@ -228,10 +248,10 @@ class _NotData(Exception):
 
 
 def copy(value: Any, where: str = "the value") -> Any:
-    """Return a deep copy of plain data.
+    """Return a deep copy of data.
 
     Args:
-        value: Anything that a field of a message can hold.
+        value: Scalars, enums, collections and what the module `records` lists, at any depth.
         where: What an error message calls the value.
 
     Raises:
@@ -242,8 +262,9 @@ def copy(value: Any, where: str = "the value") -> Any:
     except _NotData:
         path, culprit = next(_find_non_data(value, where))
     raise LabkitError(
-        f"{path} is a {type(culprit).__name__}; only data can be stored: numbers, strings, lists, "
-        "dicts, sets, dataclasses, messages, and whatever else a message can carry"
+        f"{path} is a {type(culprit).__name__}; only data can be stored: Python's own numbers "
+        "and strings, lists, tuples, dicts, sets, enums, dataclasses and messages. Convert it to "
+        "one of these"
     )
 
 
@@ -259,7 +280,8 @@ def _copy(value: Any) -> Any:
     if isinstance(value, dict):
         return _copy_dict(value)
     if kind in _CONTAINERS:
-        return kind([item if type(item) in SCALARS else _copy(item) for item in value])
+        items = [item if type(item) in SCALARS else _copy(item) for item in value]
+        return tuple(items) if kind is tuple else build_set(kind, items)
 
     if cache_entry := _mutable_messages.get(id(value)):
         _, cached_copy, _ = cache_entry
@@ -275,8 +297,15 @@ def _copy(value: Any) -> Any:
 
 def _copy_uncommon(value: Any) -> Any:
     kind = type(value)
-    if isinstance(value, enum.Enum) or kind in records.TEXT_TYPES:
+    if isinstance(value, enum.Enum) or kind is UUID:
         return value
+    if kind in records.TEXT_TYPES:
+        try:  # Only what the text says can be stored: a time zone's offset, but not its name.
+            return records.from_text(kind.__name__, records.to_text(value))
+        except ValueError:
+            raise _NotData from None
+    if isinstance(value, deque):
+        return deque(map(_copy, value), value.maxlen)
     if kind is bytearray:
         return value.copy()
     if (fields := records.fields_of(value)) is not None:
@@ -304,7 +333,7 @@ def _find_non_data(value: Any, path: str) -> Iterator[tuple[str, Any]]:
     if (fields := records.fields_of(value)) is not None:
         for name, item in fields.items():
             yield from _find_non_data(item, f"{path}.{name}")
-    elif isinstance(value, list | tuple):
+    elif isinstance(value, list | tuple | deque):
         for index, item in enumerate(value):
             yield from _find_non_data(item, f"{path}[{index}]")
     elif isinstance(value, dict):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import random
 from collections.abc import Collection, Iterator, MutableMapping
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.data import values
@@ -76,7 +77,8 @@ class Store:
 class Disk(MutableMapping[Any, Any]):
     """A node's disk: a mapping that survives a crash.
 
-    It stores whatever a message can carry. Values are copied on read and on write.
+    It stores whatever a message can carry. Values are copied on read and on write. A key is any
+    such value that can be the key of a dict.
 
     A faulty disk (`Cluster.disk`) raises OSError: ENOSPC for a write when it is full, EIO for a
     read of corrupt data. A running node reads its own writes from memory, as from a page cache, so
@@ -102,6 +104,9 @@ class Disk(MutableMapping[Any, Any]):
     def __init__(self, process: Process, stored: dict[Any, Any]):
         self._process = process
         self._data = dict(stored)
+        # Equal keys may differ, as 1 and an `IntEnum` do. The store always gets the first of them,
+        # because the grader's referee cannot compare instances of the program's classes.
+        self._first_keys = {key: key for key in stored}
         self._broken_keys: set[Any] = set()
         self._prefix = ""  # On the disk of a part, all keys are stored with this prefix.
         self._part_prefixes: tuple[str, ...] = ()  # Keys with these prefixes belong to parts.
@@ -111,6 +116,9 @@ class Disk(MutableMapping[Any, Any]):
         return values.copy(self._data[key])
 
     def __setitem__(self, key: Any, value: Any) -> None:
+        if type(key) is not str:
+            key = _copy_key(key)
+        key = self._first_keys.setdefault(key, key)
         if not self._process.traced:
             # In a traced run, `values.plain` caches each message that it converts. Fill that cache
             # here too, or else every write of a log would copy all its entries again.
@@ -122,8 +130,9 @@ class Disk(MutableMapping[Any, Any]):
     def __delitem__(self, key: Any) -> None:
         if key not in self._data:
             raise KeyError(key)
-        self._write(key, None, deleted=True)
+        self._write(self._first_keys[key], None, deleted=True)
         del self._data[key]
+        del self._first_keys[key]
 
     def _write(self, key: Any, value: Any, deleted: bool) -> None:
         if self._part_prefixes and isinstance(key, str) and key.startswith(self._part_prefixes):
@@ -168,6 +177,18 @@ class CorruptDisk(Disk):
         self._broken_keys.discard(key)
 
 
+def _copy_key(key: Any) -> Any:
+    """Return a copy of a key. Raise LabkitError unless the key would find that copy again."""
+    key_copy = values.copy(key, "the disk's key")
+    with suppress(TypeError):
+        if hash(key_copy) == hash(key) and key_copy == key:
+            return key_copy
+    raise LabkitError(
+        f"{key!r} cannot be a key of the disk, because a key must be immutable and compare by "
+        "value: use a string, a number, a tuple or a frozen dataclass"
+    )
+
+
 def open_disk(process: Process, stored: dict[Any, Any], broken: Collection[Any]) -> Disk:
     """Return the disk for a process that boots with this data and these unreadable keys."""
     return CorruptDisk(process, stored, broken) if broken else Disk(process, stored)
@@ -182,6 +203,7 @@ def split_off_part(disk: Disk, name: str) -> Disk:
         if _has_prefix(key, prefix):
             part_key = _without_prefix(key, prefix)
             part_data[part_key] = disk._data.pop(key)
+            del disk._first_keys[key]
             if key in disk._broken_keys:
                 broken_keys.append(part_key)
     disk._part_prefixes = (*disk._part_prefixes, prefix)

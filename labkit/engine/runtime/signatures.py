@@ -14,9 +14,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 
+from labkit.engine.data.sending import by_value
 from labkit.engine.data.values import plain
 from labkit.errors import MessageError
-from labkit.message import Signed, by_value
+from labkit.message import Signed
 
 if TYPE_CHECKING:
     from labkit.engine.runtime.process import Process

@@ -374,16 +374,20 @@ class Trace(Displayable):
         """
         # The running hash covers whole chunks only, whether they are archived or not. So the digest
         # does not depend on when this method or `compact` was called before.
-        start = (self._hashed_chunk_count - len(self._chunks)) * _CHUNK_VALUES
-        while start + _CHUNK_VALUES <= len(self._tail):
-            self._hash.update(encode_for_hash(self._tail[start : start + _CHUNK_VALUES]))
+        while self._hashed_chunk_count < len(self) // CHUNK_EVENTS:
+            self._hash.update(self._encode_as_saved(self._hashed_chunk_count))
             self._hashed_chunk_count += 1
-            start += _CHUNK_VALUES
 
         digest = self._hash.copy()
-        if unhashed_values := self._tail[start:]:
-            digest.update(encode_for_hash(unhashed_values))
+        if len(self) % CHUNK_EVENTS:
+            digest.update(self._encode_as_saved(self._hashed_chunk_count))
         return digest.hexdigest()
+
+    def _encode_as_saved(self, chunk: int) -> bytes:
+        """Encode a chunk's events as plain data, which is all that a file or the referee has."""
+        values = self._values_between(chunk * CHUNK_EVENTS, (chunk + 1) * CHUNK_EVENTS)
+        values[_DATA_OFFSET::WIDTH] = map(plain, values[_DATA_OFFSET::WIDTH])
+        return encode_for_hash(values)
 
     def header(self) -> dict[str, Any]:
         """Return everything but the events as JSON data."""
@@ -553,10 +557,6 @@ class Trace(Displayable):
     def _add_chunk(self, values: list[Any]) -> None:
         """Append a chunk, and archive it unless it could not be read back exactly."""
         encoded = _try_encode(values)
-        if self._hashed_chunk_count == len(self._chunks):
-            self._hash.update(encode_for_hash(values) if encoded is None else encoded)
-            self._hashed_chunk_count += 1
-
         chunk = _Chunk(values)
         if encoded is not None and self._register_message_classes(values):
             if self._archive is None:

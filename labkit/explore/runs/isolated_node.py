@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from labkit.engine.data.changes import abbreviate
 from labkit.engine.data.envelope import Envelope
+from labkit.engine.data.sending import by_value
 from labkit.engine.data.tracebacks import with_advice
 from labkit.engine.runtime import signatures
 from labkit.engine.runtime.disk import Write
@@ -23,7 +24,6 @@ from labkit.engine.runtime.process import CALLS_PER_BOOT, Clock, MidStepCrash, P
 from labkit.engine.runtime.timers import Timer
 from labkit.errors import HandlerError, LabkitError, UnknownNode
 from labkit.explore.runs.random_choices import Unsearchable
-from labkit.message import by_value
 from labkit.node import Node
 
 # A schedule has no times. Consecutive events are this many virtual seconds apart, unless a timer

@@ -20,10 +20,6 @@ class RequestMismatch(LabkitError):
     """The learner's class for a request needs a field that the lab's clients do not send."""
 
 
-class StandIn(Message):
-    """The base of the grader's untyped copies of the learner's message classes."""
-
-
 def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
     """Create a message of one of the learner's classes, which a lab cannot import.
 
@@ -46,9 +42,8 @@ def request(cluster: Cluster, name: str, /, **fields: Any) -> Message:
         return _generated_class(name, tuple(fields))(**msgspec.to_builtins(fields))
 
     closest_class = min(candidates, key=lambda cls: len(cls.__struct_fields__))
-    values = msgspec.to_builtins(fields) if issubclass(closest_class, StandIn) else fields
     try:
-        return closest_class(**values)
+        return closest_class(**fields)
     except TypeError:
         added_fields = ", ".join(
             field for field in closest_class.__struct_fields__ if field not in fields

@@ -9,6 +9,7 @@ import enum
 import functools
 import gc
 import importlib
+import json
 import random
 import socket
 import sys
@@ -26,6 +27,7 @@ from labkit.engine.data import records
 from labkit.engine.data.changes import list_types_in
 from labkit.engine.data.course_modules import COURSE_PACKAGES
 from labkit.engine.data.part_messages import kind_for
+from labkit.engine.data.sending import as_declared, by_value
 from labkit.engine.data.values import SCALARS
 from labkit.engine.faults.faulty_disk import disk_full
 from labkit.engine.network.network import Network
@@ -46,7 +48,7 @@ from labkit.grade.confined.program import (
     stop_endless_loops,
 )
 from labkit.grade.confined.rerun import trace_run
-from labkit.message import Message, by_value
+from labkit.message import Message
 from labkit.node import Node
 
 # Packages that a submission may not import. Some of them hold answers or checks.
@@ -113,7 +115,7 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     printed = Printed()
     sys.stdout = sys.stderr = printed
     if isinstance(boot, wire.Rerun):
-        _send_line(link, trace_run(boot, program, _ProgramClasses(from_disk=False)))
+        _send_line(link, trace_run(boot, program, _ProgramClasses(from_disk=False).receive))
         return
 
     only_loads = not boot.id
@@ -170,7 +172,11 @@ def _answer_events(
 
 
 def _send_line(link: socket.socket, reply: msgspec.Struct) -> None:
-    link.sendall(wire.encode(reply) + b"\n")
+    try:
+        line = wire.encode(reply)
+    except UnicodeEncodeError:  # A lone surrogate, which no report could hold either, becomes "?".
+        line = json.dumps(msgspec.to_builtins(reply), ensure_ascii=False).encode(errors="replace")
+    link.sendall(line + b"\n")
 
 
 @contextlib.contextmanager
@@ -202,14 +208,17 @@ def _receive_lines(link: socket.socket) -> Iterator[bytes]:
             buffer = b""
 
 
-class _ProgramClasses(wire.Makers):
+class _ProgramClasses(wire.Mirrors):
     """Unpacks values as instances of the classes that the program defines.
+
+    A class that only the sender has defined is mirrored.
 
     Args:
         from_disk: Whether the values are read from the disk, and not delivered in a message.
     """
 
     def __init__(self, from_disk: bool) -> None:
+        super().__init__()
         self._from_disk = from_disk
         self.parts: Mapping[str, PartProcess] = {}
         self._message_classes: dict[tuple[str, ...], Any] = {}
@@ -220,19 +229,20 @@ class _ProgramClasses(wire.Makers):
             self._message_classes[key] = self._find_message_class(name, fields)
         message_class = self._message_classes[key]
 
-        if SCALARS.issuperset(map(type, fields.values())):
-            return message_class(**fields)
-        if not self._from_disk:
-            return _with_declared_types(message_class, fields)
+        message = message_class(**fields)
+        if not self._from_disk or SCALARS.issuperset(map(type, fields.values())):
+            return message
 
         # A disk returns what was stored, whatever the declaration says. But if the two agree, the
-        # declaration tells which of several classes with the same name a nested value has.
-        stored_message = message_class(**fields)
-        with contextlib.suppress(msgspec.ValidationError, TypeError, NameError):
-            declared_message = _with_declared_types(message_class, fields)
-            if wire.pack(declared_message) == wire.pack(stored_message):
-                return declared_message
-        return stored_message
+        # declaration tells which of several classes with the same name a nested message has.
+        declared_message = _with_declared_types(message)
+        if wire.encode(wire.pack(declared_message)) == wire.encode(wire.pack(message)):
+            return declared_message
+        return message
+
+    def receive(self, packed_message: Any) -> Any:
+        """Return a message as the simulated network would deliver it."""
+        return _with_declared_types(wire.unpack(packed_message, self))
 
     def _find_message_class(self, name: str, fields: dict[str, Any]) -> Any:
         """Find the class of a message such as "Vote", or "log.Vote" for the node's part "log".
@@ -255,30 +265,36 @@ class _ProgramClasses(wire.Makers):
             message_class = msgspec.defstruct(class_name, [*fields], bases=(Message,), frozen=True)
         return kind_for(message_class, part) if part else message_class
 
-    def enum(self, name: str, member: str, value: Any) -> Any:
-        for cls in _classes_named(name, enum.Enum):
-            if member in cls.__members__:
-                return cls[member]
+    def enum(self, info: wire.ClassInfo, name: str, value: Any) -> Any:
+        for cls in _classes_like(info, enum.Enum):
+            if name in cls.__members__:
+                return cls[name]
             if issubclass(cls, enum.Flag):
                 return cls(value)
-        return value
+        return super().enum(info, name, value)
 
-    def data(self, name: str, fields: dict[str, Any]) -> Any:
-        for cls in _classes_named(name, object):
+    def record(self, info: wire.ClassInfo, fields: dict[str, Any], is_tuple: bool) -> Any:
+        for cls in _classes_like(info, tuple if is_tuple else object):
             if records.field_names(cls) == tuple(fields):
                 return records.build(cls, fields)
-        return fields  # Only the sender's program defines this class.
+        return super().record(info, fields, is_tuple)
 
 
-def _with_declared_types(message_class: type[Message], fields: dict[str, Any]) -> Message:
-    return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), message_class)
+def _with_declared_types(message: Message) -> Any:
+    """Return the message as its class declares it, or unchanged if its fields do not fit."""
+    try:
+        return as_declared(type(message), msgspec.structs.asdict(message))
+    except msgspec.ValidationError:
+        return message
 
 
 @functools.cache
-def _classes_named(name: str, base: type) -> list[Any]:
+def _classes_like(info: wire.ClassInfo, base: type) -> list[Any]:
     """Return the subclasses with a name, wherever they are defined. The likeliest come first."""
-    newest_first = [cls for cls in _subclasses(base) if cls.__name__ == name][::-1]
-    return sorted(newest_first, key=lambda cls: cls.__module__ != "__main__")
+    newest_first = [cls for cls in _subclasses(base) if cls.__name__ == info.name][::-1]
+    return sorted(
+        newest_first, key=lambda cls: (wire.class_info(cls) != info, cls.__module__ != "__main__")
+    )
 
 
 def _subclasses(cls: type) -> Iterator[Any]:
@@ -355,7 +371,7 @@ class Outbox(Network):
             self._run_wake(event.wake, event.now)
         elif event.message is not None:
             assert event.sender is not None
-            message = wire.unpack(event.message, self._classes)
+            message = self._classes.receive(event.message)
             self.process.deliver(message, event.sender, event.call, event.reply)
         else:
             self.process.boot()

@@ -11,11 +11,11 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
-import msgspec
-
+from labkit.engine.data import values
 from labkit.engine.data.tracebacks import compile_cell
 from labkit.engine.runtime.watchdog import EndlessLoop
 from labkit.engine.stdlib.quiet import ignore_breakpoints_for_good
+from labkit.errors import LabkitError
 from labkit.grade.confined import wire
 from labkit.message import Message
 from labkit.node import Node, as_node, undefined_node
@@ -117,9 +117,11 @@ def _declaration(message_class: type[Message]) -> wire.Declaration:
     for field, default in zip(
         reversed(fields), reversed(message_class.__struct_defaults__), strict=False
     ):
-        with suppress(TypeError):  # The field has no default, or one that cannot be sent.
+        with suppress(
+            LabkitError, TypeError
+        ):  # The field has no default, or one that cannot be sent.
             value = default.factory() if hasattr(default, "factory") else default
-            defaults[field] = msgspec.to_builtins(value)
+            defaults[field] = wire.pack(values.copy(value))
     return wire.Declaration(list(fields), defaults)
 
 

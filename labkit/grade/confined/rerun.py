@@ -6,6 +6,8 @@ code controls the result, and `labkit.grade.judging.recordings` treats it accord
 """
 
 import pickle
+from collections.abc import Callable
+from typing import Any
 
 import msgspec
 
@@ -28,11 +30,11 @@ class Traced(msgspec.Struct, forbid_unknown_fields=True):
     recording: Recording
 
 
-def trace_run(rerun: wire.Rerun, program: wire.Program, makers: wire.Makers) -> Traced:
-    """Load the program, and repeat a run. `makers` gives the requests the program's own classes."""
+def trace_run(rerun: wire.Rerun, program: wire.Program, unpack: Callable[[Any], Any]) -> Traced:
+    """Load the program, and repeat a run. `unpack` gives the requests the program's own classes."""
     classes = load(program, list(rerun.nodes.values()), compiled(program))
     options, inputs = pickle.loads(rerun.setup)  # The referee wrote this.
-    inputs = [_with_own_request(entry, makers) for entry in inputs]
+    inputs = [_with_own_request(entry, unpack) for entry in inputs]
     cluster = Cluster(nodes=dict(zip(rerun.nodes, classes, strict=True)), **options)
 
     recorder = Recorder(leading_up_to(rerun.cited), keys=rerun.keys)
@@ -46,8 +48,8 @@ def trace_run(rerun: wire.Rerun, program: wire.Program, makers: wire.Makers) -> 
     return Traced(cluster.trace.digest(), recording)
 
 
-def _with_own_request(entry: Input, makers: wire.Makers) -> Input:
+def _with_own_request(entry: Input, unpack: Callable[[Any], Any]) -> Input:
     if entry.action != "invoke":
         return entry
     client, to, packed_request, timeout = entry.args
-    return entry._replace(args=(client, to, wire.unpack(packed_request, makers), timeout))
+    return entry._replace(args=(client, to, unpack(packed_request), timeout))

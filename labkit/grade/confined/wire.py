@@ -6,26 +6,32 @@ type-preserving JSON (`pack`), never pickles.
 """
 
 import base64
+import collections
+import dataclasses
 import enum
 import functools
 import keyword
 import math
-import re
+import types
 from collections.abc import Callable, Iterable
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, NamedTuple
 
 import msgspec
 
 from labkit.engine.data import records
 from labkit.engine.data.changes import ListType
+from labkit.engine.data.part_messages import kind_for
+from labkit.engine.data.snapshots import compares_identity
 from labkit.engine.data.tracebacks import MAX_FRAMES, MissingCode, SourceLocation
-from labkit.message import Message
+from labkit.engine.data.values import build_set, plain
+from labkit.message import Message, StandIn
 
 # These limits keep a node from exhausting the referee's memory or time.
 LINE_LIMIT = 4 << 20  # bytes in one line
 EFFECT_LIMIT = 50_000  # effects of one event
 FIELD_LIMIT = 1_000  # fields of one message
 NAME_LIMIT = 100  # characters in the name of a class or a field
+CLASS_LIMIT = 500  # classes that the referee generates for one submission
 
 # These limits keep the text in a student's feedback short.
 PRINT_LIMIT = 2_000  # characters that a node may print in one event; the rest is dropped
@@ -260,7 +266,7 @@ class Answer(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
 
 
 class Declaration(msgspec.Struct, forbid_unknown_fields=True):
-    """The fields of a message class, and their defaults as JSON data."""
+    """The fields of a message class, and their defaults, converted by `pack`."""
 
     fields: list[str]
     defaults: dict[str, Any]
@@ -316,7 +322,7 @@ decode_loaded = msgspec.json.Decoder(Loaded).decode
 #
 # Lists and finite scalars are packed as themselves, and everything else as a JSON object. A message
 # has its class's name under "$", beside its fields. Any other object has a type tag under "#" and
-# its contents under "v"; "k" holds a dict's keys, "n" a class's name and "m" an enum's member.
+# its contents under "v"; "k" holds a dict's keys, "c" a `ClassInfo` and "m" an enum's member.
 #
 # Every message passes through here, so the loops below test for scalars inline to save a call.
 
@@ -324,8 +330,28 @@ _JSON_SAFE_TYPES = frozenset({str, int, bool, type(None)})
 _SCALARS = _JSON_SAFE_TYPES | {float}
 
 
+class ClassInfo(NamedTuple):
+    """All that the referee learns about the class of an enum or a record."""
+
+    name: Annotated[str, msgspec.Meta(max_length=NAME_LIMIT)]
+    place: str  # its module and its qualified name, which tell classes of the same name apart
+    shown_fields: tuple[str, ...]  # the fields that a trace shows
+    compares_identity: bool
+
+
+@functools.lru_cache(maxsize=CLASS_LIMIT)
+def class_info(kind: Any) -> ClassInfo:
+    """Describe a class. A mirror has the description of the class that it stands for."""
+    return vars(kind).get("__mirrors__") or ClassInfo(
+        name=kind.__name__,
+        place=f"{kind.__module__}.{kind.__qualname__}",
+        shown_fields=records.shown_field_names(kind) or (),
+        compares_identity=compares_identity(kind),
+    )
+
+
 def pack(value: Any) -> Any:
-    """Convert a value to JSON data from which `unpack` makes an equal one, of the same types."""
+    """Convert a copy of data (`values.copy`) to JSON data, from which `unpack` makes another."""
     kind = type(value)
     if kind in _JSON_SAFE_TYPES:
         return value
@@ -349,10 +375,15 @@ def pack(value: Any) -> Any:
 
 
 def _pack_uncommon(value: Any) -> Any:
-    kind = type(value)
+    kind: type = type(value)
     if isinstance(value, enum.Enum):
         member = records.member_name(value)
-        return {"#": "enum", "n": kind.__name__, "m": member, "v": pack(value.value)}
+        # A member is found by its name. Its value need not be data, and only flags and the enums
+        # in messages need theirs.
+        scalar = pack(value.value) if type(value.value) in _SCALARS else None
+        return {"#": "enum", "c": list(class_info(kind)), "m": member, "v": scalar}
+    if kind is collections.deque:
+        return {"#": "deque", "maxlen": value.maxlen, "v": _pack_items(value)}
     if kind is set or kind is frozenset:
         return {"#": kind.__name__, "v": _pack_items(value)}
     if kind is bytes or kind is bytearray:
@@ -362,38 +393,89 @@ def _pack_uncommon(value: Any) -> Any:
     if (fields := records.fields_of(value)) is not None:
         tag = "named tuple" if isinstance(value, tuple) else "data"
         packed_fields = {name: pack(item) for name, item in fields.items()}
-        return {"#": tag, "n": kind.__name__, "v": packed_fields}
-    if isinstance(value, dict):  # A subclass, such as `Counter`, arrives as a plain dict.
-        return pack(dict(value))
-    # The receiver restores anything else from the field's declared type.
-    return msgspec.to_builtins(value)
+        return {"#": tag, "c": list(class_info(kind)), "v": packed_fields}
+    raise TypeError(f"a {kind.__name__} is not data")
 
 
 def _pack_items(items: Iterable[Any]) -> list[Any]:
     return [item if type(item) in _JSON_SAFE_TYPES else pack(item) for item in items]
 
 
-class Makers:
-    """Constructs the instances of classes for `unpack`.
+class Mirrors:
+    """Constructs the instances of classes for `unpack`, without running the submission's code.
 
-    A node looks each class up in its program. The referee must not run that program, so it
-    generates classes with the same names and fields.
+    A mirror is a generated class with the name and the fields of one of the submission's own. Its
+    instances are traced, corrupted and packed as the originals are. A node overrides these methods
+    to use its program's classes.
     """
 
+    def __init__(self) -> None:
+        self._classes: dict[Any, Any] = {}
+
     def message(self, name: str, fields: dict[str, Any]) -> Any:
-        raise NotImplementedError
+        part, _, class_name = name.rpartition(".")
+        message_class = self._mirror(_message_mirror, class_name, *fields)
+        if part:
+            message_class = kind_for(message_class, part)
+        return message_class(**fields)
 
-    def enum(self, name: str, member: str, value: Any) -> Any:
-        raise NotImplementedError
+    def enum(self, info: ClassInfo, name: str, value: Any) -> Any:
+        member = object.__new__(self._mirror(_enum_mirror, info))
+        member._name_ = name
+        member._value_ = value
+        return member
 
-    def data(self, name: str, fields: dict[str, Any]) -> Any:
-        raise NotImplementedError
+    def record(self, info: ClassInfo, fields: dict[str, Any], is_tuple: bool) -> Any:
+        generate = _named_tuple_mirror if is_tuple else _dataclass_mirror
+        return records.build(self._mirror(generate, info, *fields), fields)
 
-    def named_tuple(self, name: str, fields: dict[str, Any]) -> Any:
-        return self.data(name, fields)
+    def _mirror(self, generate: Callable[..., type], *arguments: Any) -> Any:
+        key = (generate, *arguments)
+        if key not in self._classes:
+            if len(self._classes) >= CLASS_LIMIT:
+                raise WireError(f"more than {CLASS_LIMIT} kinds of value")
+            self._classes[key] = generate(*arguments)
+        return self._classes[key]
 
 
-def unpack(data: Any, makers: Makers) -> Any:
+def _message_mirror(name: str, *fields: str) -> Any:
+    return msgspec.defstruct(name, fields, bases=(StandIn,), frozen=True)
+
+
+class _EnumMirror(enum.Enum):
+    """An enum whose members are made as they arrive, and therefore compare by name."""
+
+    def __eq__(self, other: Any) -> bool:
+        return type(other) is type(self) and other.name == self.name
+
+    def __hash__(self) -> int:
+        return hash(self.name)
+
+
+def _enum_mirror(info: ClassInfo) -> Any:
+    mirror: Any = types.new_class(info.name, (_EnumMirror,))
+    mirror.__mirrors__ = info
+    return mirror
+
+
+def _named_tuple_mirror(info: ClassInfo, *fields: str) -> Any:
+    base = collections.namedtuple(info.name, fields, rename=True)  # type: ignore[misc]
+    return type(info.name, (base,), {"__slots__": (), "__mirrors__": info})
+
+
+def _dataclass_mirror(info: ClassInfo, *fields: str) -> Any:
+    shown_fields = set(info.shown_fields)
+    return dataclasses.make_dataclass(
+        info.name,
+        [(name, Any, dataclasses.field(repr=name in shown_fields)) for name in fields],
+        # The original may be a key although one of its fields is a list.
+        namespace={"__mirrors__": info, "__hash__": lambda self: hash(repr(plain(self)))},
+        init=False,
+        eq=not info.compares_identity,
+    )
+
+
+def unpack(data: Any, makers: Mirrors) -> Any:
     """The inverse of `pack`. Raises `WireError` if `data` is not a packed value."""
     kind = type(data)
     if kind in _SCALARS:
@@ -402,22 +484,30 @@ def unpack(data: Any, makers: Makers) -> Any:
         return [item if type(item) in _SCALARS else unpack(item, makers) for item in data]
     if kind is not dict:
         raise WireError(f"a {kind.__name__} in a value")
-    name = data.pop("$", None)
     try:
-        if name is not None:
-            check_names(name, *data)
-            fields = {
-                key: item if type(item) in _SCALARS else unpack(item, makers)
-                for key, item in data.items()
-            }
-            return makers.message(name, fields)
-        return _unpack_tagged(data, makers)
+        if "$" not in data:
+            return _unpack_tagged(data, makers)
+        fields = {
+            key: item if type(item) in _SCALARS else unpack(item, makers)
+            for key, item in data.items()
+        }
+        name = fields.pop("$")
+        check_names(name, *fields)
+        return makers.message(name, fields)
     # `namedtuple` raises SyntaxError for two fields that Python reads as the same name.
-    except (AttributeError, KeyError, SyntaxError, TypeError, ValueError) as error:
+    except (
+        AttributeError,
+        KeyError,
+        OverflowError,
+        SyntaxError,
+        TypeError,
+        ValueError,
+        msgspec.ValidationError,
+    ) as error:
         raise WireError(f"a value that nothing packs to: {error}") from None
 
 
-def _unpack_tagged(data: dict[str, Any], makers: Makers) -> Any:
+def _unpack_tagged(data: dict[str, Any], makers: Mirrors) -> Any:
     tag = data["#"]
     value = data["v"]
     if tag == "float":
@@ -428,22 +518,28 @@ def _unpack_tagged(data: dict[str, Any], makers: Makers) -> Any:
         return bytearray(base64.b64decode(value, validate=True))
     if tag in records.TEXT_TYPES_BY_NAME:
         return records.from_text(tag, value)
-    if tag == "enum":
-        member = _check_member_name(data["m"])
-        return makers.enum(_check_identifier(data["n"]), member, unpack(value, makers))
-    if tag in ("data", "named tuple"):
-        class_name = _check_identifier(data["n"])
-        fields = {_check_identifier(key): unpack(item, makers) for key, item in value.items()}
-        make = makers.data if tag == "data" else makers.named_tuple
-        return make(class_name, fields)
+    if tag in ("enum", "data", "named tuple"):
+        return _unpack_instance(data, makers)
 
     if type(value) is not list:
         raise WireError(f"a {tag!r} of a {type(value).__name__}")
     items = unpack(value, makers)
     if tag == "dict":
         return dict(zip(unpack(data["k"], makers), items, strict=True))
-    collection_type = {"tuple": tuple, "set": set, "frozenset": frozenset}[tag]
-    return collection_type(items)
+    if tag == "tuple":
+        return tuple(items)
+    if tag == "deque":
+        return collections.deque(items, data["maxlen"])
+    return build_set({"set": set, "frozenset": frozenset}[tag], items)
+
+
+def _unpack_instance(data: dict[str, Any], makers: Mirrors) -> Any:
+    info = msgspec.convert(data["c"], ClassInfo)
+    if data["#"] == "enum":
+        return makers.enum(info, msgspec.convert(data["m"], str), unpack(data["v"], makers))
+    fields = {name: unpack(item, makers) for name, item in data["v"].items()}
+    check_names(info.name, *fields)
+    return makers.record(info, fields, is_tuple=data["#"] == "named tuple")
 
 
 @functools.lru_cache(maxsize=256)
@@ -462,13 +558,6 @@ def check_names(message: Any, *fields: str) -> None:
     for field in fields:
         if keyword.iskeyword(field) or field.startswith("__"):
             raise WireError(f"a field named {field!r}")
-
-
-def _check_member_name(text: Any) -> str:
-    """Like `_check_identifier`, but also allow the names of flags, such as "READ|WRITE" and "0"."""
-    if type(text) is str and len(text) <= NAME_LIMIT and re.fullmatch(r"\w+(\|\w+)*", text):
-        return text
-    raise WireError(f"{text!r:.50} is not a name")
 
 
 def _check_identifier(text: Any) -> str:

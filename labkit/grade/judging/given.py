@@ -15,9 +15,10 @@ import msgspec
 
 from labkit.cluster import Cluster
 from labkit.engine.data.part_messages import kind_for
+from labkit.engine.data.sending import as_declared, is_flat
 from labkit.engine.network.network import Machine
 from labkit.engine.runtime.process import Process
-from labkit.message import Message, another, is_flat
+from labkit.message import Message
 from labkit.node import Node
 
 Cells = tuple[tuple[str, str], ...]  # the name and the source of each cell
@@ -111,12 +112,4 @@ def _as_given_class(message: Any, namespace: dict[str, Any]) -> Any:
         return message  # The student added this message.
     if part:
         given_class = kind_for(given_class, part)
-    if given_class is type(message):
-        return another(message)
-
-    fields = msgspec.structs.asdict(message)
-    if set(fields) == set(given_class.__struct_fields__):
-        converted_message = given_class(**fields)
-        if is_flat[given_class](converted_message):  # Flat fields need no slow conversion.
-            return converted_message
-    return msgspec.convert(msgspec.to_builtins(fields, builtin_types=(bytes,)), given_class)
+    return as_declared(given_class, msgspec.structs.asdict(message))

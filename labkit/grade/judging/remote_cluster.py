@@ -6,11 +6,8 @@ local node. The trace therefore equals that of a notebook run with the same seed
 can only send messages, set timers, write its own disk and publish its own state.
 """
 
-import collections
-import copy
-import enum
 import types
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -18,24 +15,19 @@ from typing import Any
 import msgspec
 
 from labkit.cluster import Cluster
+from labkit.engine.data import values
 from labkit.engine.data.changes import WithListTypes
 from labkit.engine.data.kinds import EventKind
-from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.tracebacks import ErrorDetails, describe_failure
 from labkit.engine.network.gate import Gate
 from labkit.engine.network.network import Machine, Network
 from labkit.engine.runtime.process import MidStepCrash
 from labkit.engine.runtime.world import ProcessHandle
-from labkit.explore.scenarios.requests import StandIn
 from labkit.grade.confined import wire
 from labkit.grade.judging import given
 from labkit.grade.sandboxing.processes import Child
-from labkit.message import Message
+from labkit.message import Message, StandIn
 from labkit.node import Node, on
-
-# The most classes that the referee generates for one submission, which could otherwise exhaust the
-# referee's memory by inventing names.
-CLASS_LIMIT = 500
 
 
 def builder(child: Child) -> "Builder":
@@ -52,9 +44,9 @@ class Builder:
 
     def __init__(self, child: Child):
         self._child = child
-        self._mirrors = Mirrors()
+        self._mirrors = wire.Mirrors()
         self._processes: list[RemoteProcess] = []  # the processes of the latest cluster
-        self._messages = _stand_in_messages(child.messages)
+        self._messages = _stand_in_messages(child.messages, self._mirrors)
 
     def __call__(self, *, nodes: Mapping[str, str] | None = None, **options: Any) -> Cluster:
         child = self._child
@@ -102,23 +94,25 @@ class Builder:
         return type(name, (Node,), handlers)
 
 
-def _stand_in_messages(messages: Mapping[str, wire.Declaration]) -> list[Any]:
+def _stand_in_messages(
+    messages: Mapping[str, wire.Declaration], mirrors: wire.Mirrors
+) -> list[Any]:
     """Generate classes with the names, fields and defaults of the submission's messages.
 
     Clients make their requests from these.
     """
     classes = []
-    for name, declaration in list(messages.items())[:CLASS_LIMIT]:
-        defaults = {
-            field: msgspec.field(default_factory=partial(copy.deepcopy, value))
-            for field, value in declaration.defaults.items()
-        }
-        fields = [
-            (field, Any, defaults.get(field, msgspec.NODEFAULT)) for field in declaration.fields
-        ]
+    for name, declaration in list(messages.items())[: wire.CLASS_LIMIT]:
         # Skip an invalid declaration. No node could send such a message either.
-        with suppress(wire.WireError, TypeError, ValueError):
+        with suppress(wire.WireError, RecursionError, TypeError, ValueError):
             wire.check_names(name, *declaration.fields)
+            defaults = {}
+            for field, packed_default in declaration.defaults.items():
+                default = wire.unpack(packed_default, mirrors)
+                defaults[field] = msgspec.field(default_factory=partial(values.copy, default))
+            fields = [
+                (field, Any, defaults.get(field, msgspec.NODEFAULT)) for field in declaration.fields
+            ]
             stand_in = msgspec.defstruct(
                 name, fields, bases=(StandIn,), module="__main__", frozen=True, kw_only=True
             )
@@ -141,7 +135,7 @@ class RemoteProcess:
         network: Network,
         machine: Machine,
         seed: str,
-        mirrors: "Mirrors",
+        mirrors: wire.Mirrors,
     ):
         self.id = machine.id
         self.alive = True
@@ -358,6 +352,10 @@ class RemoteProcess:
 
     def _apply_store(self, effect: wire.Store) -> None:
         key = wire.unpack(effect.key, self._mirrors)
+        try:
+            hash(key)
+        except TypeError:
+            raise wire.WireError(f"a {type(key).__name__} as a key of its disk") from None
         value = wire.unpack(effect.value, self._mirrors)
         if type(key) is str and type(value) is list:
             unchanged_prefix = self._stored_lists.get(key, [])[: effect.kept]
@@ -389,53 +387,3 @@ _EFFECT_HANDLERS: dict[type, Any] = {
     wire.Sync: RemoteProcess._apply_sync,
     wire.Failed: RemoteProcess._apply_failed,
 }
-
-
-class Mirrors(wire.Makers):
-    """Generates classes with the same names and fields as a submission's own.
-
-    The referee thus traces the submission's values as a notebook does, without running its code.
-    """
-
-    def __init__(self) -> None:
-        self._classes: dict[Any, Any] = {}
-
-    def _cached_class(self, key: Any, make_class: Callable[[], Any]) -> Any:
-        if key not in self._classes:
-            if len(self._classes) >= CLASS_LIMIT:
-                raise wire.WireError(f"more than {CLASS_LIMIT} kinds of value")
-            self._classes[key] = make_class()
-        return self._classes[key]
-
-    def message(self, name: str, fields: dict[str, Any]) -> Any:
-        part, _, class_name = name.rpartition(".")
-        message_class = self._struct_class(class_name, fields, (Message,))
-        if part:
-            message_class = kind_for(message_class, part)
-        return message_class(**fields)
-
-    def data(self, name: str, fields: dict[str, Any]) -> Any:
-        return self._struct_class(name, fields, ())(**fields)
-
-    def named_tuple(self, name: str, fields: dict[str, Any]) -> Any:
-        def make_class() -> type:
-            wire.check_names(name, *fields)
-            return collections.namedtuple(name, fields)
-
-        return self._cached_class((name, tuple, *fields), make_class)(**fields)
-
-    def _struct_class(self, name: str, fields: dict[str, Any], bases: tuple[type, ...]) -> Any:
-        def make_class() -> type:
-            wire.check_names(name, *fields)
-            return msgspec.defstruct(
-                name, [(field, Any) for field in fields], bases=bases or None, frozen=True
-            )
-
-        return self._cached_class((name, bases, *fields), make_class)
-
-    def enum(self, name: str, member: str, value: Any) -> Any:
-        if type(value) not in (int, str, float):
-            raise wire.WireError(f"an enum of a {type(value).__name__}")
-        key = (name, member, value)
-        enum_class = self._cached_class(key, lambda: enum.Enum(name, {member: value}))
-        return enum_class[member]

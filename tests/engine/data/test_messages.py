@@ -1,5 +1,7 @@
 """Messages are values: they are copied when sent, and refused if they cannot be encoded."""
 
+import math
+from collections import Counter
 from typing import Any
 
 import pytest
@@ -7,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, Message, MessageError, Node, on
-from labkit.message import by_value
+from labkit.engine.data.sending import by_value
 
 
 class Entry(Message):
@@ -75,6 +77,18 @@ def test_only_messages_can_be_sent():
 
 def test_a_whole_number_in_a_float_field_arrives_as_a_float():
     assert type(by_value(Flat(share=2)).share) is float
+
+
+def test_nan_can_be_sent_at_any_depth():
+    assert math.isnan(by_value(Free(value={"times": [math.nan]})).value["times"][0])
+
+
+def test_a_counter_must_be_declared_as_a_dict():
+    class Tally(Message):
+        votes: Counter[str]
+
+    with pytest.raises(MessageError, match="A Counter arrives as a dict, so declare it as one"):
+        by_value(Tally(Counter("aab")))
 
 
 plain_data = st.recursive(

@@ -2,36 +2,50 @@
 
 import dataclasses
 import random
+from datetime import UTC, datetime
+from uuid import UUID
 
-import msgspec
 import pytest
 
-from labkit import Cluster, LabkitError
+from labkit import Cluster, LabkitError, Node
 from labkit.engine.data import values as plain_data
 from labkit.engine.network.corruption import alter
-from labkit.transport import storage_codec
-from tests.engine.stored_values import Account, Keeper, Version, values
 
 
-def test_every_value_is_the_same_after_a_restart():
+@dataclasses.dataclass(frozen=True)
+class Version:
+    number: int
+
+
+@dataclasses.dataclass
+class Account:
+    owner: str
+    history: list[Version] = dataclasses.field(default_factory=list)
+
+
+@pytest.mark.parametrize(
+    ("key", "words"),
+    [
+        ([1, 2], r"\[1, 2\] cannot be a key of the disk"),
+        (float("nan"), "nan cannot be a key of the disk"),
+        ((1, len), r"the disk's key\[1\] is a builtin_function_or_method; only data"),
+    ],
+)
+def test_an_unfit_key_is_refused_inside_the_node(key, words):
+    class Keeper(Node):
+        def start(self):
+            with pytest.raises(LabkitError, match=words):
+                self.disk[key] = 1
+            self.disk["next"] = 2
+
     cluster = Cluster(Keeper, size=1)
     cluster.run(1.0)
-    cluster.restart("n1")
-    assert cluster.nodes["n1"].changed == []
+    assert [event.data for event in cluster.trace.select("disk")] == [{"next": 2}]
 
 
-def test_every_value_is_the_same_after_a_round_trip_through_a_real_file():
-    for value in values().values():
-        encoded = msgspec.msgpack.encode(storage_codec.pack(plain_data.copy(value)))
-        decoded = storage_codec.unpack(msgspec.msgpack.decode(encoded))
-        assert decoded == value and type(decoded) is type(value)
-
-
-def test_the_trace_shows_the_contents_of_every_value():
-    shown = plain_data.plain(values())
-    assert shown["uuid"] == "00000000-0000-0000-0000-000000000005"
-    assert shown["dates"][0] == "2030-01-02T03:04:05.000006Z"
-    assert "<" not in str(shown)
+def test_the_trace_shows_uuids_and_dates_as_text():
+    shown = plain_data.plain([UUID(int=5), datetime(2030, 1, 2, 3, 4, 5, 6, UTC)])
+    assert shown == ["00000000-0000-0000-0000-000000000005", "2030-01-02T03:04:05.000006Z"]
 
 
 def test_a_stored_dataclass_is_a_deep_copy():

@@ -1,7 +1,6 @@
-"""Values survive packing and unpacking unchanged, and malformed data is refused."""
+"""Malformed data is refused. Honest data is tried in tests/generated/test_values.py."""
 
 import contextlib
-import math
 from typing import Any
 
 import msgspec
@@ -10,64 +9,21 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit.grade.confined import wire
-from labkit.grade.judging.remote_cluster import Mirrors
+from labkit.grade.confined.wire import Mirrors
 
-scalars = (
-    st.none()
-    | st.booleans()
-    | st.integers(-(2**63), 2**63)
-    | st.floats(allow_nan=False)
-    | st.text()
-    | st.binary()
-)
-keys = st.integers(-5, 5) | st.text(max_size=3) | st.tuples(st.integers(0, 3), st.text(max_size=2))
-values = st.recursive(
-    scalars,
-    lambda inner: (
-        st.lists(inner, max_size=4)
-        | st.lists(inner, max_size=4).map(tuple)
-        | st.dictionaries(keys, inner, max_size=4)
-        | st.frozensets(keys, max_size=4)
-        | st.sets(keys, max_size=4)
-    ),
-    max_leaves=12,
-)
+ENTRY = ["Entry", "__main__.Entry", [], False]
 json = st.recursive(
     st.none() | st.booleans() | st.integers(-9, 9) | st.text(max_size=4),
     lambda inner: (
         st.lists(inner, max_size=3)
         | st.dictionaries(
-            st.sampled_from(["$", "#", "v", "n", "m", "term", "__init__", "class"]),
+            st.sampled_from(["$", "#", "v", "c", "m", "term", "__init__", "class"]),
             inner,
             max_size=4,
         )
     ),
     max_leaves=8,
 )
-
-
-def there_and_back(value: Any) -> Any:
-    return wire.unpack(msgspec.json.decode(wire.encode(wire.pack(value))), Mirrors())
-
-
-def kinds(value: Any) -> Any:
-    """The types in a value, all the way down."""
-    if isinstance(value, list | tuple):
-        return type(value), [kinds(item) for item in value]
-    if isinstance(value, dict):
-        return dict, [(key, kinds(item)) for key, item in value.items()]
-    return type(value)
-
-
-@given(values)
-def test_a_value_arrives_equal_and_of_the_same_types(value: Any) -> None:
-    got = there_and_back(value)
-    assert got == value
-    assert kinds(got) == kinds(value)
-
-
-def test_nan_survives_packing() -> None:
-    assert math.isnan(there_and_back(math.nan))
 
 
 @given(json)
@@ -110,9 +66,15 @@ def test_the_number_of_message_classes_is_limited() -> None:
 @pytest.mark.parametrize(
     "data",
     [
-        {"#": "data", "n": "Entry", "v": []},
-        {"#": "named tuple", "n": "Entry", "v": {"fi": 1, "\N{LATIN SMALL LIGATURE FI}": 2}},
-        {"#": "named tuple", "n": "Entry", "v": {"_make": 1}},
+        {"#": "data", "c": ENTRY, "v": []},
+        {"#": "named tuple", "c": ENTRY, "v": {"fi": 1, "\N{LATIN SMALL LIGATURE FI}": 2}},
+        {"#": "named tuple", "c": ENTRY, "v": {"_make": 1}},
+        {"#": "data", "c": ENTRY, "v": {"__post_init__": 1}},
+        {"#": "data", "c": ENTRY, "v": {"x,exit()": 1}},
+        {"#": "data", "c": ["exit()", "", [], False], "v": {}},
+        {"#": "enum", "c": ENTRY, "m": [], "v": 1},
+        {"#": "enum", "c": "Entry", "m": "A", "v": 1},
+        {"#": "deque", "maxlen": 2**100, "v": []},
         {"#": "Decimal", "v": "1e9999999999999999999999"},
         {"#": "timedelta", "v": "P99999999999999999999D"},
     ],

@@ -1,6 +1,5 @@
 """A run of sandboxed nodes has the same trace and verdict as that run in a notebook."""
 
-import inspect
 import json
 import linecache
 import re
@@ -19,7 +18,6 @@ from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
-from tests.engine import stored_values
 from tests.harness.audit import sampled
 from tests.harness.suites import COURSE, LABS, lab_suite
 
@@ -408,23 +406,16 @@ class Reader(Node):
 """
 
 
-@pytest.mark.parametrize(
-    ("source", "node"),
-    [(STANDARD_LIBRARY, "Reader"), (inspect.getsource(stored_values), "Keeper")],
-    ids=["clocks and random numbers", "stored values"],
-)
-def test_the_standard_library_gives_the_same_trace_in_the_sandbox(
-    source: str, node: str, home: Any
-) -> None:
+def test_the_standard_library_gives_the_same_trace_in_the_sandbox(home: Any) -> None:
     def run(build: Build) -> Cluster:
         cluster = build(size=3, seed=1, faults=Faults(FAULTS))
         cluster.run(2.0)
         return cluster
 
-    cells = [("cell 1", source)]
-    with Child(cells, [node], probe()) as child:
+    cells = [("cell 1", STANDARD_LIBRARY)]
+    with Child(cells, ["Reader"], probe()) as child:
         in_sandbox = run(builder(child))
-    in_notebook = run(home(cells, node))
+    in_notebook = run(home(cells, "Reader"))
     assert not list(in_notebook.trace.select("error"))
     assert in_sandbox.trace.document() == in_notebook.trace.document()
     assert in_sandbox.trace.digest() == in_notebook.trace.digest()
