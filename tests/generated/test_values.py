@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from hypothesis import HealthCheck, example, given, settings
+from hypothesis import HealthCheck, Phase, example, given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Trace
@@ -114,7 +114,13 @@ def assert_same_trace(first: Trace, second: Trace) -> None:
 
 @pytest.mark.parametrize("programs", [20, in_audit(300)])
 def test_a_value_is_treated_alike_everywhere(programs: int, sandbox: Sandbox, tmp_path: Path):
-    @settings(max_examples=programs, derandomize=True, suppress_health_check=list(HealthCheck))
+    # Shrinking would take minutes, and the first event that differs shows the value anyway.
+    @settings(
+        max_examples=programs,
+        derandomize=True,
+        phases=[Phase.explicit, Phase.generate],
+        suppress_health_check=list(HealthCheck),
+    )
     @given(st.lists(values, min_size=VALUES_PER_PROGRAM, max_size=VALUES_PER_PROGRAM, unique=True))
     @example(["Used.YES", "Mode.IDLE", "{Phase.PREPARE: 1}", "{7, 15, 23}", "[1, 2]"])
     @example(["Level.LOW", "1", "Job(1, [2])", "Job(1, [3])", "Level.LOW"])  # equal keys

@@ -174,7 +174,7 @@ def _validated_copy(message: Message) -> Any:
     try:
         encoded = _encode(message)
         copy = decode(encoded)
-        is_equal = copy == message
+        changed_field = None if copy == message else _changed_field(message, copy)
     except Exception as error:
         raise MessageError(_explain_unsendable(message, error)) from None
 
@@ -183,17 +183,22 @@ def _validated_copy(message: Message) -> Any:
             f"{kind.__name__} is too large: {len(encoded):,} bytes, but a message may have at most "
             f"{MAX_MESSAGE_BYTES:,}; send the data in parts"
         )
-    if not is_equal:
-        for field in kind.__struct_fields__:
-            sent = getattr(message, field)
-            received = getattr(copy, field)
-            if not _is_unchanged(sent, received):
-                raise MessageError(
-                    f"{kind.__name__}.{field} would arrive changed: sent {sent!r}, received "
-                    f"{received!r}. Declare the field's exact type (for example list[tuple[int, "
-                    "str]]), or send plain lists and dicts"
-                )
+    if changed_field is not None:
+        sent = getattr(message, changed_field)
+        received = getattr(copy, changed_field)
+        raise MessageError(
+            f"{kind.__name__}.{changed_field} would arrive changed: sent {sent!r}, received "
+            f"{received!r}. Declare the field's exact type (for example list[tuple[int, str]]), or "
+            "send plain lists and dicts"
+        )
     return copy
+
+
+def _changed_field(sent: Message, received: Message) -> str | None:
+    for field in sent.__struct_fields__:
+        if not _is_unchanged(getattr(sent, field), getattr(received, field)):
+            return field
+    return None
 
 
 def _is_unchanged(sent: Any, received: Any) -> bool:

@@ -551,7 +551,9 @@ class Trace(Displayable):
             if type(data) is dict and values[offset + _KIND_OFFSET] in KINDS_WITH_MESSAGE:
                 message_class = self._message_classes.get(data.get("$", ""))
                 if message_class is not None:
-                    values[offset + _DATA_OFFSET] = msgspec.convert(data, message_class)
+                    # Unlike the receiver's decoder, `convert` fails on tuples in an untyped set.
+                    message: Any = msgspec.msgpack.decode(_encode(data), type=message_class)
+                    values[offset + _DATA_OFFSET] = message
         return values
 
     def _add_chunk(self, values: list[Any]) -> None:

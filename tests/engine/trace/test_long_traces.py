@@ -16,6 +16,7 @@ class Entry(Message):
 class Append(Message):
     entries: list[Entry]
     term: int = 0
+    untyped_pairs: frozenset = frozenset({(1, "n1")})
 
 
 class Teller(Node):
