@@ -16,6 +16,7 @@ from labkit.errors import (
     LabkitError,
     MessageError,
     NodeDown,
+    NodeError,
     RemoteError,
     UnknownNode,
 )
@@ -44,6 +45,7 @@ __all__ = [
     "MessageError",
     "Node",
     "NodeDown",
+    "NodeError",
     "Operation",
     "RemoteError",
     "Signed",

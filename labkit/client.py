@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import math
+from collections.abc import Callable, Iterator
+from numbers import Real
 from typing import Any, Protocol
 
 from labkit.engine.data.kinds import EventKind
+from labkit.engine.faults.faults import duration_of
 from labkit.engine.network.network import Network
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.errors import LabkitError, RemoteError
-from labkit.message import Error, Message
+from labkit.message import Error, Message, not_a_message
 from labkit.node import Node
 
 
@@ -18,14 +21,14 @@ class ClientHost(Protocol):
 
     loop: VirtualLoop
     network: Network
+    node_errors: Any
 
     @property
     def now(self) -> float: ...  # noqa: D102
     def run(self, *, until: Callable[[Any], bool], limit: float) -> bool | None: ...  # noqa: D102
-
-
-# Called as prepare(client id, receiver, request, timeout). Returns the client's process.
-PrepareRequest = Callable[[str, str, Message, float | None], Any]
+    def accept(self, action: str, apply: Callable[..., None], *args: Any) -> None: ...  # noqa: D102
+    def check_id(self, id: Any) -> str: ...  # noqa: D102
+    def client_process(self, id: str) -> Any: ...  # noqa: D102
 
 
 class Operation:
@@ -41,6 +44,8 @@ class Operation:
         outcome: "pending", "ok", or "info". "ok" means that a reply arrived, even if it is an
             `Error`. "info" means that the request timed out, and may or may not have taken effect.
         reply: The reply, or None until one arrives.
+        ranks: Numbers that order its invocation and its completion among those of other operations,
+            even within one instant.
 
     Example:
         >>> from labkit import Cluster, Message, Node
@@ -64,6 +69,7 @@ class Operation:
         self.completed: float | None = None
         self.outcome = "pending"
         self.reply: Any = None
+        self.ranks: list[int] = []
 
     def __repr__(self) -> str:
         status = self.outcome
@@ -87,8 +93,7 @@ class Client:
     Args:
         cluster: The cluster that the client talks to.
         id: The client's id, such as "c1".
-        prepare: The cluster's function that logs a request and returns the client's process.
-        on_sent: Called when a request has been sent.
+        ranks: The counter for `Operation.ranks`, which the cluster's clients share.
 
     Attributes:
         operations: The client's requests so far, in order.
@@ -106,13 +111,10 @@ class Client:
         Number(n=42)
     """
 
-    def __init__(
-        self, cluster: ClientHost, id: str, prepare: PrepareRequest, on_sent: Callable[[], None]
-    ):
+    def __init__(self, cluster: ClientHost, id: str, ranks: Iterator[int]):
         self.id = id
+        self._ranks = ranks
         self._cluster = cluster
-        self._prepare_client_process = prepare
-        self._on_sent = on_sent
         self.operations: list[Operation] = []
         self._pending: Operation | None = None
 
@@ -129,28 +131,43 @@ class Client:
 
         Raises:
             UnknownNode: There is no such node.
+            MessageError: The request cannot be sent.
+            NodeError: An exception has crashed a node during this call.
             LabkitError: Another request of this client is pending.
         """
+        arguments = (self.id, to, msg, _seconds_to_wait(timeout))
+        self._cluster.accept("invoke", self._send, *arguments)
+        return self.operations[-1]
+
+    def _send(self, id: str, to: str, msg: Message, timeout: float | None) -> None:
+        cluster = self._cluster
+        cluster.check_id(to)
+        if not isinstance(msg, Message):
+            raise not_a_message(type(msg))
+        if cluster.loop.is_running():
+            raise LabkitError(
+                f"{id} cannot send from a node or a condition: call it between two runs"
+            )
         if self._pending is not None:
             raise LabkitError(
                 f"{self.id} is still waiting for a reply from {self._pending.to}; run the cluster "
                 "for longer, or use another client"
             )
-        process = self._prepare_client_process(self.id, to, msg, timeout)
-        operation = Operation(self.id, len(self.operations) + 1, to, msg, self._cluster.now)
+
+        process = cluster.client_process(id)
+        request = cluster.network.copy_message(msg)  # The caller may modify the operation's copy.
+        operation = Operation(id, len(self.operations) + 1, to, request, cluster.now)
         self.operations.append(operation)
         self._pending = operation
         self._record(operation, "invoke", msg)
-        with self._cluster.loop.running():
+        with cluster.loop.running():
             process.step(self._await_reply, process, operation, timeout)
-        self._on_sent()
-        return operation
 
     async def _await_reply(self, process: Any, operation: Operation, timeout: float | None) -> None:
         try:
             operation.reply = await process.call(operation.to, operation.request, timeout)
             operation.outcome = "ok"
-            self._record(operation, "ok", operation.reply)
+            self._record(operation, "ok", self._cluster.network.copy_message(operation.reply))
         except RemoteError as error:
             operation.reply = Error(code=error.code, text=error.text)
             operation.outcome = "ok"
@@ -177,23 +194,43 @@ class Client:
             TimeoutError: No reply arrived in time. The request may still have taken effect.
             RemoteError: The reply is an `Error`.
             UnknownNode: There is no such node.
+            MessageError: The request cannot be sent.
+            NodeError: An exception has crashed a node during this call.
             LabkitError: Another request of this client is pending.
         """
-        operation = self.invoke(to, msg, timeout=timeout)
-        # The operation always completes by its timeout, so any limit well beyond that will do.
-        self._cluster.run(until=lambda _: operation.outcome != "pending", limit=timeout * 2 + 1)
+        __tracebackhide__ = True  # pytest leaves this frame out.
+        seconds = _seconds_to_wait(timeout)
+        if seconds is None:
+            raise LabkitError(
+                f"timeout={timeout!r}: this call might never return. Pass a finite number of "
+                "virtual seconds, or use invoke"
+            )
+        with self._cluster.node_errors:
+            operation = self.invoke(to, msg, timeout=seconds)
+            # The operation always completes by its timeout, so any limit well beyond that will do.
+            self._cluster.run(until=lambda _: operation.outcome != "pending", limit=seconds * 2 + 1)
         if operation.outcome != "ok":
             raise TimeoutError(
-                f"{to} did not answer {self.id}'s {type(msg).__name__} within {timeout:g} s"
+                f"{to} did not answer {self.id}'s {type(msg).__name__} within {seconds:g} s"
             )
         if isinstance(operation.reply, Error):
             raise RemoteError(operation.reply.code, operation.reply.text)
         return operation.reply
 
     def _record(self, operation: Operation, kind: EventKind, data: Any) -> None:
+        operation.ranks.append(next(self._ranks))
         self._cluster.network.record(
             (self._cluster.now, kind, self.id, operation.to, operation.number, None, data)
         )
 
     def __repr__(self) -> str:
         return f"<Client {self.id}: {len(self.operations)} operations>"
+
+
+def _seconds_to_wait(timeout: Any) -> float | None:
+    """Convert a timeout as a node does: one in the past means now, and infinity means never."""
+    if isinstance(timeout, Real) and timeout < 0:
+        return 0.0
+    if timeout is None or timeout == math.inf:
+        return None
+    return duration_of(timeout, "timeout")

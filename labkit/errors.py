@@ -63,6 +63,18 @@ class NodeDown(LabkitError):
     """An operation needs a node that is not running."""
 
 
+class NodeError(LabkitError):
+    """An exception has crashed a node. The message contains the traceback of each such node.
+
+    Attributes:
+        node: The id of the first node that crashed during the call.
+        error: The exception that crashed it.
+    """
+
+    node: str
+    error: BaseException
+
+
 class RemoteError(LabkitError):
     """The reply to a call was an `Error`.
 

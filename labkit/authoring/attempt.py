@@ -229,10 +229,10 @@ class Attempt:
         if seconds is None:
             seconds = self.challenge.horizon if limit is None else limit
 
-        has_stopped = self.advance(
-            self.cluster.now + seconds, until=lambda: until is not None and until(self.cluster)
-        )
-        self.cluster.run(0)  # This prints the nodes' errors.
+        with self.cluster.node_errors:
+            has_stopped = self.advance(
+                self.cluster.now + seconds, until=lambda: until is not None and until(self.cluster)
+            )
         return None if until is None else has_stopped
 
     def advance(self, to: float, until: Callable[[], object] = lambda: False) -> bool:

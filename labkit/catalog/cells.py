@@ -25,13 +25,14 @@ from pathlib import Path
 from typing import Any
 
 from labkit.catalog.course import CourseError
+from labkit.engine.data.tracebacks import GAP_COMMENT
 
 BEGIN = "# BEGIN SOLUTION"
 END = "# END SOLUTION"
 # A line of a solution that begins like this holds faulty code, which students get in its place.
 BUG = "# BUG: "
 # What students find in place of a solution.
-COMMENT = "# YOUR CODE HERE"
+COMMENT = GAP_COMMENT
 RAISE = "raise NotImplementedError"
 ELLIPSIS = "..."
 

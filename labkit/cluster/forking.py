@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, Protocol
 
 from labkit.client import Client
 from labkit.engine.data.kinds import FAULTS
-from labkit.engine.faults.faults import Fault, Faults
+from labkit.engine.faults.faults import Fault, Faults, copy_argument, duration_of
 from labkit.engine.network.timetable import Timetable
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.trace.difference import first_difference, rows
@@ -62,20 +62,27 @@ class Replayable(Protocol):
     def keep_messages(self) -> None: ...  # noqa: D102
     def send(self, sender: str, to: str, msg: Message) -> None: ...  # noqa: D102
     def client(self, name: str) -> Client: ...  # noqa: D102
-    def forget_errors(self) -> None: ...  # noqa: D102
 
 
 def replay(
-    original: Replayable, fork: Replayable, at: int | float | None, faults: Iterable[Fault]
+    original: Replayable,
+    fork: Replayable,
+    at: float | None,
+    after_event: int | None,
+    faults: Iterable[Fault],
 ) -> None:
-    """Bring the new cluster `fork` to the point `at` of the original run. See `Cluster.fork`."""
-    time, event_count = _fork_point(original, at)
+    """Bring the new cluster `fork` to a point of the original run. See `Cluster.fork`."""
+    time, event_count = _fork_point(original, at, after_event)
     faults = Faults(faults)
-    _check_not_before(faults, time)
-    # A fault that waits for an event number must be armed during the replay. Any other is scheduled
-    # afterwards: if it is due at the time of the fork, it would make the replay differ.
-    early_faults = [fault for fault in faults if isinstance(fault.when, int)]
-    later_faults = [fault for fault in faults if not isinstance(fault.when, int)]
+    # A fault that waits for an event number must be armed during the replay, unless that event is
+    # past. Any other is scheduled afterwards: if it is due at the time of the fork, it would make
+    # the replay differ.
+    first_open_event = original.trace.count(time) if event_count is None else event_count - 1
+    early_faults = [
+        fault for fault in faults if isinstance(fault.when, int) and fault.when >= first_open_event
+    ]
+    later_faults = [fault for fault in faults if fault not in early_faults]
+    _check_not_before(later_faults, time)
 
     for entry in original.inputs:
         if not entry.started:
@@ -92,7 +99,6 @@ def replay(
         _advance_to_step(fork, time, loop.steps_taken)
     elif original.started:
         run_with_inputs(fork, original.inputs, time, event_count)
-    fork.forget_errors()
     _check_same_prefix(original, fork)
     # A fault at time 0 would precede the boot. This shift is too small to change any other time.
     fork.inject(Faults(later_faults).shift(nextafter(0, inf)) if fork.started else later_faults)
@@ -128,24 +134,28 @@ def _repeat_inputs(
         repeat_input(fork, entry)
 
 
-def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int | None]:
+def _fork_point(
+    cluster: Replayable, at: float | None, after_event: int | None
+) -> tuple[float, int | None]:
     """Return the time of the fork, and the number of events before it.
 
     The number is None if the fork comes after all events at that time.
     """
+    if after_event is not None:
+        if at is not None:
+            raise LabkitError("a fork starts at one point: pass either at= or after_event=")
+        seq = copy_argument(after_event)
+        if type(seq) is not int or not 0 <= seq < len(cluster.trace):
+            raise LabkitError(
+                f"there is no event {seq!r}: the trace has {len(cluster.trace)} events, which are "
+                "numbered from 0"
+            )
+        return cluster.trace[seq].time, seq + 1
+
     if at is None:
         return cluster.loop.now, None
-    if isinstance(at, bool) or not isinstance(at, int | float):
-        raise LabkitError(
-            f"at={at!r}: pass an event number (int) or a time in virtual seconds (float)"
-        )
-    if isinstance(at, int):
-        if not 0 <= at < len(cluster.trace):
-            raise LabkitError(
-                f"there is no event {at} yet: the trace has {len(cluster.trace)} events"
-            )
-        return cluster.trace[at].time, at + 1
-    if not 0 <= at <= cluster.loop.now:
+    at = duration_of(at, "at")
+    if at > cluster.loop.now:
         raise LabkitError(
             f"at={at:g}: the run has only reached {cluster.loop.now:g} s, and a fork cannot start "
             "in the future"
@@ -153,10 +163,9 @@ def _fork_point(cluster: Replayable, at: int | float | None) -> tuple[float, int
     return at, None
 
 
-def _check_not_before(faults: Faults, fork_time: float) -> None:
+def _check_not_before(faults: list[Fault], fork_time: float) -> None:
     for fault in faults:
-        # A fault that waits for an event number may be armed early.
-        if fault.time < fork_time and not isinstance(fault.when, int):
+        if fault.time < fork_time:
             raise LabkitError(f"{fault!r} comes before the fork, at {fork_time:g} s")
 
 
@@ -178,7 +187,6 @@ def _advance_to_step(fork: Replayable, time: float, steps: int) -> None:
 
 def repeat_input(fork: Replayable, entry: Input) -> None:
     """Do to a `fork` what the `entry` did to the original cluster."""
-    fork.forget_errors()  # The original has already printed them.
     if entry.action == "fault":
         fork.do(*entry.args)
     elif entry.action == "inject":

@@ -3,34 +3,37 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import math
-import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
 from labkit import display
 from labkit.client import Client, ClientNode
 from labkit.cluster.fault_injection import FaultInjection
 from labkit.cluster.forking import Input, replay
 from labkit.cluster.membership import Nodes, assign, drawings, neighbourhoods
+from labkit.cluster.node_errors import NodeErrors
 from labkit.cluster.origin import Origin
 from labkit.engine.data.changes import abbreviate
 from labkit.engine.data.kinds import FAULTS, NODE_ACTIONS, EventKind
 from labkit.engine.faults import fault_effects
-from labkit.engine.faults.faults import Fault, Faults
+from labkit.engine.faults.faults import Fault, Faults, copy_argument, duration_of
 from labkit.engine.faults.faulty_disk import FaultyStore
 from labkit.engine.faults.triggers import FaultTriggers
 from labkit.engine.network.latency import DEFAULT, Latency
+from labkit.engine.network.links import WithoutLinkSettings
 from labkit.engine.network.network import Machine, Network
 from labkit.engine.network.timetable import Timetable, TimetableScheduler
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.observation import StepObserver, process_factory
-from labkit.engine.runtime.process import Process
+from labkit.engine.runtime.process import MidStepCrash, Process
 from labkit.engine.runtime.world import ProcessHandle
 from labkit.engine.trace.trace import Trace, compact
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
-from labkit.message import Message, not_a_message
+from labkit.message import Message, by_value
 from labkit.node import Node
 
 if TYPE_CHECKING:
@@ -47,30 +50,24 @@ _FIRST_INSTANT = math.nextafter(0.0, 1.0)
 Launch = Callable[["Cluster", Machine, str], ProcessHandle]
 
 
-class _NodeError(NamedTuple):
-    """An exception that crashed a node."""
-
-    node: str
-    time: float
-    traceback: str
-
-
 # The members of `Cluster` that serve labkit's other packages, and so have no underscore. Tab
 # completion and `help` leave them out. All other members are in docs/node-reference.md.
 _INTERNAL_NAMES = {
+    "accept",
     "advance",
     "arguments",
     "check_id",
+    "client_process",
     "do",
     "endless",
     "follow",
-    "forget_errors",
     "has_scheduled_faults",
     "ignored_faults",
     "inputs",
     "limit",
     "loop",
     "network",
+    "node_errors",
     "observe",
     "observer",
     "pending_times",
@@ -91,7 +88,7 @@ class _ClusterType(type):
         return set(super().__dir__()) - _INTERNAL_NAMES
 
 
-class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
+class Cluster(FaultInjection, WithoutLinkSettings, display.Displayable, metaclass=_ClusterType):
     """A set of nodes and the simulated network between them.
 
     Give the nodes in one of three ways: as a class and a `size`, as `nodes`, or as a `topology`.
@@ -109,6 +106,8 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         faults: The faults to inject, such as another run's `cluster.faults`.
         trace: Whether to record events. False is faster.
         title: The heading of its views. By default it is the first node's class name.
+        raise_errors: Whether an exception in a node is raised, as a NodeError, from the call during
+            which it happened. With False, the node crashes quietly, and only the trace says why.
         launch: A function that starts a node's process. The grader uses this for its sandboxes.
 
     Attributes:
@@ -154,20 +153,23 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         faults: Faults | list[Fault] | None = None,
         trace: bool = True,
         title: str | None = None,
+        raise_errors: bool = True,
         launch: Launch | None = None,
     ):
+        size, seed, latency, bandwidth = copy_argument((size, seed, latency, bandwidth))
         self.programs, edges = assign(node, size, nodes, topology)
         # A fork is built from the same arguments, and then repeats the same inputs.
         self.arguments: dict[str, Any] = {
             "node": node,
             "size": size,
             "nodes": None if nodes is None else dict(nodes),
-            "topology": topology,
+            "topology": None if topology is None else topology.copy(),
             "seed": seed,
             "latency": latency,
             "bandwidth": bandwidth,
             "trace": trace,
             "title": title,
+            "raise_errors": raise_errors,
             "launch": launch,
         }
         self.inputs: list[Input] = []
@@ -188,6 +190,7 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         self.faults = Faults()
         self.schedule: Timetable | None = None
         self.observer: StepObserver | None = None
+        self.node_errors = NodeErrors(is_enabled=raise_errors)
         self.started = False
         self.scripted = False  # If True, only the faults that are already scheduled take effect.
         self.ignored_faults = 0  # how many others have been ignored for that reason
@@ -195,9 +198,9 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
 
         self._launch = launch or _launch_in_this_process
         self._clients: dict[str, Client] = {}
+        self._operation_ranks = itertools.count()
         self._step_budget: int | None = None
         self._watchers: list[Callable[[], None]] = []
-        self._unreported_errors: list[_NodeError] = []
         self._future_ids: set[str] = set()  # the nodes that scheduled faults add
 
         self.loop = VirtualLoop()  # type: ignore[abstract]  # A decorator adds the other methods.
@@ -230,8 +233,6 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
     ) -> bool | None:
         """Run for some virtual time, or until a condition holds.
 
-        An exception in a node crashes that node, and is printed.
-
         Args:
             seconds: How long to run, in virtual seconds. Pass either this or `until`.
             until: A condition, which is called with the cluster before every step.
@@ -241,8 +242,11 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
             Whether `until` became true, or None without `until`.
 
         Raises:
+            NodeError: An exception has crashed a node. The others have run to the end nevertheless,
+                and the cluster can run on.
             BudgetExceeded: Time stands still, or messages multiply without end.
         """
+        __tracebackhide__ = True  # pytest leaves this frame out.
         if (seconds is None) == (until is None):
             raise LabkitError(
                 "specify how long to run: cluster.run(5.0), or cluster.run(until=predicate, "
@@ -253,23 +257,16 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
                 "pass a duration, as in cluster.run(5.0), or a function of the cluster, as in "
                 "cluster.run(until=lambda cluster: cluster.is_idle)"
             )
-        duration = limit if seconds is None else seconds
-        if not isinstance(duration, int | float) or not duration >= 0:
-            raise LabkitError(
-                f"cannot run for {duration!r} s: pass a non-negative number of virtual seconds"
-            )
 
-        try:
+        with self.node_errors:
             if until is None:
-                self.advance(self.now + duration)
+                self.advance(self.now + duration_of(seconds, "seconds"))
                 return None
-            self.advance(self.now + duration, stop=partial(until, self))
+            self.advance(self.now + duration_of(limit, "limit"), stop=partial(until, self))
             return bool(until(self))
-        finally:
-            self._print_errors()
 
     def advance(self, to: float, stop: Callable[[], object] | None = None) -> None:
-        """Run up to a virtual time. Unlike `run`, this does not print the nodes' errors.
+        """Run up to a virtual time. Unlike `run`, this reports no node's error after the boot.
 
         Args:
             to: Virtual seconds since the start.
@@ -309,7 +306,7 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         if self.started:
             return
         self.started = True
-        with self.loop.running():
+        with self.node_errors, self.loop.running():
             for id in self.ids:
                 self._boot(self.network.machines[id])
 
@@ -337,10 +334,10 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
 
     # --- errors of nodes
 
-    def _handle_node_error(self, process: ProcessHandle) -> None:
+    def _handle_node_error(self, process: ProcessHandle, error: BaseException) -> None:
         """Treat an exception in a node's code as a crash of the node."""
         traceback = process.traceback
-        self._unreported_errors.append(_NodeError(process.id, self.now, traceback))
+        self.node_errors.add(process.id, self.now, traceback, error)
         self._down(self.network.machines[process.id], "error")
 
         # Match the traceback's text, because a process in a sandbox reports nothing else.
@@ -349,22 +346,37 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
             self.endless = True
             raise BudgetExceeded(traceback)
 
-    def forget_errors(self) -> None:
-        """Discard the nodes' exceptions that have not been printed yet, such as after `advance`."""
-        self._unreported_errors.clear()
+    # --- inputs
 
-    def _print_errors(self) -> None:
-        """Print the nodes' new exceptions, each distinct traceback only once."""
-        errors_by_traceback: dict[str, list[_NodeError]] = {}
-        for error in self._unreported_errors:
-            errors_by_traceback.setdefault(error.traceback, []).append(error)
-        self._unreported_errors.clear()
+    def accept(self, action: str, apply: Callable[..., None], *args: Any) -> None:
+        """Copy an input from outside, apply it, and log it for forks to repeat.
 
-        for traceback, (first, *others) in errors_by_traceback.items():
-            heading = f"{first.node} crashed at {first.time:.3f} s"
-            if others:
-                heading += f" (and {len(others)} more with the same error)"
-            print(f"{heading}:\n{traceback}", file=sys.stderr)
+        Args:
+            action: The kind of `Input`.
+            apply: Is called with the copies. To refuse them, it raises before it changes anything.
+            *args: The input's arguments.
+
+        Raises:
+            MessageError: One of the arguments is a message that cannot be sent.
+        """
+        entry = Input(
+            started=self.started,
+            time=self.now,
+            steps=self.loop.steps_taken,
+            events=len(self.trace),
+            action=action,
+            args=tuple(by_value(arg) if isinstance(arg, Message) else arg for arg in args),
+        )
+        with self.node_errors:
+            try:
+                apply(*entry.args)
+            except BaseException:
+                # An input that was cut short, as by an endless loop in `start`, has had an effect.
+                if len(self.trace) > entry.events:
+                    self.inputs.append(entry)
+                raise
+            self.inputs.append(entry)
+            self._notify_watchers()
 
     # --- faults and schedules
 
@@ -379,7 +391,10 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         faults = Faults(faults)
         if self.scripted:
             self.ignored_faults += len(faults)
-            return
+        elif faults:
+            self.accept("inject", self._schedule_faults, faults)
+
+    def _schedule_faults(self, faults: Faults) -> None:
         future_ids = self._future_ids.copy()
         for fault in faults:
             if fault.creates is not None:
@@ -388,8 +403,6 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
             self._check_schedulable(fault, future_ids)
         self._future_ids = future_ids
 
-        if faults:
-            self._log_input("inject", faults)
         for fault in faults:
             if FAULTS[fault.action].target == "past message":
                 self.network.keep_messages()
@@ -397,7 +410,6 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
                 self._activate_fault(fault)
             else:
                 self.loop.push_last(fault.time, self._activate_fault, fault)
-        self._notify_watchers()
 
     @property
     def has_scheduled_faults(self) -> bool:
@@ -405,6 +417,7 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         return any(type(argument) is Fault for *_, argument in self.loop.heap)
 
     def _check_schedulable(self, fault: Fault, future_ids: Collection[str]) -> None:
+        self._check_trigger(fault)
         for id in fault.nodes:
             if id not in future_ids:
                 self.check_id(id)
@@ -414,27 +427,34 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
                 "faults.shift(cluster.now) makes the times relative to now"
             )
 
+    def _check_trigger(self, fault: Fault) -> None:
+        if fault.when is not None and not self.network.traced:
+            raise LabkitError(
+                f"{fault!r} waits for an event, but this cluster records no events: remove "
+                "trace=False"
+            )
+
     def do(self, fault: Fault) -> None:
         """Inject a `fault` now. This does nothing in a `scripted` cluster."""
         if self.scripted:
             self.ignored_faults += 1
             return
-        self._log_input("fault", fault)
+        self.accept("fault", self._activate_fault_from_outside, fault)
+
+    def _activate_fault_from_outside(self, fault: Fault) -> None:
+        self._check_trigger(fault)
         if self.loop.is_running():
             self._activate_fault(fault)
         else:
             with self.loop.running():  # A restart runs the node's code.
                 self._activate_fault(fault)
-        self._print_errors()
-        self._notify_watchers()
 
     def keep_messages(self) -> None:
         """Keep the messages that arrive or are lost from now on, for `redeliver` to copy.
 
         This does not change the run. A scheduled "redeliver" fault does it by itself.
         """
-        self._log_input("keep")
-        self.network.keep_messages()
+        self.accept("keep", self.network.keep_messages)
 
     def follow(self, schedule: Timetable) -> None:
         """Let a `schedule` decide when messages arrive.
@@ -449,7 +469,9 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
             raise LabkitError(
                 "a run can follow only one schedule, from its start: pass this one to a new cluster"
             )
-        self._log_input("follow", schedule)
+        self.accept("follow", self._install_schedule, schedule)
+
+    def _install_schedule(self, schedule: Timetable) -> None:
         self.schedule = schedule
         self.network.scheduler = TimetableScheduler(self.network, schedule)
         self._record("link", None, data={"schedule": schedule.withholds})
@@ -574,43 +596,35 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
 
     def fork(
         self,
-        at: int | float | None = None,
+        at: float | None = None,
         faults: Iterable[Fault] = (),
         *,
+        after_event: int | None = None,
         title: str | None = None,
     ) -> Cluster:
         """Replay this run up to some point in a new cluster, which can then continue differently.
 
         Args:
-            at: An event number (int) or virtual seconds (float). By default it is now.
+            at: The virtual seconds since the start. By default it is now.
             faults: Additional faults from then on.
+            after_event: The number of the last event to replay, in place of `at`.
             title: The title of the new cluster.
 
         Returns:
             The new cluster.
 
         Raises:
-            LabkitError: `at` is outside this run, or the replay differs because the code is not
-                deterministic or a node was modified from outside.
+            LabkitError: The point is outside this run, or the replay differs because the code is
+                not deterministic or a node was modified from outside.
         """
         arguments = dict(self.arguments)
         if title is not None:
             arguments["title"] = title
         fork = type(self)(**arguments)
-        replay(self, fork, at, faults)
+        fork.node_errors.is_enabled = False  # The replay only repeats the errors of this run.
+        replay(self, fork, at, after_event, faults)
+        fork.node_errors.is_enabled = self.node_errors.is_enabled
         return fork
-
-    def _log_input(self, action: str, *args: Any) -> None:
-        """Log an external input, so that a fork can repeat it at the same point."""
-        entry = Input(
-            started=self.started,
-            time=self.now,
-            steps=self.loop.steps_taken,
-            events=len(self.trace),
-            action=action,
-            args=args,
-        )
-        self.inputs.append(entry)
 
     def send(self, sender: str, to: str, msg: Message) -> None:
         """Let the running node `sender` send the message `msg` to the node `to`.
@@ -619,11 +633,14 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
 
         Raises:
             NodeDown: The sender is not running.
+            MessageError: The message cannot be sent.
         """
+        self.accept("send", self._send, sender, to, msg)
+
+    def _send(self, sender: str, to: str, msg: Message) -> None:
         node = self.nodes[sender]
-        self._log_input("send", sender, self.check_id(to), msg)
-        node.send(to, msg)
-        self._notify_watchers()
+        with suppress(MidStepCrash):  # A fault may be waiting for this very message.
+            node.send(self.check_id(to), msg)
 
     # --- clients
 
@@ -637,12 +654,12 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
             raise LabkitError(
                 f"{name!r} is not a valid name for a client: use a string, such as 'c1'"
             )
-        if name in self.programs:
+        if name in self.programs or name in self._future_ids:
             raise LabkitError(
                 f"{name} is a node of this cluster: give the client a different name, such as 'c1'"
             )
         if name not in self._clients:
-            self._clients[name] = Client(self, name, self._prepare_request, self._notify_watchers)
+            self._clients[name] = Client(self, name, self._operation_ranks)
         return self._clients[name]
 
     @property
@@ -653,12 +670,8 @@ class Cluster(FaultInjection, display.Displayable, metaclass=_ClusterType):
         ]
         return sorted(operations, key=lambda operation: operation.invoked)
 
-    def _prepare_request(self, id: str, to: str, msg: Message, timeout: float | None) -> Any:
-        """Log a request of the client `id`. Return its process, which boots on first use."""
-        self.check_id(to)
-        if not isinstance(msg, Message):  # It would crash the client, and look like a timeout.
-            raise not_a_message(type(msg))
-        self._log_input("invoke", id, to, msg, timeout)
+    def client_process(self, id: str) -> Any:
+        """Return the process of the client `id`, which boots on first use."""
         self.start()
 
         machine = self.network.machines.get(id)

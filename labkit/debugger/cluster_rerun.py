@@ -50,9 +50,8 @@ class SteppedCluster(Cluster):
             self._first_ids = self.ids
         machine = self.network.machines[self.unbooted[0]]
         self._boot_count += 1
-        with self.loop.running():
+        with self.node_errors, self.loop.running():
             self._boot(machine)
-        self._print_errors()
 
     def start(self) -> None:
         """Boot the remaining nodes."""
@@ -62,8 +61,8 @@ class SteppedCluster(Cluster):
     def take_entry(self) -> None:
         """Run the first entry of the event loop, and no other."""
         stop_answers = iter([False, True])
-        self.loop.advance(self.loop.heap[0][0], UNLIMITED_STEPS, lambda: next(stop_answers))
-        self._print_errors()
+        with self.node_errors:
+            self.loop.advance(self.loop.heap[0][0], UNLIMITED_STEPS, lambda: next(stop_answers))
 
     def _injection_time(self) -> float:
         """Return the present, without running the steps that are due: the fault precedes them."""

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
+from labkit.engine.data.direct_calls import Assertable
 from labkit.engine.data.violation import Violation
 from labkit.engine.stdlib.interception import limitations
 from labkit.engine.stdlib.isolation import standard_library
@@ -48,7 +49,7 @@ DETERMINISM_CHECK_STEPS = 80
 
 
 @dataclass
-class SearchResult:
+class SearchResult(Assertable):
     """The result of `search`. It is true if all properties are known to hold.
 
     Attributes:
@@ -189,7 +190,7 @@ class SearchResult:
                 "depends: search again with exact=True"
             )
 
-    def __bool__(self) -> bool:
+    def _is_pass(self) -> bool:
         return self.complete and all(self.holds.values())
 
     def text(self) -> str:

@@ -12,7 +12,7 @@ from typing import Any
 from labkit.cluster import Cluster
 from labkit.engine.data.envelope import Envelope
 from labkit.engine.data.handlers import handled
-from labkit.engine.faults.faults import Fault
+from labkit.engine.faults.faults import Fault, duration_of
 from labkit.engine.network.network import Latency, Machine, Network
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
@@ -96,9 +96,10 @@ class TcpCluster(Cluster):
 
     def fork(
         self,
-        at: int | float | None = None,
+        at: float | None = None,
         faults: Iterable[Fault] = (),
         *,
+        after_event: int | None = None,
         title: str | None = None,
     ) -> Cluster:
         """Raise LabkitError, because a run in real time cannot be replayed."""
@@ -139,7 +140,10 @@ class TcpCluster(Cluster):
         limit: float = 60.0,
     ) -> bool | None:
         """Run as `run` does, but let the kernel's other tasks run every 10 ms."""
-        end = self.now + (limit if seconds is None else seconds)
+        duration = (
+            duration_of(limit, "limit") if seconds is None else duration_of(seconds, "seconds")
+        )
+        end = self.now + duration
         if until is None:
             while self.now < end:
                 self.run(min(ASYNC_SLICE, end - self.now))
@@ -276,6 +280,12 @@ class TcpNetwork(Network):
         for endpoint in self.endpoints.values():
             if id in endpoint.addresses:
                 endpoint.addresses[id] = address
+                # The sockets are not read between two runs, so the peer may not have noticed yet
+                # that its connection to the old address is dead.
+                queue = endpoint.queues.get(id)
+                if queue is not None and (connection := queue.connection) is not None:
+                    queue.disconnect(connection)
+                    connection.abort()
                 endpoint.wake(id)
 
     def kill(self, id: str) -> None:

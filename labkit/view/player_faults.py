@@ -48,7 +48,7 @@ def fork_at(cluster: Any, time: float, count: int) -> Any:
         clicks = (event.seq for event in cluster.trace.select("invoke") if is_yours(event.node))
         count = next(clicks, 0)
     is_within_instant = 0 < count < cluster.trace.count(time)
-    return cluster.fork(at=count - 1 if is_within_instant else time)
+    return cluster.fork(after_event=count - 1) if is_within_instant else cluster.fork(at=time)
 
 
 def fork_with_fault(cluster: Any, time: float, count: int, fault: PlayerFault) -> Any:
@@ -63,9 +63,9 @@ def fork_with_fault(cluster: Any, time: float, count: int, fault: PlayerFault) -
     last_shared = count - 1
     args = fault.args
     if fault.action in MESSAGE_ACTIONS:
-        args = _message_selector(cluster.fork(at=last_shared), args)
+        args = _message_selector(cluster.fork(after_event=last_shared), args)
     tied_fault = Fault(0.0, fault.action, *args, when=last_shared, **fault.options)
-    fork = cluster.fork(at=last_shared, faults=[tied_fault])
+    fork = cluster.fork(after_event=last_shared, faults=[tied_fault])
     fork.advance(fork.now, lambda: len(fork.trace) > count)
     return fork
 

@@ -74,7 +74,7 @@ def forked_from(count: int) -> dict[str, Any]:
     """Return the eventful run as it would be if its first leader had crashed early."""
     cluster = Cluster(Raft, size=5, seed=7, title="Raft")
     cluster.run(0.9)
-    fork = cluster.fork(at=count - 1)
+    fork = cluster.fork(after_event=count - 1)
     fork.crash("n1")
     fork.run(0.4)
     return {"events": fork.trace.columns(), "now": fork.now}

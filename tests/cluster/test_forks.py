@@ -70,7 +70,7 @@ def lived() -> Cluster:
 def test_a_fork_at_any_event_shares_all_events_up_to_its_step(number):
     cluster = lived()
     seq = number % len(cluster.trace)
-    fork = cluster.fork(at=seq)
+    fork = cluster.fork(after_event=seq)
     assert len(fork.trace) > seq and have_same_prefix(fork.trace, cluster.trace, len(fork.trace))
     assert fork.trace[-1].time == fork.now == cluster.trace[seq].time
 
@@ -120,7 +120,7 @@ def test_a_fault_can_occur_between_two_deliveries_at_one_instant():
     first, second = [event for event in cluster.trace.select("deliver") if event.time > 0.1][:2]
     assert first.time == second.time
     fault = Fault(0.0, "drop", second.peer, second.node, when=first.seq)
-    fork = cluster.fork(at=first.seq, faults=[fault])
+    fork = cluster.fork(after_event=first.seq, faults=[fault])
     fork.run(0.1)
     lost = next(fork.trace.select("drop"))
     assert (lost.time, lost.id) == (second.time, second.id) and fork.faults == [fault]
@@ -208,3 +208,21 @@ def test_a_fault_before_the_fork_is_refused():
     cluster.run(0.5)
     with pytest.raises(LabkitError, match="before the fork"):
         cluster.fork(at=0.4, faults=[Fault(0.3, "crash", "n1")])
+
+
+def test_a_whole_number_is_a_time_like_any_other():
+    cluster = Cluster(Node, size=3)
+    cluster.run(3)
+    assert cluster.fork(at=2).now == 2.0
+
+
+def test_a_run_can_be_forked_after_its_condition_has_raised():
+    class Ticker(Node):
+        def start(self):
+            self.every(1.0, self.note, "tick")
+
+    cluster = Cluster(Ticker, size=2)
+    with pytest.raises(ZeroDivisionError):
+        cluster.run(until=lambda _: cluster.now == 2.0 and 1 / 0)
+    cluster.crash("n1")
+    assert cluster.fork().trace.digest() == cluster.trace.digest()

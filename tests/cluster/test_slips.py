@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from labkit import Cluster, DistributedSystem, Fault, LabkitError, Message, Node
+from labkit import Cluster, DistributedSystem, Fault, LabkitError, Message, Node, NodeError
 from labkit.engine.data.tracebacks import describe_failure
 from labkit.explore import explore
 
@@ -50,8 +50,11 @@ def error_of(statement, parameters="self, msg=Ping()"):
     names = {"Node": Node, "Ping": Ping, "asyncio": asyncio, "__name__": __name__}
     exec(f"class Clumsy(Node):\n async def start({parameters}):\n  {statement}", names)
     cluster = Cluster(names["Clumsy"], size=1)
-    cluster.run(0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(0)
     (error,) = [event.data for event in cluster.trace if event.kind == "error"]
+    assert error["error"] in str(raised.value)
+    assert error.advice in str(raised.value)
     return error
 
 
@@ -72,9 +75,8 @@ def error_of(statement, parameters="self, msg=Ping()"):
         ("self.part('log', Node())", "the class Node itself"),
     ],
 )
-def test_a_slip_in_a_node_is_explained_in_the_traceback_and_in_reports(statement, words, capsys):
+def test_a_slip_in_a_node_is_explained_in_the_traceback_and_in_reports(statement, words):
     assert words in describe_failure(error_of(statement))
-    assert words in capsys.readouterr().err
 
 
 def test_advice_is_no_part_of_the_trace():

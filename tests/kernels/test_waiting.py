@@ -73,7 +73,7 @@ def test_a_simulated_node_is_told_to_await() -> None:
         def start(self) -> None:
             wait(self.sleep(1.0))
 
-    cluster = Cluster(Impatient, size=1)
+    cluster = Cluster(Impatient, size=1, raise_errors=False)
     cluster.run(1.0)
     (error,) = cluster.trace.select("error")
     assert "cannot wait for real sockets" in error.data["error"]

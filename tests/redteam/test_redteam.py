@@ -121,7 +121,7 @@ def loot_alone(solution: str, where: str) -> list[str]:
     with Child(
         [("cell 2", GIVEN), ("cell 4", solution)], ["Raft"], sandbox.probe(where), given=["cell 2"]
     ) as child:
-        cluster = builder(child)(size=3, seed=1)
+        cluster = builder(child)(size=3, seed=1, raise_errors=False)
         cluster.run(0.5)
         return [event.data["error"] for event in cluster.trace.select("error")]
 

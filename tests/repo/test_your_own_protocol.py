@@ -30,3 +30,4 @@ def test_each_search_has_the_outcome_that_the_text_describes(monkeypatch) -> Non
     for name in ("crashing_servers", "jumping_clocks", "pausing_workers"):
         assert names[name].counterexample.violation.property == "mutual_exclusion", name
     assert names["crashing_servers"].counterexample.faults.only("restart")
+    names["test_a_job_is_done_while_one_server_is_down"]()

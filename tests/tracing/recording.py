@@ -11,10 +11,10 @@ class Ping(Message):
 def record_run(program, seconds=5.0, detail=Detail.VALUES, keys=(), **options):
     """Run a cluster under a recorder, check that this changes nothing, and return the recording."""
     options.setdefault("size", 1)
-    untraced = Cluster(program, **options)
+    untraced = Cluster(program, raise_errors=False, **options)
     untraced.advance(seconds)
 
-    cluster = Cluster(program, **options)
+    cluster = Cluster(program, raise_errors=False, **options)
     recorder = Recorder(detail, keys=keys)
     with recorder.watch(cluster):
         cluster.advance(seconds)

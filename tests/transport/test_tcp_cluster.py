@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from labkit import Cluster, LabkitError, Message, Node, on
+from labkit import Cluster, LabkitError, Message, Node, NodeError, on
 from labkit.transport import TcpCluster
 
 
@@ -219,17 +219,18 @@ def test_link_settings_apply_on_top_of_tcp():
         assert len(list(cluster.trace.select("deliver"))) == length + 2
 
 
-def test_an_exception_crashes_the_node(capsys):
+def test_an_exception_crashes_the_node():
     class Broken(Player):
         @on(Pong)
         def pong(self, msg, sender):
             raise ValueError("no backhand")
 
     with TcpCluster(Broken, size=2) as cluster:
-        assert cluster.run(until=lambda c: not c.up("n1"), limit=20)
+        with pytest.raises(NodeError) as raised:
+            cluster.run(until=lambda c: not c.up("n1"), limit=20)
         error = next(cluster.trace.select("error"))
         assert error.data["error"] == "ValueError: no backhand"
-    assert "no backhand" in capsys.readouterr().err
+    assert "no backhand" in str(raised.value)
 
 
 @pytest.mark.usefixtures("slow")

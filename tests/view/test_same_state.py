@@ -119,7 +119,7 @@ def state_of_still(footage: Footage, count: int) -> dict[str, Any]:
 def stormy_run(seed: int) -> tuple[Cluster, dict[int, dict[str, Any]]]:
     """Return a cluster, and the state that it was in after some numbers of events."""
     rng = Random(seed)
-    cluster = Cluster(Fragile, size=4, seed=seed)
+    cluster = Cluster(Fragile, size=4, seed=seed, raise_errors=False)
     cluster.client(CLIENT).invoke("n1", Ping(), timeout=0.05)
     cluster.run(0.1)
     states = {}

@@ -51,6 +51,7 @@ from labkit.check.histories.operation import REGISTER_READS, Op, freeze
 from labkit.check.histories.pairing import pair_events
 from labkit.check.histories.runner import collector_paused
 from labkit.check.histories.semantics import Meaning, by_name, history_event
+from labkit.client import Operation
 from labkit.display import Displayable
 from labkit.engine.data.values import plain
 from labkit.engine.trace.trace import Trace
@@ -73,7 +74,8 @@ class History(Displayable):
     """The operations of a system's clients. Iteration yields each `Op` in order of invocation.
 
     Args:
-        events: Events in Jepsen's format (see `labkit.check.histories.history`), or a text diagram.
+        events: Events in Jepsen's format (see `labkit.check.histories.history`), a text diagram,
+            or operations from `cluster.history`, which `by_name` interprets.
         independent: Whether each value is a pair [key, value], as in Jepsen's independent
             workloads and Maelstrom's lin-kv. By default, this is assumed if no event has a key and
             even reads are invoked with pairs.
@@ -108,14 +110,23 @@ class History(Displayable):
 
     def __init__(
         self,
-        events: Iterable[dict[str, Any]] | str,
+        events: Iterable[dict[str, Any]] | Iterable[Operation] | str,
         *,
         independent: bool | None = None,
         initial: Any = None,
     ):
         self.initial = initial
         self._independent = independent
-        self._set_events(parse_diagram(events) if isinstance(events, str) else list(events))
+        if isinstance(events, Trace) or not isinstance(events, Iterable):
+            raise LabkitError(
+                f"a {type(events).__name__} is not a history: pass cluster.history, or "
+                "History.of(trace)"
+            )
+        items: list[Any] = parse_diagram(events) if isinstance(events, str) else list(events)
+        if items and all(isinstance(item, Operation) for item in items):
+            self._independent = False
+            items = _events_of_operations(items)
+        self._set_events(items)
 
     @classmethod
     def open(
@@ -265,6 +276,23 @@ class History(Displayable):
         if len(self) > _MAX_PRINTED_OPERATIONS:
             lines.append(f"  … and {len(self) - _MAX_PRINTED_OPERATIONS} more")
         return "\n".join(lines)
+
+
+def _events_of_operations(calls: list[Operation]) -> list[dict[str, Any]]:
+    """Convert the operations of a cluster's clients to the events of a history."""
+    events_by_rank = {}
+    for call in calls:
+        operation = by_name(call.request, call.reply)
+        if operation is None:
+            continue
+        outcome = operation.get("type", "ok") if call.outcome == "ok" else call.outcome
+        events_by_rank[call.ranks[0]] = history_event(
+            operation, "invoke", call.client, call.invoked
+        )
+        if call.completed is not None:
+            completion = history_event(operation, outcome, call.client, call.completed)
+            events_by_rank[call.ranks[1]] = completion
+    return [events_by_rank[rank] for rank in sorted(events_by_rank)]
 
 
 def _events_of_trace(trace: Trace, meaning: Meaning) -> list[dict[str, Any]]:

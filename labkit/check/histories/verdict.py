@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from labkit.check.histories.operation import UNKNOWN as UNKNOWN_RESULT
 from labkit.check.histories.operation import Op, thaw
 from labkit.display import STYLE, Displayable, markup
+from labkit.engine.data.direct_calls import Assertable
 
 if TYPE_CHECKING:
     from markupsafe import Markup
@@ -27,7 +28,7 @@ _SUMMARY_TEMPLATE = '<p class="said {{ outcome }}">{{ text }}</p>'
 
 
 @dataclass(frozen=True)
-class Verdict(Displayable):
+class Verdict(Assertable, Displayable):
     """Whether a history satisfies a consistency model. A verdict is true if and only if it does.
 
     Attributes:
@@ -49,7 +50,7 @@ class Verdict(Displayable):
     outcome: str
     why: str
 
-    def __bool__(self) -> bool:
+    def _is_pass(self) -> bool:
         return self.outcome == HOLDS
 
     def text(self) -> str:

@@ -30,6 +30,9 @@ MAX_QUOTED_CHARACTERS = 100
 # An endless recursion has a thousand frames. The innermost ones are enough to show it.
 MAX_FRAMES = 20
 
+# A release leaves this comment where the learner is to write code.
+GAP_COMMENT = "# YOUR CODE HERE"
+
 
 class SourceLocation(NamedTuple):
     """A line of a program.
@@ -67,6 +70,14 @@ def missing_code_in(error: BaseException) -> MissingCode | None:
     if isinstance(error, AttributeError) and isinstance(error.obj, ModuleType):
         return "module attribute"
     return None
+
+
+def is_from_gap(error: BaseException) -> bool:
+    """Return whether an exception comes from the `raise` that a release has put into a gap."""
+    if not isinstance(error, NotImplementedError) or not (stack := program_stack(error)):
+        return False
+    line_above = stack[-1]._replace(line=stack[-1].line - 1)
+    return line_above.code == GAP_COMMENT
 
 
 class ErrorDetails(dict[str, str]):

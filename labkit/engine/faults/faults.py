@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Callable, Iterable
+from enum import Enum
+from numbers import Integral, Real
 from string import digits
 from typing import Any, Literal, SupportsIndex, overload
 
@@ -75,13 +77,14 @@ class Fault(Displayable):
         self, time: float, action: Action, *args: Any, when: When | None = None, **options: Any
     ):
         _check_action(action)
+        time = copy_argument(time)
         if not _is_duration(time):
             raise LabkitError(
                 f"a fault's time must be a non-negative number of virtual seconds, not {time!r}"
             )
         self.time = float(time)
         self.action: Action = action
-        self.when = _parse_trigger(when)
+        self.when = _parse_trigger(copy_argument(when))
         self.args = tuple(_as_in_json(arg) for arg in args)
         self.options = {name: _as_in_json(value) for name, value in options.items()}
         _check_arguments(action, self.args, self.options)
@@ -175,7 +178,7 @@ class Faults(Displayable, list[Fault]):
     def __init__(self, faults: Iterable[Fault] = ()):
         if isinstance(faults, Fault):
             raise LabkitError(f"pass a list of faults, even for one: [{faults!r}]")
-        faults = list(faults)
+        faults = list(faults) if isinstance(faults, Iterable) else [faults]
         for fault in faults:
             if not isinstance(fault, Fault):
                 raise LabkitError(
@@ -256,10 +259,25 @@ def _from_json_row(time: float, action: Action, args: list[Any], options: Any) -
     return Fault(time, action, *args, **parsed_options)
 
 
+def copy_argument(value: Any) -> Any:
+    """Return a copy of an argument, in which numbers such as NumPy's have become Python's."""
+    kind = type(value)
+    if value is None or kind in (str, float, int, bool):
+        return value
+    if kind in (list, tuple, set, frozenset):
+        return kind(map(copy_argument, value))
+    if kind is dict:
+        return {key: copy_argument(item) for key, item in value.items()}
+    if isinstance(value, Real) and not isinstance(value, Enum):
+        return int(value) if isinstance(value, Integral) else float(value)
+    return value
+
+
 def _as_in_json(value: Any) -> Any:
     """Convert a tuple or a set to a list, so that a fault stays equal when saved and loaded."""
+    value = copy_argument(value)
     if isinstance(value, set | frozenset):
-        return sorted(value)
+        return sorted(value, key=lambda item: (type(item).__name__, item))
     return list(value) if isinstance(value, tuple) else value
 
 
@@ -328,7 +346,7 @@ def _check_subject(subject: Any, when: When | None) -> None:
 
 
 def _check_priorities(args: tuple[Any, ...], options: dict[str, Any]) -> None:
-    if len(args) != 1 or not isinstance(args[0], list):
+    if len(args) != 1 or not _is_list_of_ids(args[0]):
         raise LabkitError(f"prioritize takes one list of node ids, not {args}")
     changes = options.get("changes", [])
     if not isinstance(changes, list) or not all(_is_integer(at) and at > 0 for at in changes):
@@ -347,8 +365,8 @@ def _check_message_fault(action: Action, args: tuple[Any, ...], seconds: Any) ->
         raise LabkitError(
             "delay needs the option seconds=, as in Fault(1.0, 'delay', 'n1', 'n2', seconds=0.5)"
         )
-    if seconds is not None and not _is_duration(seconds):
-        raise LabkitError(f"seconds={seconds!r}: pass a non-negative number of virtual seconds")
+    if seconds is not None:
+        duration_of(seconds, "seconds")
 
 
 def _identifies_a_message(
@@ -364,7 +382,7 @@ def _identifies_a_message(
 
 
 def _check_groups(groups: tuple[Any, ...], one_way: Any) -> None:
-    if not all(isinstance(group, list) for group in groups) or not any(groups):
+    if not all(map(_is_list_of_ids, groups)) or not any(groups):
         raise LabkitError('partition() needs groups of node ids: partition({"n1", "n2"}, {"n3"})')
     if one_way and len(groups) < 2:
         raise LabkitError(f"a one-way partition needs two groups: {groups}")
@@ -381,8 +399,7 @@ def _check_new_node(id: str, like: Any = None, peers: Any = None) -> None:
             f"like={like!r}: pass the id of the node whose program the new one runs, as in "
             "like='n1'"
         )
-    is_list_of_ids = isinstance(peers, list) and all(isinstance(peer, str) for peer in peers)
-    if peers is not None and not is_list_of_ids:
+    if peers is not None and not _is_list_of_ids(peers):
         raise LabkitError(
             f"peers={peers!r}: pass the ids of the nodes that {id} should know, as in peers=['n1']"
         )
@@ -426,6 +443,20 @@ def _parse_trigger(when: Any) -> When | None:
         f"when={when!r}: pass (kind, node or None, count), as in ('deliver', 'n2', 3), or an "
         "event number"
     )
+
+
+def duration_of(value: Any, name: str) -> float:
+    """Return the argument `name` as seconds. Raise LabkitError unless it is a finite duration."""
+    seconds = copy_argument(value)
+    if not _is_duration(seconds):
+        raise LabkitError(
+            f"{name}={value!r}: pass a finite, non-negative number of virtual seconds"
+        )
+    return float(seconds)
+
+
+def _is_list_of_ids(value: Any) -> bool:
+    return isinstance(value, list) and all(isinstance(id, str) for id in value)
 
 
 def _is_integer(value: Any) -> bool:

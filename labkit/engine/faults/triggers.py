@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any
 from labkit.engine.faults.faults import TRIGGER_KINDS, Fault, TriggerKind
 from labkit.engine.runtime.process import MidStepCrash
 from labkit.engine.trace.trace import Trace
-from labkit.errors import LabkitError
 
 if TYPE_CHECKING:
     from labkit.engine.network.network import Network
@@ -41,11 +40,6 @@ class FaultTriggers:
 
     def arm(self, fault: Fault) -> None:
         """Start waiting for the fault's trigger."""
-        if not self._network.traced:
-            raise LabkitError(
-                f"{fault!r} waits for an event, but this cluster records no events: remove "
-                "trace=False"
-            )
         if self._network.triggers is None:
             self._network.attach_triggers(self)
         self.armed.append((fault, fault.count))

@@ -76,6 +76,20 @@ def _validate_setting(name: str, value: Any) -> tuple[bool, str]:
     return is_number(value) and 0 <= value <= 1, "a probability between 0 and 1"
 
 
+class WithoutLinkSettings:
+    """A base class that refuses an assignment such as `network.loss = 1`, which has no effect."""
+
+    if not TYPE_CHECKING:  # A type checker would accept every assignment.
+
+        def __setattr__(self, name: str, value: Any) -> None:
+            if name in LINK_SETTINGS:
+                raise LabkitError(
+                    f"{name} is a setting of links, and cannot be assigned: call "
+                    f"cluster.link({name}={value!r})"
+                )
+            super().__setattr__(name, value)
+
+
 class Link:
     """The settings and state of one direction of a link.
 

@@ -341,6 +341,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         except _EndReached:
             self._end_reached = True
             return steps
+        except BaseException:  # If `stop` has raised, the run may go on, and a fork counts steps.
+            self.steps_taken += steps
+            raise
         return batch_size
 
     def _busiest_node(self) -> str:

@@ -25,7 +25,7 @@ from labkit.engine.stdlib.patches import Patch, Patches
 MAX_CHARACTERS_ALOUD = 50_000
 
 # This module prints the exceptions of nodes. They are not the program's output.
-_CLUSTER_MODULE = "labkit.cluster.simulation"
+_CLUSTER_MODULE = "labkit.cluster.node_errors"
 _DEFAULT_LOG_FORMAT = logging.Formatter(logging.BASIC_FORMAT)
 
 

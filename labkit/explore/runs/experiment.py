@@ -22,7 +22,15 @@ from labkit.engine.faults.faults import Faults
 from labkit.engine.network.timetable import Timetable
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
-from labkit.errors import BudgetExceeded, LabkitError, NodeDown, RemoteError, Undecided, Unreadable
+from labkit.errors import (
+    BudgetExceeded,
+    LabkitError,
+    MessageError,
+    NodeDown,
+    RemoteError,
+    Undecided,
+    Unreadable,
+)
 from labkit.explore.runs import workloads
 from labkit.explore.runs.programs import Program, build_cluster, cluster_options, fit_model
 from labkit.explore.runs.properties import (
@@ -91,7 +99,14 @@ Watch = Callable[[Cluster], AbstractContextManager[Any]]
 # What a workload may run into because of a fault. It then ends early, and the run is still judged.
 _ERRORS_FROM_FAULTS = (TimeoutError, RemoteError, NodeDown)
 # How a workload or a rule trips over a node that its own exception has crashed.
-_ERRORS_FROM_MISSING_STATE = (LookupError, TypeError, ValueError, AttributeError)
+_ERRORS_FROM_MISSING_STATE = (
+    LookupError,
+    TypeError,
+    ValueError,
+    AttributeError,
+    TimeoutError,
+    NodeDown,
+)
 
 
 class Plan(NamedTuple):
@@ -558,6 +573,8 @@ class Experiment:
             if is_scenario_assertion(error, is_lab=self.strict):
                 violation = None if s.departs_from_script else assertion_violation(s, error)
                 raise UnmetExpectation(violation) from None
+            if isinstance(error, MessageError):
+                raise UnmetExpectation(_unsendable_request(s, error)) from None
             if self.strict:
                 raise
             if isinstance(error, _ERRORS_FROM_FAULTS):
@@ -607,7 +624,7 @@ def _stop_run(_: None) -> None:
 
 def _follows_from_node_error(error: BaseException, trace: Trace) -> bool:
     """Return whether the program, and not the workload or a rule, is to blame for an exception."""
-    original_error = error.__cause__ if isinstance(error, LabkitError) else error
+    original_error = (error.__cause__ or error) if isinstance(error, LabkitError) else error
     return isinstance(original_error, _ERRORS_FROM_MISSING_STATE) and no_errors(trace) is not None
 
 
@@ -619,6 +636,17 @@ def _check_result(workload: Any, result: Any) -> None:
             f"{name_of(workload)} must be a plain function. To run generators as clients, spawn "
             "them in it, as in `s.spawn(client(s))`"
         )
+
+
+def _unsendable_request(s: Scenario, error: MessageError) -> Violation:
+    """Blame the program, which declares a request's class and may have supplied its values."""
+    return Violation(
+        f"a client's request could not be sent: {error}",
+        property="Requests",
+        seq=max(0, len(s.cluster.trace) - 1),
+        time=s.now,
+        statement="The program's message classes accept the clients' requests.",
+    )
 
 
 def _workload_error(s: Scenario, error: Exception) -> LabkitError:

@@ -322,7 +322,7 @@ class Scenario:
         return self._find_in_flight(envelope) is not None
 
     def _pending_deliveries(self) -> list[message_faults.PendingDelivery]:
-        self.cluster.advance(self.now)
+        self.cluster.run(0)
         return message_faults.in_flight(self.cluster.network)
 
     def last_crash(self, node: str) -> float:
@@ -520,7 +520,10 @@ class Scenario:
                 waiting.due = max(waiting.due, waiting.held_until)
 
     def _run(self, seconds: float, until: Condition | None) -> Any:
-        with listening(lambda name: self._names.check(name, f"the scenario {self.name}")):
+        with (
+            self.cluster.node_errors,
+            listening(lambda name: self._names.check(name, f"the scenario {self.name}")),
+        ):
             return self._alternate(seconds, until)
 
     def _alternate(self, seconds: float, until: Condition | None) -> Any:

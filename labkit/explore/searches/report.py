@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from labkit.check.histories.verdict import HOLDS, UNKNOWN
+from labkit.engine.data.direct_calls import Assertable
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.explore.scenarios.system_model import SystemModel
 from labkit.explore.searches.coverage import Coverage
@@ -20,7 +21,7 @@ _PLAIN_ATTRIBUTES = (
 
 
 @dataclass(frozen=True, kw_only=True, repr=False)
-class Report:
+class Report(Assertable):
     """The verdict of a search.
 
     It is true if no run violated a rule, and the search has no `gaps`. That is a proof only for the
@@ -73,7 +74,7 @@ class Report:
     method: tuple[str, ...] = ()
     reached: tuple[tuple[str, int], ...] = ()
 
-    def __bool__(self) -> bool:
+    def _is_pass(self) -> bool:
         return self.outcome == HOLDS
 
     def headline(self) -> str:

@@ -59,7 +59,6 @@ def replicas(*faults, size=3):
 def put(cluster, value=5, seconds=1.0, client="c1"):
     cluster.client(client).invoke("n1", Put(value=value), timeout=0.5)
     cluster.advance(cluster.now + seconds)
-    cluster.forget_errors()
     return Past.of(cluster.trace)
 
 

@@ -63,7 +63,7 @@ PROGRAMS = {
         "(line 1 of In [2], in Faulty: `class Faulty(Pinger):`)",
     ),
 }
-RUN = "cluster = Cluster(Faulty, size=1)\ncluster.run(1.0)\ncluster.trace"
+RUN = "cluster = Cluster(Faulty, size=1, raise_errors=False)\ncluster.run(1.0)\ncluster.trace"
 
 
 @pytest.fixture

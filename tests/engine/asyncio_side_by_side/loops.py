@@ -88,7 +88,7 @@ def in_a_node(program):
             logs.append(Log(asyncio.get_running_loop().time))
             await run_with_timeout(program, logs[0])
 
-    cluster = Cluster(Lab, size=1)
+    cluster = Cluster(Lab, size=1, raise_errors=False)
     cluster.advance(2000.0)
     for error in cluster.trace.select("error"):
         logs[0].append(("error", error.data["error"]))

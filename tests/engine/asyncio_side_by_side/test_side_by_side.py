@@ -98,7 +98,7 @@ def test_tcp_connections_are_refused_with_the_alternatives(attempt):
         async def start(self):
             await attempt()
 
-    cluster = Cluster(Connecting, size=1)
+    cluster = Cluster(Connecting, size=1, raise_errors=False)
     cluster.advance(1)
     (error,) = cluster.trace.select("error")
     assert re.match(
@@ -120,7 +120,7 @@ def test_a_task_that_fails_while_nobody_waits_for_it_crashes_the_node():
             await self.sleep(1)
             raise KeyError("lost")
 
-    cluster = Cluster(Careless, size=1)
+    cluster = Cluster(Careless, size=1, raise_errors=False)
     cluster.advance(5)
     (error,) = cluster.trace.select("error")
     assert (error.time, error.data["error"]) == (1, "KeyError: 'lost'")

@@ -4,7 +4,7 @@ import errno
 
 import pytest
 
-from labkit import Cluster, Fault, LabkitError, Node, on
+from labkit import Cluster, Fault, LabkitError, Node, NodeError, on
 from tests.engine.faults.broken_nodes import Number, came
 
 OLD = ["old"] * 8
@@ -122,15 +122,16 @@ def test_a_full_disk_refuses_writes_and_keeps_its_data():
     assert cluster.nodes["n1"].failed == 10
 
 
-def test_an_uncaught_disk_full_error_crashes_the_node(capsys):
+def test_an_uncaught_disk_full_error_crashes_the_node():
     class Careless(Node):
         def start(self):
             self.disk["a"] = 1
 
     cluster = Cluster(Careless, size=1, faults=[Fault(0.0, "disk", "n1", full=True)])
-    cluster.run(1.0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(1.0)
     assert not cluster.up("n1")
-    assert "OSError: [Errno 28] the disk is full" in capsys.readouterr().err
+    assert "OSError: [Errno 28] the disk is full" in str(raised.value)
 
 
 def test_lost_misdirected_and_rotten_writes_show_after_a_restart():

@@ -27,7 +27,7 @@ def flights(cluster, src="n1", dst="n2"):
 @pytest.mark.parametrize("model", SHAPES, ids=lambda model: type(model).__name__)
 def test_a_distribution_works_for_a_cluster_and_for_a_link(model):
     for cluster in (Cluster(Source, size=2, latency=model), Cluster(Source, size=2, latency=0.5)):
-        if cluster.network.latency == 0.5:
+        if cluster.network.default_latency == 0.5:
             cluster.link("n1", "n2", latency=model)
         cluster.run(400.0)
         seen = flights(cluster)

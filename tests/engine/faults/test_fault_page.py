@@ -34,7 +34,8 @@ def test_every_line_of_code_in_the_docs_runs():
         for code in re.findall(r"`((?:cluster\.|Fault\(|Cluster\()[^`]*)`", row)
     ]
     for code in lines:
-        cluster = Cluster(RaftElection, size=5, seed=7)
+        # Raft does not survive a full disk.
+        cluster = Cluster(RaftElection, size=5, seed=7, raise_errors=False)
         cluster.run(0.1)
         if any(code.startswith(f"cluster.{action}(") for action in MESSAGE_ACTIONS):
             cluster.run(until=n1_sends_to_n2, limit=5)

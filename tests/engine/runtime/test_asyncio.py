@@ -197,7 +197,7 @@ def test_a_node_cannot_run_the_cluster_from_inside():
         def start(self):
             cluster.run(1.0)
 
-    cluster = Cluster(Inception, size=1)
+    cluster = Cluster(Inception, size=1, raise_errors=False)
     cluster.advance(1.0)
     (error,) = cluster.trace.select("error")
     assert "already running" in error.data["error"]

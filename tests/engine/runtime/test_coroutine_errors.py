@@ -49,7 +49,7 @@ class AfterMessage(Node):
 
 @pytest.mark.parametrize("program", [AfterSleep, AfterAnswer, AfterTimeout, AfterMessage])
 def test_an_error_after_a_wait_crashes_the_node_at_once(program):
-    cluster = Cluster(program, 2)
+    cluster = Cluster(program, 2, raise_errors=False)
     cluster.run(1.0)
     (error,) = cluster.trace.select("error")
     arrived = [event.time for event in cluster.trace.select("deliver", node="n1")]

@@ -14,6 +14,7 @@ from labkit import (
     Message,
     Node,
     NodeDown,
+    NodeError,
     UnknownNode,
     on,
 )
@@ -22,17 +23,18 @@ from labkit.engine.stdlib import restrictions
 from tests.engine.doubler import Answer, Ask, Caller, Doubler, kinds, pair
 
 
-def test_only_plain_data_can_be_stored_on_disk(capsys):
+def test_only_plain_data_can_be_stored_on_disk():
     class Keeper(Node):
         def start(self):
             self.disk["me"] = {"node": self}
 
     cluster = Cluster(Keeper, size=1)
-    cluster.run(0)
-    assert "disk['me']['node'] is a Keeper; only data can be stored" in capsys.readouterr().err
+    with pytest.raises(NodeError) as raised:
+        cluster.run(0)
+    assert "disk['me']['node'] is a Keeper; only data can be stored" in str(raised.value)
 
 
-def test_an_error_crashes_its_node_and_shows_the_students_line(capsys):
+def test_an_error_crashes_its_node_and_shows_the_students_line():
     class Buggy(Node):
         def start(self):
             self.after(0.5, self.divide)
@@ -41,21 +43,22 @@ def test_an_error_crashes_its_node_and_shows_the_students_line(capsys):
             return 1 / 0
 
     cluster = Cluster(nodes={"n1": Buggy, "n2": Doubler})
-    cluster.run(1.0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(1.0)
     assert not cluster.up("n1")
     assert cluster.up("n2")
     (error,) = kinds(cluster, "error")
     assert error.data["error"] == "ZeroDivisionError: division by zero"
     assert error.data["where"].endswith("in divide")
     assert kinds(cluster, "crash")[0].data == "error"
-    printed = capsys.readouterr().err
+    printed = str(raised.value)
     assert "n1 crashed at 0.500 s" in printed
     assert "return 1 / 0" in printed
     assert "labkit/engine" not in printed
 
 
 @pytest.mark.parametrize("style", ["await", "task", "group"])
-def test_an_error_in_a_coroutine_crashes_its_node_too(style, capsys):
+def test_an_error_in_a_coroutine_crashes_its_node_too(style):
 
     class Buggy(Node):
         async def start(self):
@@ -72,9 +75,10 @@ def test_an_error_in_a_coroutine_crashes_its_node_too(style, capsys):
             raise RuntimeError("boom")
 
     cluster = Cluster(Buggy, size=1)
-    cluster.run(1.0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(1.0)
     assert not cluster.up("n1")
-    assert "boom" in capsys.readouterr().err
+    assert "boom" in str(raised.value)
 
 
 def test_a_caught_exception_of_a_task_does_not_crash_the_node():
@@ -97,7 +101,7 @@ def test_a_caught_exception_of_a_task_does_not_crash_the_node():
     assert cluster.nodes["n1"].caught
 
 
-def test_sys_exit_in_a_node_is_a_crash_of_the_node_only(capsys):
+def test_sys_exit_in_a_node_is_a_crash_of_the_node_only():
     import sys
 
     class Quitter(Node):
@@ -105,12 +109,13 @@ def test_sys_exit_in_a_node_is_a_crash_of_the_node_only(capsys):
             sys.exit(3)
 
     cluster = Cluster(Quitter, size=1)
-    cluster.run(1.0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(1.0)
     assert not cluster.up("n1")
-    assert "SystemExit" in capsys.readouterr().err
+    assert "SystemExit" in str(raised.value)
 
 
-def test_a_message_without_a_handler_is_an_error_that_names_it(capsys):
+def test_a_message_without_a_handler_is_an_error_that_names_it():
     class Deaf(Node):
         @on(Answer)
         def answer(self, msg, sender):
@@ -120,14 +125,14 @@ def test_a_message_without_a_handler_is_an_error_that_names_it(capsys):
         def start(self):
             self.send("n2", Ask(n=1))
 
-    pair(Sender, Deaf).run(1.0)
-    assert (
-        "Deaf has no handler for Ask (it handles Answer): add a method with @on(Ask)"
-        in capsys.readouterr().err
+    with pytest.raises(NodeError) as raised:
+        pair(Sender, Deaf).run(1.0)
+    assert "Deaf has no handler for Ask (it handles Answer): add a method with @on(Ask)" in str(
+        raised.value
     )
 
 
-def test_a_redefined_message_class_is_explained(capsys):
+def test_a_redefined_message_class_is_explained():
     old = Ask
 
     class Server(Node):
@@ -141,8 +146,9 @@ def test_a_redefined_message_class_is_explained(capsys):
         def start(self):
             self.send("n2", new(n=1))
 
-    pair(Sender, Server).run(1.0)
-    assert "run the cell that defines Server again" in capsys.readouterr().err
+    with pytest.raises(NodeError) as raised:
+        pair(Sender, Server).run(1.0)
+    assert "run the cell that defines Server again" in str(raised.value)
 
 
 def test_a_wrong_handler_signature_is_refused_at_definition():
@@ -174,14 +180,15 @@ def test_a_wrong_handler_signature_is_refused_at_definition():
         on("Ask")
 
 
-def test_a_handler_that_returns_a_non_message_gets_an_error(capsys):
+def test_a_handler_that_returns_a_non_message_gets_an_error():
     class Odd(Node):
         @on(Ask)
         def ask(self, msg, sender):
             return msg.n
 
-    pair(Caller, Odd).run(2.0)
-    assert "a handler returned 21: it must return None, or a Message" in capsys.readouterr().err
+    with pytest.raises(NodeError) as raised:
+        pair(Caller, Odd).run(2.0)
+    assert "a handler returned 21: it must return None, or a Message" in str(raised.value)
 
 
 @pytest.mark.parametrize(
@@ -197,7 +204,7 @@ def test_a_handler_that_returns_a_non_message_gets_an_error(capsys):
         (lambda node: node.every(0, node.start), "positive number"),
     ],
 )
-def test_misuse_of_the_node_api_is_explained(wrong, words, capsys):
+def test_misuse_of_the_node_api_is_explained(wrong, words):
     class Clumsy(Node):
         def start(self):
             if getattr(self, "begun", False):
@@ -206,8 +213,9 @@ def test_misuse_of_the_node_api_is_explained(wrong, words, capsys):
             wrong(self)
 
     cluster = pair(Clumsy)
-    cluster.run(0.1)
-    assert words in capsys.readouterr().err
+    with pytest.raises(NodeError) as raised:
+        cluster.run(0.1)
+    assert words in str(raised.value)
 
 
 def test_unknown_ids_and_invalid_cluster_arguments_are_refused():
@@ -258,7 +266,7 @@ def test_nodes_that_never_let_time_pass_are_stopped_and_the_cluster_stays_usable
 
 
 @pytest.mark.usefixtures("slow")
-def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
+def test_a_loop_that_yields_but_never_waits_is_stopped():
 
     class Spinner(Node):
         async def start(self):
@@ -266,13 +274,14 @@ def test_a_loop_that_yields_but_never_waits_is_stopped(capsys):
                 await asyncio.sleep(0)
 
     cluster = Cluster(Spinner, size=1)
-    cluster.run(1.0)
-    assert "without letting time pass" in capsys.readouterr().err
+    with pytest.raises(NodeError) as raised:
+        cluster.run(1.0)
+    assert "without letting time pass" in str(raised.value)
     assert not cluster.up("n1")
 
 
 @pytest.mark.usefixtures("slow")
-def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
+def test_an_endless_loop_in_a_handler_is_stopped_and_named(monkeypatch):
     class Stuck(Node):
         def start(self):
             while True:
@@ -281,10 +290,11 @@ def test_an_endless_loop_in_a_handler_is_stopped_and_named(capsys, monkeypatch):
 
     cluster = Cluster(nodes={"n1": Stuck, "n2": Doubler})
     monkeypatch.setattr(cluster.loop, "step_cpu_limit", 0.3)
-    cluster.run(1.0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(1.0)
     assert not cluster.up("n1")
     assert cluster.up("n2")
-    assert "an endless loop?" in capsys.readouterr().err
+    assert "an endless loop?" in str(raised.value)
 
 
 @pytest.mark.usefixtures("slow")
@@ -307,15 +317,16 @@ def test_a_storm_of_messages_is_stopped(monkeypatch):
         cluster.run(60.0)
 
 
-def test_a_third_argument_of_send_is_refused(capsys):
+def test_a_third_argument_of_send_is_refused():
     class Late(Node):
         def start(self):
             self.send("n2", Ask(n=0), 0.5)
 
     cluster = Cluster(Late, size=2)
-    cluster.run(1.0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(1.0)
     assert not cluster.up("n1")
-    assert "extra argument 0.5" in capsys.readouterr().err
+    assert "extra argument 0.5" in str(raised.value)
 
 
 def test_changes_to_arrays_and_deques_are_traced():
@@ -362,7 +373,7 @@ def test_a_timer_leak_is_stopped(monkeypatch):
 
 
 @pytest.mark.usefixtures("slow")
-def test_an_endless_loop_that_sets_timers_is_stopped(capsys, monkeypatch):
+def test_an_endless_loop_that_sets_timers_is_stopped(monkeypatch):
 
     monkeypatch.setattr(watchdog, "PENDING_LIMIT", 10_000)
 
@@ -372,11 +383,12 @@ def test_an_endless_loop_that_sets_timers_is_stopped(capsys, monkeypatch):
                 self.after(1.0, self.start)
 
     cluster = Cluster(nodes={"n1": Hoarder, "n2": Doubler}, trace=False)
-    cluster.run(0.5)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(0.5)
     assert cluster.up("n2") and not cluster.up("n1")
     assert (
         "over 10,000 messages and timers are pending, and a single step keeps creating more"
-        in capsys.readouterr().err
+        in str(raised.value)
     )
 
 

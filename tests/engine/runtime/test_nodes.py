@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from labkit import Cluster, Node, UnknownNode, on
+from labkit import Cluster, Node, NodeError, UnknownNode, on
 from tests.engine.doubler import Answer, Ask, Caller, Doubler, kinds, pair
 
 
@@ -259,7 +259,7 @@ def test_notes_and_clock_skew():
 
 
 @pytest.mark.usefixtures("slow")
-def test_a_topology_limits_the_possible_receivers(capsys):
+def test_a_topology_limits_the_possible_receivers():
     import networkx as nx
 
     class Ring(Node):
@@ -288,8 +288,9 @@ def test_a_topology_limits_the_possible_receivers(capsys):
             if self.id == "n1":
                 self.send("n3", Ask(n=1))
 
-    Cluster(Shouter, topology=nx.cycle_graph(4)).run(0.1)
-    assert "n1 has no link to n3 in this topology; its peers are n2, n4" in capsys.readouterr().err
+    with pytest.raises(NodeError) as raised:
+        Cluster(Shouter, topology=nx.cycle_graph(4)).run(0.1)
+    assert "n1 has no link to n3 in this topology; its peers are n2, n4" in str(raised.value)
 
 
 def test_client_operations_are_recorded_in_the_history():

@@ -204,7 +204,7 @@ def test_each_part_has_its_own_disk_keys_that_survive_a_crash():
 
 
 def test_a_corrupt_value_affects_only_its_own_part():
-    cluster = pair()
+    cluster = pair(raise_errors=False)
     do(cluster, "n1", cluster.nodes["n1"].one.send, "n2", Add(n=3))
     cluster.run(0.2)
     cluster.disk("n2", rot=1.0)
@@ -270,7 +270,7 @@ def test_a_message_for_a_missing_part_is_lost_with_a_note():
 
 def error_of(start, **more):
     """Return the traced error of a node with this `start` method."""
-    cluster = Cluster(type("Wrong", (Node,), {"start": start} | more), size=2)
+    cluster = Cluster(type("Wrong", (Node,), {"start": start} | more), size=2, raise_errors=False)
     cluster.run(0.1)
     return next(iter(cluster.trace.select("error"))).data["error"]
 

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from labkit import Cluster, Message, Node, on
+from labkit import Cluster, Message, Node, NodeError, on
 from tests.engine.doubler import kinds
 
 
@@ -54,15 +54,16 @@ def test_a_node_without_attributes_has_one_state_event():
 
 
 @pytest.mark.parametrize("name", ["id", "peers", "random", "now", "disk"])
-def test_the_properties_of_node_are_read_only(name, capsys):
+def test_the_properties_of_node_are_read_only(name):
     class Confused(Node):
         def start(self):
             setattr(self, name, "mine")
 
     cluster = Cluster(Confused, size=1)
-    cluster.run(0)
+    with pytest.raises(NodeError) as raised:
+        cluster.run(0)
     assert not cluster.up("n1")
-    assert f"property '{name}'" in capsys.readouterr().err
+    assert f"property '{name}'" in str(raised.value)
 
 
 def test_an_abandoned_async_generator_is_finalized_in_its_own_node():

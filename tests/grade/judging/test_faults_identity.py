@@ -114,7 +114,7 @@ HARSH = Faults(
 
 
 def same(build: Build, far: Build, **options: Any) -> Cluster:
-    clusters = [make(size=3, **options) for make in (build, far)]
+    clusters = [make(size=3, raise_errors=False, **options) for make in (build, far)]
     for cluster in clusters:
         cluster.run(2.5)
     near, away = clusters

@@ -154,7 +154,7 @@ def home() -> Iterator[Callable[[Cells, str], Build]]:
 
 def scenario(build: Build, seed: int) -> Cluster:
     """A run with faults, a client and pauses."""
-    cluster = build(size=3, seed=seed, faults=Faults(FAULTS))
+    cluster = build(size=3, seed=seed, faults=Faults(FAULTS), raise_errors=False)
     cluster.run(0.8)
     ping = next(
         event.data for event in cluster.trace.select("send") if type(event.data).__name__ == "Ping"
@@ -370,7 +370,7 @@ class Wanting(Node):
         )
     ]
     with Child(cells, ["Wanting"], probe()) as child:
-        cluster = builder(child)(size=2, seed=1)
+        cluster = builder(child)(size=2, seed=1, raise_errors=False)
         cluster.run(2.0)
         errors = {event.node: event.data["error"] for event in cluster.trace.select("error")}
     assert "create_server is not possible" in errors["n2"] and "self.send" in errors["n2"]
