@@ -8,7 +8,6 @@ from tests.harness.audit import every_nth
 from tests.harness.plays import play
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
-from notebooks.support.distributed_databases import diagrams
 
 UNIT = "distributed-databases"
 VOTE = "class SteadySeat(SteadySeat):\n    def vote(self, name):\n        return "
@@ -116,7 +115,9 @@ def test_a_sale_counts_although_the_leader_crashes_while_it_confirms():
 
 
 def test_the_text_has_the_timestamps_of_the_diagram_and_of_the_model_answer():
-    for shard in (diagrams.WaitingGroup, solved(UNIT)["OrderedShard"]):
+    names = solved(UNIT)
+    diagrams = names["diagrams"]
+    for shard in (diagrams.WaitingGroup, names["OrderedShard"]):
         timestamps = diagrams.swap_seats(shard).nodes["Ann"].timestamps
         assert [round(timestamp, 2) for timestamp in timestamps] == [1.21, 1.27]
 
