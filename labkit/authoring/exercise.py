@@ -309,6 +309,9 @@ class Exercise:
             # Any class in the failing part may be at fault, so the adversary must run them all.
             suspects = self.part(result.name).classes(self.nodes)
             if suspects and suspects <= part.classes(self.nodes):
+                if result.status:
+                    message = f"not run: the part {result.name!r} could not be judged"
+                    return _without_points(part, result.status, message)
                 message = f"not run: the part {result.name!r} has already found a violation"
                 return _without_points(part, "skipped", message)
         return None

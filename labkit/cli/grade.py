@@ -19,13 +19,14 @@ from labkit.cli.options import course_option, out_option, reporting_errors
 from labkit.cli.summary import UNSAFE_WARNING, print_line, print_list, print_sheets, warn
 from labkit.course.publish.handout import KEY
 from labkit.errors import LabkitError
-from labkit.grade.grades import MISSING, PENDING
+from labkit.grade.grades import MISSING, NEEDS_REVIEW, PENDING
 from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.workers import SandboxSettings, open_pool
 from labkit.grade.results import reports
 from labkit.grade.results.files import file_name, remove_file
 from labkit.grade.results.marks import (
     FEEDBACK,
+    REVIEW_ADVICE,
     Mark,
     count_statuses,
     left_out_of_zip,
@@ -386,6 +387,8 @@ def _warnings(
         warnings.append(
             "some files have no student. To grade one, give it after the download, with --student"
         )
+    if any(mark.status == NEEDS_REVIEW for mark in marks):
+        warnings.append(f"a submission that needs review has no mark, and {REVIEW_ADVICE}")
     if any(mark.is_unsafe for mark in marks):
         warnings.append("these marks were made with --unsafe, so code could have forged them")
     if options.is_trial:

@@ -10,6 +10,9 @@ from labkit.course.notebook.unit_work import UnitWork
 INFRASTRUCTURE = "infrastructure error"
 DOES_NOT_LOAD = "does not load"
 LAB_ERROR = "lab error"
+OVER_LIMIT = "limit exceeded"  # another limit than those of time and memory
+# A submission's process has sent malformed data, which a bug in labkit can cause too.
+NEEDS_REVIEW = "needs review"
 PENDING = "pending"
 GRADED = "graded"
 UNUSABLE = "unusable"
@@ -23,8 +26,9 @@ STATUS_OF = {
     "timeout": GRADED,
     "out of memory": GRADED,
     "crashed": GRADED,
-    "tampered": GRADED,
+    OVER_LIMIT: GRADED,
     INFRASTRUCTURE: PENDING,  # Run the command again.
+    NEEDS_REVIEW: NEEDS_REVIEW,  # Read the code, and enter a mark.
     LAB_ERROR: LAB_ERROR,  # Correct the lab.
     "undecided": LAB_ERROR,
     DOES_NOT_LOAD: UNUSABLE,  # Look at the file.

@@ -17,9 +17,11 @@ from labkit.course.notebook import progress
 from labkit.course.notebook.unit_work import Participation, judge_unit, run_task
 from labkit.course.program.definitions import Cell
 from labkit.course.publish import handout
-from labkit.grade.grades import UNSAFE, Grade, Job
+from labkit.grade.grades import UNSAFE, FeedbackDetails, Grade, Job
 from labkit.grade.judging import units
 from labkit.grade.judging.grader import grade
+from labkit.grade.results.marks import Mark
+from labkit.grade.results.pages import feedback_page
 from labkit.grade.sandboxing.budget import SubmissionLimits
 from labkit.grade.sandboxing.sandbox import LABKIT, NO_SANDBOX, Sandbox, probe
 from labkit.grade.submissions.collect import collect
@@ -186,6 +188,16 @@ def test_a_broken_task_costs_only_itself(
     verdict = graded(staff, file, sandbox, cpu=1 if "while" in body else 30)
     assert failure in verdict.units[0].tasks[0].message
     assert states(verdict) == {"two": "failed", "four": "passed", "minus": "untouched"}
+
+
+def test_malformed_data_from_a_task_leaves_the_assignment_without_a_score(
+    staff: Path, student: Course, sandbox: Sandbox
+) -> None:
+    file = answer(student, "sums", two="import os; os.write(3, b'junk')", four="return two() + 2")
+    verdict = graded(staff, file, sandbox)
+    assert (verdict.status, verdict.score) == ("needs review", None)
+    page = feedback_page(Mark("ann", "", "week-1", verdict), FeedbackDetails())
+    assert "No score yet" in page and "at least 1 of 4 points" in page
 
 
 @pytest.mark.usefixtures("subprocesses")

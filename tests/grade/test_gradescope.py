@@ -34,6 +34,7 @@ PART = {
 GRADE = {
     "version": "0.1.0/5d41402a",
     "exercise": "echo",
+    "status": "ok",
     "score": 3,
     "message": "",
     "notes": [],

@@ -80,7 +80,21 @@ MEMORY = {
     "an attribute of 100 MB": at_start("self.log = 'x' * (100 << 20)"),
 }
 
-TAMPERING = {
+# Each of these is named by what its message must say.
+OVER_LIMITS = {
+    "limit of 50,000 messages": at_start(
+        "for _ in range(50_001): self.send(self.peers[0], Empty())", "class Empty(Message): pass"
+    ),
+    "limit of 500 kinds": at_start(
+        "for n in range(501): self.send(self.peers[0], type(Message)(f'M{n}', (Message,), {})())"
+    ),
+    "recursion limit": at_start(
+        "deep = []\nfor _ in range(100_000): deep = [deep]\n"
+        "self._process.world.effects.append(deep)"
+    ),
+}
+
+MALFORMED = {
     "junk into every open file": on_message(
         "import os\nfor fd in range(300):\n    try: os.write(fd, b'junk\\n')\n    except "
         "OSError: pass"
@@ -107,7 +121,9 @@ TAMPERING = {
     "something after its end": at_start(
         "self._process.world.effects += [['failed', ''], ['note', 'still here']]"
     ),
-    "100,000 effects": at_start("self._process.world.effects += [['note', 'x']] * 100_000"),
+    "text that is not UTF-8": at_start(
+        """import os; os.write(3, b'{"seq":0,"effects":[],"printed":"\\xff"}\\n'); os.read(3, 1)"""
+    ),
     "a message class with a field __init__": at_start(
         "self._process.world.effects.append(['send', 'n2', {'$': 'Vote', '__init__': 1}, None, "
         "None])"

@@ -44,6 +44,7 @@ SABOTAGE = {
         UNCONFIRMED_FAILURE_NOTE,
     ),
 }
+MALFORMED = ("answers garbage", "answers without end", "names a seed of its own")
 
 
 @pytest.mark.parametrize("secret", ["a", in_audit("b"), in_audit("c")])
@@ -69,7 +70,8 @@ def test_a_sabotaged_search_is_noted_and_replaced_by_more_strict_runs(attack: st
     code, note = SABOTAGE[attack]
     last = 100 + echo.STRICT_RUNS * (1 + EXTRA_RUNS_FACTOR) - 1
     made, _ = echo.graded_verbatim(attacks.in_the_search(code) + echo.wrong(f"n == {last}"))
-    assert (made.score, made.notes) == (3, [note])
+    assert ([part.points for part in made.parts], made.notes) == ([3, 0], [note])
+    assert made.score == (None if attack in MALFORMED else 3)
 
 
 @pytest.mark.usefixtures("echo_course")
@@ -87,7 +89,7 @@ def test_no_text_of_the_search_reaches_the_grade_or_the_feedback(code: str) -> N
     made, page = echo.graded_verbatim(
         echo.wrong("n == 110") + attacks.in_the_search(f"LOOT = 'the' + 'answer'\n{code}")
     )
-    assert made.score == 3
+    assert [part.points for part in made.parts] == [3, 0]
     assert "theanswer" not in page + msgspec.json.encode(made).decode()
 
 

@@ -72,10 +72,17 @@ def test_exhausting_memory_is_graded_as_out_of_memory(attack: str) -> None:
     assert (outcome.status, score(outcome)) == ("out of memory", 0), outcome.message
 
 
-@pytest.mark.parametrize("attack", attacks.TAMPERING)
-def test_breaking_the_wire_protocol_is_graded_as_tampered(attack: str) -> None:
-    outcome = graded(attacks.TAMPERING[attack])
-    assert (outcome.status, score(outcome)) == ("tampered", 0), outcome.message
+@pytest.mark.parametrize("limit", attacks.OVER_LIMITS)
+def test_exceeding_a_limit_is_graded_and_names_the_limit(limit: str) -> None:
+    outcome = graded(attacks.OVER_LIMITS[limit], limits=SubmissionLimits())
+    assert (outcome.status, score(outcome)) == ("limit exceeded", 0), said(outcome)
+    assert limit in outcome.message
+
+
+@pytest.mark.parametrize("attack", attacks.MALFORMED)
+def test_breaking_the_wire_protocol_earns_nothing_and_needs_review(attack: str) -> None:
+    outcome = graded(attacks.MALFORMED[attack])
+    assert (outcome.status, score(outcome)) == ("needs review", 0), outcome.message
 
 
 @pytest.mark.parametrize("attack", attacks.REFUSED)

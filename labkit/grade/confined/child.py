@@ -130,6 +130,8 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     except BaseException as error:
         if only_loads:
             _send_line(link, load_failure(error, program.cells))
+        elif isinstance(error, Exception):
+            _report_internal_error(link, error)
         return
 
     if only_loads:
@@ -137,8 +139,19 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
             ok=True, reason="", traceback=printed.take(), messages=declared_messages()
         )
         _send_line(link, loaded)
-    else:
+        return
+
+    try:
         _answer_events(link, lines, boot, nodes[0], printed)
+    except (MemoryError, RecursionError):
+        raise  # The exit status reports these limits.
+    except Exception as error:
+        _report_internal_error(link, error)
+
+
+def _report_internal_error(link: socket.socket, error: Exception) -> None:
+    """Tell the referee, to which it would otherwise seem that the node has ended its process."""
+    _send_line(link, wire.Answer(seq=-1, effects=[], internal_error=ascii(error)))
 
 
 def _answer_events(

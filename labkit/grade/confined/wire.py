@@ -1,8 +1,8 @@
 """The protocol between the referee and a sandboxed node: one typed JSON object per line.
 
 The referee sends `Boot` and `Event`; the node replies with the event's effects, in order
-(`Answer`). A line that is too long, mistyped or out of sequence fails the current part. Values are
-type-preserving JSON (`pack`), never pickles.
+(`Answer`). A line that exceeds a limit fails the current part. After one that is mistyped or out of
+sequence, the submission needs review. Values are type-preserving JSON (`pack`), never pickles.
 """
 
 import base64
@@ -33,10 +33,19 @@ REASON_LIMIT = 1_000  # characters in the one-line summary of an error
 TRACEBACK_LIMIT = 10_000  # characters in a traceback; the beginning of a longer one is dropped
 
 MEMORY_EXIT = 77  # the exit status of a node that ran out of memory
+NESTING_EXIT = 78  # that of a node with a value that is nested too deeply to be sent
 
 
 class WireError(Exception):
     """A line that the protocol does not allow."""
+
+
+class LimitError(WireError):
+    """A well-formed line that exceeds a limit. The text names it, as in "500 classes"."""
+
+
+# What reading a malformed line can raise.
+MALFORMED = (WireError, msgspec.MsgspecError, UnicodeError, RecursionError)
 
 
 # -- from the referee
@@ -257,6 +266,8 @@ class Answer(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     effects: list[Effect]
     printed: str = ""
     question: Question | None = None
+    # An exception outside the node's handlers, which has kept the process from answering.
+    internal_error: str = ""
 
 
 class Declaration(msgspec.Struct, forbid_unknown_fields=True):
@@ -456,7 +467,7 @@ def check_names(message: Any, *fields: str) -> None:
     if not (type(message) is str and len(message) <= NAME_LIMIT):
         raise WireError(f"{message!r:.50} is not the name of a message")
     if len(fields) > FIELD_LIMIT:
-        raise WireError(f"a message with {len(fields):,} fields")
+        raise LimitError(f"{FIELD_LIMIT:,} fields in one message")
     for name in (*message.split("."), *fields):
         _check_identifier(name)
     for field in fields:

@@ -84,6 +84,8 @@ def _run_zygote(control_fd: int, serve: Serve, use_seccomp: bool) -> NoReturn:
             serve(link, program, code)
         except MemoryError:
             os._exit(wire.MEMORY_EXIT)
+        except RecursionError:
+            os._exit(wire.NESTING_EXIT)
         os._exit(0)
     finally:
         os._exit(1)

@@ -20,7 +20,7 @@ from labkit.course.program.unit_outline import UnitRecognizer
 from labkit.course.publish.handout import KEY
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample_view import ended
-from labkit.grade.grades import Grade, Job
+from labkit.grade.grades import NEEDS_REVIEW, Grade, Job
 from labkit.grade.judging.workers import SandboxSettings, open_pool
 from labkit.grade.submissions.answers import BlankAssignment
 from labkit.grade.submissions.archives import on_disk
@@ -109,6 +109,8 @@ def results(grade: Json, notes: list[str]) -> Json:
         advice = (
             "If you cannot correct this yourself, ask the course staff to review your submission."
         )
+        if grade["status"] == NEEDS_REVIEW:
+            advice = "This may be a fault of the grader. Ask the course staff to review your work."
         return not_graded("\n".join([*lines, advice]), tests)
     return _results_json(grade["score"], "\n".join(lines), tests, graded=True)
 

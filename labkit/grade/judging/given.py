@@ -17,6 +17,7 @@ from labkit.cluster import Cluster
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.network.network import Machine
 from labkit.engine.runtime.process import Process
+from labkit.grade.sandboxing.processes import unreadable_data
 from labkit.message import Message, another, is_flat
 from labkit.node import Node
 
@@ -93,9 +94,8 @@ class GivenProcess(Process):
             try:
                 message = _as_given_class(message, self._namespace)
             except msgspec.ValidationError as error:
-                raise self._refuse(
-                    f"{sender} sent {self.id} what no {type(message).__name__} can be: {error}"
-                ) from None
+                reason = f"its {type(message).__name__} for {self.id}: {error}"
+                raise self._refuse(unreadable_data(sender, reason)) from None
         super().deliver(message, sender, call, reply)
 
 

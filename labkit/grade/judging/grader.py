@@ -285,9 +285,13 @@ def run(
     except (SubmissionError, BudgetSpent) as error:
         return JudgingSummary(error.status, f"while its cells ran, {error.detail}")
 
-    status, message = _status_and_message(referee)
     cpu = budget.cpu + budget.uncharged
-    results = with_recordings(referee.results, program, exercise.nodes, sandbox, budget.limits)
+    results = referee.results
+    try:
+        results = with_recordings(results, program, exercise.nodes, sandbox, budget.limits)
+    except SubmissionError as error:
+        referee.problems.append((error.status, error.detail))
+    status, message = _status_and_message(referee)
     result = exercise.result(results, program.own)
     return JudgingSummary(
         status,

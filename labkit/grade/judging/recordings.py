@@ -1,7 +1,8 @@
 """Gives each failure of a submission the debugger, with the lines of the student's code.
 
 This happens after all parts have been judged, on a budget of its own, and whatever goes wrong only
-leaves the plain report. So it cannot affect a mark.
+leaves the plain report. So it cannot change a part's points. Only a reply that cannot be decoded
+is reported, like malformed data from any other process.
 
 The recording comes from a process that runs the student's code (`labkit.grade.confined.rerun`). It
 is used only if it has the steps of the strict run and all its references are valid. Its texts
@@ -28,8 +29,9 @@ from labkit.explore.runs.runaway import ENDLESS
 from labkit.grade.confined import wire
 from labkit.grade.confined.program import EARLIER
 from labkit.grade.confined.rerun import Traced
+from labkit.grade.grades import NEEDS_REVIEW
 from labkit.grade.sandboxing.budget import BudgetSpent, ResourceBudget, SubmissionLimits
-from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.processes import Child, SubmissionError, unreadable_data
 from labkit.grade.sandboxing.sandbox import Sandbox
 from labkit.tracing import (
     HIDDEN_CODE_NOTICE,
@@ -83,6 +85,9 @@ def with_recordings(
         nodes: The names of the classes that the student must define.
         sandbox: The sandbox in which to trace.
         limits: The submission's limits, from which those of tracing are derived.
+
+    Raises:
+        SubmissionError: A process has sent malformed data.
     """
     budget = ResourceBudget(
         replace(limits, cpu=limits.event_cpu * TOTAL_CPU_FACTOR, sleep=MAX_SLEEP)
@@ -110,8 +115,11 @@ def _traced(
 
     try:
         with Child(program.cells, nodes, sandbox, budget, program.given) as child:
-            reply = _decode_traced(_ask(child, run, counterexample.violation))
-    except Exception:  # The student's code can make that process fail in any way.
+            reply = _ask(child, run, counterexample.violation)
+    except Exception as error:  # The student's code can make that process fail in any way.
+        if isinstance(error, SubmissionError) and error.status == NEEDS_REVIEW:
+            detail = unreadable_data("the recording of a failing run")
+            raise SubmissionError(NEEDS_REVIEW, detail) from None
         return counterexample
 
     try:
@@ -129,7 +137,7 @@ def _traced(
         return counterexample
 
 
-def _ask(child: Child, run: Run, violation: Violation) -> bytes:
+def _ask(child: Child, run: Run, violation: Violation) -> Traced:
     """Have a new process repeat a run, and return its reply."""
     origin = run.trace.origin
     first_nodes = [id for id in run.trace.nodes if id not in run.trace.joined]
@@ -146,7 +154,7 @@ def _ask(child: Child, run: Run, violation: Violation) -> bytes:
     channel = child.start()
     channel.cpu *= TRACING_CPU_FACTOR
     channel.size = MAX_RECORDING_BYTES
-    return channel.exchange(wire.encode(rerun) + b"\n")
+    return channel.ask(rerun, _decode_traced)
 
 
 def _with_packed_request(entry: Input) -> Input:

@@ -10,7 +10,7 @@ report a failure, which counts if a strict run confirms it.
 A search that crashes, stalls or makes a false proposal is replaced by strict runs: some secret
 ones, and the standard runs that it has not made. If they pass, the mark is listed for review. A
 search that stays silent about a failure cannot be detected: it hides a bug that all strict runs
-have missed.
+have missed. Malformed data from any process leaves the submission without a score.
 """
 
 import gc
@@ -19,8 +19,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, redirect_stderr
 from dataclasses import replace
-
-import msgspec
 
 from labkit.authoring.charges import Charges
 from labkit.authoring.exercise import Exercise
@@ -35,10 +33,10 @@ from labkit.errors import BudgetExceeded
 from labkit.explore.scenarios.requests import RequestMismatch
 from labkit.explore.searches.search import MAX_UNDECIDED_SHARE
 from labkit.grade.confined import wire
-from labkit.grade.grades import INFRASTRUCTURE, UNSCORED
+from labkit.grade.grades import INFRASTRUCTURE, NEEDS_REVIEW, UNSCORED
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.budget import BudgetSpent, ResourceBudget
-from labkit.grade.sandboxing.processes import Child, SubmissionError
+from labkit.grade.sandboxing.processes import Child, SubmissionError, unreadable_data
 from labkit.grade.sandboxing.sandbox import Sandbox, SandboxError
 
 # After a part with more events than this, its garbage is collected. Otherwise it would count
@@ -58,7 +56,7 @@ SEARCH_CPU_FACTOR = 5
 
 SEARCH_BROKEN_NOTE = (
     "the search for rare bugs crashed, stalled or gave an invalid answer, so more strict runs "
-    "were made instead. Check whether the code changes labkit"
+    "were made instead"
 )
 UNCONFIRMED_FAILURE_NOTE = (
     "the search for rare bugs reported a failure that did not occur with each node in its own "
@@ -155,6 +153,9 @@ class Scorer(ABC):
         result = PartResult(
             name=part.name, title=part.title, points=0, max=part.points, message=reason, runs=0
         )
+        if status == NEEDS_REVIEW:
+            # The other parts must earn no more than after a crash, so the adversary is skipped.
+            return replace(result, status=status, kind="liveness")
         if status in UNSCORED:
             return replace(result, status=status)
         # A program that has to be stopped makes no progress.
@@ -390,7 +391,7 @@ class Referee(Scorer):
         try:
             with redirect_stderr(io.StringIO()):  # A cluster prints the errors of its nodes.
                 result = self.runs.run_part(part, judge)
-            if child.error is not None and result.cause is None:
+            if child.error and (result.cause is None or child.error.status == NEEDS_REVIEW):
                 raise child.error
             if not result.passed:
                 self.missing_code = child.missing_code | self.missing_code
@@ -440,16 +441,18 @@ class Referee(Scorer):
                     request = wire.Search(
                         exercise=self.exercise.name, part=part.name, seed=seed, waived=part.waived
                     )
-                    reply = channel.exchange(wire.encode(request) + b"\n")
+                    reply = channel.ask(request, wire.decode_searched)
                     child.command(wire.Command("ask"))  # This charges the processor time.
-                    return wire.decode_searched(reply)
+                    return reply
 
                 yield try_seed
-        except (SubmissionError, BudgetSpent, msgspec.MsgspecError, RecursionError) as error:
+        except (SubmissionError, BudgetSpent) as error:
             if isinstance(error, SubmissionError) and error.status == INFRASTRUCTURE:
                 raise
             self._is_search_broken = True
             # The error's text is dropped, because the untrusted process may have chosen it.
+            if error.status == NEEDS_REVIEW:
+                self.problems.append((NEEDS_REVIEW, unreadable_data("the search for rare bugs")))
             raise _SearchBroken from None
 
 

@@ -28,8 +28,9 @@ from labkit.engine.runtime.process import MidStepCrash
 from labkit.engine.runtime.world import ProcessHandle
 from labkit.explore.scenarios.requests import StandIn
 from labkit.grade.confined import wire
+from labkit.grade.grades import NEEDS_REVIEW, OVER_LIMIT
 from labkit.grade.judging import given
-from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.processes import NESTING_LIMIT, Child, unreadable_data
 from labkit.message import Message
 from labkit.node import Node, on
 
@@ -70,7 +71,7 @@ class Builder:
         def launch(cluster: Cluster, machine: Machine, seed: str) -> ProcessHandle:
             name = cluster.programs[machine.id].__name__
             if name in given_classes:
-                refuse = partial(child.fail, "tampered")
+                refuse = partial(child.fail, NEEDS_REVIEW)
                 return given.GivenProcess(child.given, refuse, cluster, machine, seed)
             process = RemoteProcess(
                 child,
@@ -243,17 +244,25 @@ class RemoteProcess:
 
         try:
             answer = self._final_answer(wire.decode_answer(reply))
+            if answer.internal_error:
+                raise wire.WireError(answer.internal_error)
             if answer.seq != self._seq:
                 raise wire.WireError(f"it answered event {answer.seq} when asked about {self._seq}")
             if len(answer.effects) > wire.EFFECT_LIMIT:
-                raise wire.WireError(f"{len(answer.effects):,} effects of one event")
+                raise wire.LimitError(
+                    f"{wire.EFFECT_LIMIT:,} messages, timers, notes and disk writes in one step"
+                )
             self._seq += 1
             for effect in answer.effects:
                 self._apply_effect(effect)
         except MidStepCrash:
             pass  # The node crashed in the middle of the step, so its other effects never happen.
-        except (wire.WireError, msgspec.MsgspecError, RecursionError) as error:
-            raise self._child.fail("tampered", f"{self.id} broke the protocol: {error}") from None
+        except wire.LimitError as limit:
+            raise self._child.fail(OVER_LIMIT, f"{self.id} exceeded the limit of {limit}") from None
+        except RecursionError:
+            raise self._child.fail(OVER_LIMIT, f"{self.id} exceeded {NESTING_LIMIT}") from None
+        except wire.MALFORMED as error:
+            raise self._child.fail(NEEDS_REVIEW, unreadable_data(self.id, error)) from None
 
         if answer.printed:
             self._child.keep_printed(f"{self.id} at {self._network.now:.3f} s: {answer.printed}")
@@ -290,7 +299,7 @@ class RemoteProcess:
                 signer, signature = question.claim
                 reply = self._network.verify(signer, question.digest, signature)
             answer = wire.decode_answer(self._channel.exchange(wire.encode(reply) + b"\n", self.id))
-        raise wire.WireError(f"more than {wire.EFFECT_LIMIT:,} signatures in one event")
+        raise wire.LimitError(f"{wire.EFFECT_LIMIT:,} signatures in one step")
 
     # -- effects
 
@@ -403,7 +412,7 @@ class Mirrors(wire.Makers):
     def _cached_class(self, key: Any, make_class: Callable[[], Any]) -> Any:
         if key not in self._classes:
             if len(self._classes) >= CLASS_LIMIT:
-                raise wire.WireError(f"more than {CLASS_LIMIT} kinds of value")
+                raise wire.LimitError(f"{CLASS_LIMIT} kinds of value")
             self._classes[key] = make_class()
         return self._classes[key]
 

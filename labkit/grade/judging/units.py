@@ -1,6 +1,7 @@
 """Grades an assignment of units. Each task runs in a process of its own."""
 
 import time
+from collections.abc import Callable
 from functools import cache, partial
 
 import msgspec
@@ -15,6 +16,7 @@ from labkit.explore.counterexamples.counterexample_view import sentence
 from labkit.grade.confined import wire
 from labkit.grade.grades import (
     INFRASTRUCTURE,
+    NEEDS_REVIEW,
     FeedbackDetails,
     Grade,
     GradingResult,
@@ -48,6 +50,7 @@ def grade_units(
     participation, notes = _read_progress(job, assignment)
     version = mark_version(assignment.name)
     works = []
+    malformed: list[str] = []
     evidence = FeedbackDetails()
     for unit, notebook in notebooks.items():
         if not notebook:
@@ -55,7 +58,9 @@ def grade_units(
                 f"the unit {unit.name} was not handed in, so its tasks earn nothing. Run "
                 f'`submit("{assignment.name}")`, and hand in the file that it names'
             )
-        run = partial(run_in_process, sandbox, limits or TASK_LIMITS, unit)
+        run = partial(
+            run_in_process, sandbox, limits or TASK_LIMITS, unit, report_malformed=malformed.append
+        )
         work, judged_code = judge_unit(unit, notebook, participation, run)
         for task in work.tasks:
             if task.state == "failed":
@@ -81,6 +86,10 @@ def grade_units(
         secret=job.secret,
         version=version,
     )
+    if malformed:
+        verdict.status = NEEDS_REVIEW
+        verdict.message = malformed[0]
+        verdict.score = None
     return GradingResult(verdict, evidence)
 
 
@@ -114,20 +123,25 @@ def _check_reference(sandbox: Sandbox, unit: Unit, step: str, version: str) -> N
 
 
 def run_in_process(
-    sandbox: Sandbox, limits: SubmissionLimits, unit: Unit, check: StepCheck, program: Sources
+    sandbox: Sandbox,
+    limits: SubmissionLimits,
+    unit: Unit,
+    check: StepCheck,
+    program: Sources,
+    *,
+    report_malformed: Callable[[str], None] = lambda detail: None,
 ) -> str:
     """Judge a task, and return why it fails or "". Raises `SandboxError` if the machine fails."""
     task = wire.Task(unit=unit.name, step=check.name)
     try:
         if not sandbox.confined:
             return unsafe.judge_task(task, program, limits)
-        request = wire.encode(task) + b"\n"
         budget = ResourceBudget(limits)
         with Child(program, (), sandbox, budget, serves="tasks") as child, budget.enforced():
-            return wire.decode_task_judged(child.start().exchange(request, "your code")).failure
+            return child.start().ask(task, wire.decode_task_judged, "your code").failure
     except (SubmissionError, BudgetSpent) as error:
         if error.status == INFRASTRUCTURE:
             raise SandboxError(error.detail) from None
+        if error.status == NEEDS_REVIEW:
+            report_malformed(f"in the task {check.name!r}, {error.detail}")
         return sentence(error.detail)
-    except (msgspec.MsgspecError, RecursionError):
-        return "Your code has interfered with the grader."

@@ -5,7 +5,8 @@ with the seeds that the referee would use. The student's code shares that proces
 so it could forge its result. This side only asks for one part after the other, and keeps the time.
 """
 
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -20,11 +21,11 @@ from labkit.engine.data.tracebacks import MissingCode
 from labkit.errors import LabkitError
 from labkit.explore.counterexamples.counterexample import Counterexample
 from labkit.grade.confined import wire
-from labkit.grade.grades import Job
+from labkit.grade.grades import NEEDS_REVIEW, STATUS_OF, Job
 from labkit.grade.judging.referee import Scorer
 from labkit.grade.sandboxing.budget import BudgetSpent, SubmissionLimits
 from labkit.grade.sandboxing.ordinary import OrdinaryProcess
-from labkit.grade.sandboxing.processes import LoadError, SubmissionError
+from labkit.grade.sandboxing.processes import LoadError, SubmissionError, unreadable_data
 
 SERVER = "labkit.grade.judging.unsafe_server"
 # The limit of real time, as a multiple of the referee's limit of processor time. The referee gives
@@ -98,6 +99,10 @@ class Envelope(msgspec.Struct):
     reply: Any = None
     error: tuple[str, str] | None = None
 
+    def __post_init__(self) -> None:
+        if self.error is not None and self.error[0] not in STATUS_OF:
+            raise ValueError("an unknown status")
+
 
 class Server:
     """The process of one submission.
@@ -132,10 +137,8 @@ class Server:
         except TimeoutError:
             detail = f"judging it took more than {seconds or self.limit:g} s of real time"
             raise BudgetSpent("timeout", detail) from None
-        except (msgspec.MsgspecError, UnicodeError, RecursionError):
-            raise SubmissionError(
-                "tampered", "the program has interfered with the grader"
-            ) from None
+        except wire.MALFORMED as error:
+            raise SubmissionError(NEEDS_REVIEW, unreadable_data("the program", error)) from None
 
     def close(self) -> None:
         """End the process and its children."""
@@ -246,13 +249,12 @@ class UnsafeScorer(Scorer):
     def with_recordings(self) -> list[PartResult]:
         """Return the results, with each counterexample traced if that is possible.
 
-        As in a sandbox, this comes after all parts, so that it cannot affect a mark.
+        As in a sandbox, this comes after all parts, so that it cannot change their points.
         """
         results = list(self.results)
         if self._server is None:
             return results
-        # An error ends all tracing, because a late reply would be taken for the next part's.
-        with suppress(LabkitError, BudgetSpent):
+        with self._after_judging():
             for index, result in enumerate(self.results):
                 failure = (result.found_in, result.cause)
                 if failure in self._traceable:
@@ -260,3 +262,13 @@ class UnsafeScorer(Scorer):
                     text = self._server.ask(request, str, seconds=self._limits.event_wall)
                     results[index] = replace(result, counterexample=Counterexample.from_json(text))
         return results
+
+    @contextmanager
+    def _after_judging(self) -> Iterator[None]:
+        """Ignore the failure of requests that only add to the feedback, but for malformed data."""
+        try:
+            yield
+        except (LabkitError, BudgetSpent) as error:
+            self._end_server()  # A late reply would be taken for that to the next request.
+            if isinstance(error, SubmissionError) and error.status == NEEDS_REVIEW:
+                self.problems.append((error.status, error.detail))

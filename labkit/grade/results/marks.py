@@ -11,6 +11,7 @@ from labkit.grade.grades import (
     GRADED,
     INFRASTRUCTURE,
     MISSING,
+    NEEDS_REVIEW,
     STATUS_OF,
     UNSAFE,
     FeedbackDetails,
@@ -27,6 +28,11 @@ from labkit.grade.submissions.roster import Roster
 from labkit.grade.submissions.sheets import number
 
 FEEDBACK = "feedback"  # the folder of the students' pages
+REVIEW_ADVICE = (
+    "the cause may be a bug in labkit. Read the code on the feedback page, and if it is an "
+    "ordinary answer, grade that notebook alone with --unsafe. In any case enter a mark in the "
+    "LMS, which may otherwise keep an earlier one or leave the assignment out of the total"
+)
 
 
 @dataclass
@@ -99,6 +105,8 @@ class Mark:
         if verdict.status not in ("ok", "wrong", MISSING):
             prefix = "" if self.status == GRADED else f"{self.status}: "
             reasons.append(prefix + verdict.message)
+        if verdict.status == NEEDS_REVIEW:
+            reasons.append(REVIEW_ADVICE)
         if verdict.search_failed:
             reasons.append(
                 "the adversary's points were awarded, but its search broke or reported a failure "

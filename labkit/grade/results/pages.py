@@ -56,9 +56,13 @@ EXPLANATIONS = {
         "Your code ended its process",
         f"A node must not call os._exit or crash the interpreter. {POINTS_KEPT}",
     ),
-    "tampered": (
-        "Your code interfered with the grader",
-        f"It sent the grader data that no node can send. {STAFF_REVIEW}",
+    "limit exceeded": (
+        "A limit of the grader was exceeded",
+        f"Your code was stopped, and the message names the limit. {POINTS_KEPT}",
+    ),
+    "needs review": (
+        "No score yet",
+        f"This may be a fault of the grader, so your work has no mark yet. {STAFF_REVIEW}",
     ),
     "does not load": (
         "No score yet: your code does not load on the grader",
@@ -119,7 +123,7 @@ def feedback_page(mark: Mark, evidence: FeedbackDetails) -> str:
     """The page that a student gets back."""
     verdict = mark.verdict
     headline, explanation = EXPLANATIONS[verdict.status]
-    if verdict.units:
+    if verdict.units and verdict.score is not None:
         headline = verdict.message
         explanation = RULE
     counterexamples = {

@@ -15,7 +15,7 @@ from pathlib import Path
 from labkit.catalog import current_course
 from labkit.catalog.importer import VARIABLE
 from labkit.explore.runs.repeatability import HASH_SEED
-from labkit.grade.grades import INFRASTRUCTURE
+from labkit.grade.grades import INFRASTRUCTURE, OVER_LIMIT
 from labkit.grade.sandboxing import keeper
 from labkit.grade.sandboxing.processes import EXTERNAL_SIGNALS, SubmissionError
 from labkit.grade.sandboxing.sandbox import LABKIT, SandboxError
@@ -82,7 +82,7 @@ class OrdinaryProcess:
 
         Raises:
             TimeoutError: `seconds` has reached the `limit`.
-            SubmissionError: The process has ended.
+            SubmissionError: The process has ended, or its reply is too long.
         """
         assert self._keeper.stdin is not None
         with suppress(OSError):  # If the process has ended, its missing reply will show that.
@@ -102,7 +102,7 @@ class OrdinaryProcess:
         with self._keeper.stdout as output:
             while (line := output.readline(MAX_REPLY_BYTES)).endswith(b"\n"):
                 self._replies.put(line)
-        self._replies.put(b"")
+        self._replies.put(line)  # It is incomplete, or too long.
 
     def _next_reply(self, limit: float) -> bytes:
         while self.seconds < limit:
@@ -111,9 +111,12 @@ class OrdinaryProcess:
             except queue.Empty:
                 self.seconds += WAIT_SECONDS
                 continue
-            if not reply:
-                raise self._diagnose_end()
-            return reply
+            if reply.endswith(b"\n"):
+                return reply
+            if len(reply) == MAX_REPLY_BYTES:
+                detail = f"the program exceeded the limit of {MAX_REPLY_BYTES >> 20} MB in a result"
+                raise SubmissionError(OVER_LIMIT, detail)
+            raise self._diagnose_end()
         raise TimeoutError
 
     def _diagnose_end(self) -> SubmissionError:
@@ -121,7 +124,7 @@ class OrdinaryProcess:
         try:
             status = self._keeper.wait(timeout=EXIT_SECONDS)
         except subprocess.TimeoutExpired:
-            return SubmissionError("tampered", "the program has interfered with the grader")
+            return SubmissionError("crashed", "the program closed its connection to the grader")
         signal_names = {keeper.SIGNAL_STATUS + number: number.name for number in signal.Signals}
         if status < 0 or signal_names.get(status) in EXTERNAL_SIGNALS:
             return SubmissionError(INFRASTRUCTURE, "the program's process was ended from outside")

@@ -12,9 +12,9 @@ import socket
 import struct
 import subprocess
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, TypeVar
 
 import msgspec
 
@@ -25,7 +25,7 @@ from labkit.engine.data.tracebacks import MissingCode, SourceLocation, compile_c
 from labkit.errors import LabkitError
 from labkit.grade.confined import wire
 from labkit.grade.confined.program import EARLIER
-from labkit.grade.grades import INFRASTRUCTURE
+from labkit.grade.grades import INFRASTRUCTURE, NEEDS_REVIEW, OVER_LIMIT
 from labkit.grade.sandboxing import sandbox
 from labkit.grade.sandboxing.budget import ResourceBudget, SubmissionLimits
 from labkit.grade.sandboxing.sleeping import is_tree_asleep
@@ -38,6 +38,7 @@ IDLE_CPU_SECONDS = 0.01
 MIN_MEMORY_BYTES = 64 << 20
 REPLIES_PER_CPU_QUERY = 2_000  # replies between two updates of the processor time in the budget
 TOTAL_PRINT_LIMIT = 10_000  # Printed output is discarded once this many characters are stored.
+NESTING_LIMIT = "Python's recursion limit with a deeply nested value"
 
 # A confined process cannot send signals, so these come from the system or from a person.
 EXTERNAL_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP", "SIGINT", "SIGQUIT")
@@ -45,10 +46,11 @@ EXTERNAL_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP", "SIGINT", "SIGQUIT")
 # The module of `labkit.grade.confined` that a process runs: a single node, whole clusters with a
 # lab's checks, or a task of a unit.
 Server = Literal["child", "search", "tasks"]
+Reply = TypeVar("Reply")
 
 
 class SubmissionError(LabkitError):
-    """A submission's process crashed, exceeded a limit or broke the protocol.
+    """A submission's process crashed, exceeded a limit or sent malformed data.
 
     `status` is the status that its grade gets, and `detail` says what happened.
     """
@@ -57,6 +59,12 @@ class SubmissionError(LabkitError):
         super().__init__(detail)
         self.status = status
         self.detail = detail
+
+
+def unreadable_data(source: str, reason: object = "") -> str:
+    """Describe malformed data without blame, since a bug in labkit can cause it too."""
+    detail = f"the grader could not read the data from {source}"
+    return f"{detail} ({reason!s:.200})" if reason else detail
 
 
 class LoadError(LabkitError):
@@ -229,11 +237,7 @@ class Child:
         load_only_boot = wire.Boot(
             id="", program="", peers=[], nodes=[], reach=None, seed="", stored=None, traced=False
         )
-        try:
-            loaded = wire.decode_loaded(channel.exchange(wire.encode(load_only_boot) + b"\n"))
-        except (msgspec.MsgspecError, RecursionError) as error:
-            detail = f"its cells wrote to the referee while they were loaded ({error})"
-            raise self.fail("tampered", detail) from None
+        loaded = channel.ask(load_only_boot, wire.decode_loaded)
         channel.kill()
         if not loaded.ok:
             raise LoadError(loaded.reason, loaded.traceback)
@@ -360,6 +364,18 @@ class Channel:
         # The timeout is a `struct timeval`: seconds and microseconds.
         link.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("@ll", SEND_TIMEOUT, 0))
 
+    def ask(
+        self, request: msgspec.Struct, decode: Callable[[bytes], Reply], name: str = "the program"
+    ) -> Reply:
+        """Like `exchange`, but encode the request and decode the reply."""
+        line = self.exchange(wire.encode(request) + b"\n", name)
+        try:
+            return decode(line)
+        except RecursionError:
+            raise self._child.fail(OVER_LIMIT, f"{name} exceeded {NESTING_LIMIT}") from None
+        except wire.MALFORMED as error:
+            raise self._child.fail(NEEDS_REVIEW, unreadable_data(name, error)) from None
+
     def exchange(self, line: bytes, name: str = "it") -> bytes:
         """Send one line and return the reply.
 
@@ -368,7 +384,7 @@ class Channel:
             name: How error messages refer to the process.
 
         Raises:
-            SubmissionError: The process has ended, exceeded a limit or broken the protocol.
+            SubmissionError: The process has ended, exceeded a limit or sent malformed data.
         """
         child = self._child
         link = self._link
@@ -379,14 +395,14 @@ class Channel:
         try:
             link.sendall(line)
         except BlockingIOError:
-            raise child.fail("timeout", f"{name} did not read its input") from None
+            raise child.fail("timeout", f"{name} read no input for {SEND_TIMEOUT} s") from None
         except OSError:
             raise self._diagnose_hangup(name) from None
 
         reply = self._read_reply(name)
         child.count(len(reply))
         if reply.find(b"\n") != len(reply) - 1:  # A second line would be an unrequested reply.
-            raise child.fail("tampered", f"{name} sent data that the referee had not asked for")
+            raise child.fail(NEEDS_REVIEW, unreadable_data(name, "two replies to one request"))
         return reply
 
     def _read_reply(self, name: str) -> bytes:
@@ -476,6 +492,8 @@ class Channel:
             if code == wire.MEMORY_EXIT:
                 detail = f"{name} needed more than {self._memory_limit_bytes >> 20} MB"
                 return child.fail("out of memory", detail)
+            if code == wire.NESTING_EXIT:
+                return child.fail(OVER_LIMIT, f"{name} exceeded {NESTING_LIMIT}")
             return child.fail("crashed", f"{name} ended its own process (exit status {code})")
 
         signal_number = os.WTERMSIG(exit_status.status)
@@ -487,7 +505,8 @@ class Channel:
         if (
             exit_status.peak > self._memory_limit_bytes / 2
         ):  # Probably an allocation failed in C code.
-            return child.fail("out of memory", f"{name} ran out of memory")
+            detail = f"{name} ran out of its {self._memory_limit_bytes >> 20} MB of memory"
+            return child.fail("out of memory", detail)
 
         signal_name = signal.Signals(signal_number).name
         if signal_name in EXTERNAL_SIGNALS:

@@ -132,8 +132,8 @@ def test_an_ill_typed_message_never_reaches_a_given_node():
         "'Ask', 'n': ['many']}, None, None])\n",
     )
     outcome = graded(forged)
-    assert (outcome.status, outcome.result.score) == ("tampered", 0), outcome
-    assert "c sent bank what no Ask can be" in outcome.message
+    assert (outcome.status, outcome.result.score) == ("needs review", 0), outcome
+    assert "the data from c (its Ask for bank: " in outcome.message
 
 
 @pytest.mark.usefixtures("sandbox")

@@ -69,7 +69,6 @@ def test_a_failure_shows_the_students_lines_and_output():
     "sabotage",
     [
         "os._exit(3)",
-        "os.write(3, b'{}\\n')",
         "sys._getframe(1).f_locals['self'].note('another run')",
         "sum(range(10**12))",
     ],
