@@ -12,7 +12,7 @@ from typing import Any
 from labkit.authoring.charges import Charges
 from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.parts import Adversary, AnyPart, Build, Judge, Part, copy_part
-from labkit.authoring.python_mistakes import find_mistake, find_shared_state
+from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.seeds import seeds_from
 from labkit.catalog import CourseError
@@ -432,11 +432,4 @@ class Exercise:
             return replace(
                 result, slip=find_mistake(texts, failure_messages, self.watched_attributes)
             )
-
-        if shared_state := find_shared_state(texts):
-            warning = (
-                f"{shared_state}. The grader runs each node in its own process, so its result may "
-                "differ"
-            )
-            return replace(result, notes=(warning,))
         return result

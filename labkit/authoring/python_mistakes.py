@@ -22,7 +22,6 @@ MUTATORS = {
     "add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem",
     "popleft", "remove", "reverse", "setdefault", "sort", "update",
 }  # fmt: skip
-READING_MUTATORS = ("pop", "popitem", "popleft", "setdefault")  # these also return an element
 # Functions that make a mutable container.
 CONTAINERS = ("set", "list", "dict", "defaultdict", "deque", "Counter", "OrderedDict", "fromkeys")
 # A container is followed through this many assignments to other names.
@@ -49,18 +48,8 @@ def find_mistake(texts: Sequence[str], failure: str, attributes: Collection[str]
         unwritten_methods,
         properties,
         _call_mistakes(tree),
-        _shared_state_mistakes(tree),
         _shared_item_mistakes(tree),
     )
-    return _first_mistake(mistakes)
-
-
-def find_shared_state(texts: Sequence[str]) -> str:
-    """Like `find_mistake`, but look only for state in a class attribute or a global variable."""
-    return _first_mistake(_shared_state_mistakes(_parse_cells(texts)))
-
-
-def _first_mistake(mistakes: Iterator[str]) -> str:
     try:
         return next(mistakes, "")
     except RecursionError:  # Code that is nested this deeply gets its verdict without a hint.
@@ -315,106 +304,8 @@ def _aliases(item: _Place, nodes: Sequence[ast.AST]) -> set[_Place]:
     return places
 
 
-# --- State that all nodes share
-
-
-class _Accesses:
-    """How a program's methods use variables and attributes, given as text such as "self.log".
-
-    Attributes:
-        assigned: The targets of assignments.
-        mutated: The objects that are changed in place.
-        read: The expressions whose value is used, other than just to change it in place.
-        declared_global: The names in `global` statements.
-        local: The parameters and the local variables.
-    """
-
-    def __init__(self, tree: ast.Module):
-        nodes = [node for _, method in _methods(tree) for node in ast.walk(method)]
-        self.assigned = {ast.unparse(node) for node in nodes if _is_store(node)}
-
-        self.declared_global: set[str] = set()
-        parameters = set()
-        for node in nodes:
-            if isinstance(node, ast.Global):
-                self.declared_global.update(node.names)
-            elif isinstance(node, ast.arg):
-                parameters.add(node.arg)
-        self.local = (self.assigned - self.declared_global) | parameters
-
-        mutated_nodes = set(mutated_objects(nodes))
-        # Changing `table[key]` in place changes `table`.
-        self.mutated = {ast.unparse(node).partition("[")[0] for node in mutated_nodes}
-
-        attributes = [node for node in nodes if isinstance(node, ast.Attribute)]
-        also_read = {node.value for node in attributes if node.attr in READING_MUTATORS}
-        write_only = mutated_nodes - also_read
-        loads = [node for node in nodes if _is_load(node) and node not in write_only]
-        self.read = {ast.unparse(node) for node in loads}
-
-    def keeps_state_in_global(self, name: str) -> bool:
-        is_reassigned = name in self.declared_global and name in self.assigned
-        is_changed = is_reassigned or name in self.mutated
-        return is_changed and name in self.read and name not in self.local
-
-    def keeps_state_in_class(self, class_name: str, name: str, initial: ast.expr | None) -> bool:
-        via_instance = f"self.{name}"
-        via_class = {
-            f"{owner}.{name}" for owner in (class_name, "type(self)", "self.__class__", "cls")
-        }
-        # An assignment to `self.name` gives each node a value of its own.
-        changed_via_instance = (
-            _is_container(initial)
-            and via_instance in self.mutated
-            and via_instance not in self.assigned
-        )
-        changed_via_class = not via_class.isdisjoint(self.mutated | self.assigned)
-        is_read = not self.read.isdisjoint({via_instance, *via_class})
-        return is_read and (changed_via_instance or changed_via_class)
-
-
-def _shared_state_mistakes(tree: ast.Module) -> Iterator[str]:
-    """Report the global variables and class attributes that methods both change and read.
-
-    State that is only written, such as a log for debugging, cannot affect a run.
-    """
-    accesses = _Accesses(tree)
-    for name, assignment in _assignments(tree.body):
-        if accesses.keeps_state_in_global(name):
-            yield (
-                f"{_cite_line(assignment)} keeps state in a global variable, "
-                f"{_shared_state_advice(name)}"
-            )
-    for cls in _classes(tree):
-        for name, assignment in _assignments(cls.body):
-            if accesses.keeps_state_in_class(cls.name, name, assignment.value):
-                line = _cite_line(assignment, cls)
-                yield f"{line} keeps state in a class attribute, {_shared_state_advice(name)}"
-
-
-def _shared_state_advice(name: str) -> str:
-    return (
-        f"which all nodes and runs in a notebook share: set `self.{name.lower()}` in `start` or "
-        "`__init__` instead"
-    )
-
-
-def _assignments(body: Iterable[ast.stmt]) -> Iterator[tuple[str, ast.Assign | ast.AnnAssign]]:
-    """Yield each statement that assigns to a plain name, with that name."""
-    for statement in body:
-        match statement:
-            case ast.Assign(targets=[ast.Name(id=name), *_]):
-                yield name, statement
-            case ast.AnnAssign(target=ast.Name(id=name)):
-                yield name, statement
-
-
 def _is_load(node: ast.AST) -> bool:
     return isinstance(getattr(node, "ctx", None), ast.Load)
-
-
-def _is_store(node: ast.AST) -> bool:
-    return isinstance(getattr(node, "ctx", None), ast.Store)
 
 
 def _is_container(value: ast.expr | None) -> bool:

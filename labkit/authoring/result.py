@@ -101,6 +101,7 @@ class ExerciseResult:
         parts: The results of the exercise's parts, in order.
         notes: Sentences without their full stop, such as where a passing program was saved.
         slip: A Python mistake, such as a missing `await`, if a part failed.
+        has_shared_state: Whether a note warns of state that is kept outside the nodes.
         unrun_edit: A warning that the saved notebook has newer code than the one that was judged.
         retried: A sentence that says what has become of the last failure, if there was one.
         version_warning: Sentences that say how the checks differ from the instructor's.
@@ -118,6 +119,7 @@ class ExerciseResult:
     parts: tuple[PartResult, ...]
     notes: tuple[str, ...] = ()
     slip: str = ""
+    has_shared_state: bool = False
     unrun_edit: str = ""
     retried: str = ""
     version_warning: str = ""

@@ -20,6 +20,7 @@ from labkit.authoring.parts import RUNS_VARIABLE, Build, Part, waiving
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.result_view import so_far_html
+from labkit.authoring.shared_state import SharedState, sample_runs, shared_state_notes
 from labkit.authoring.survived import Survived
 from labkit.catalog import CourseError, Lab, UnitAssignment, current_course
 from labkit.catalog.schedule import describe_deadline
@@ -31,7 +32,14 @@ from labkit.course.notebook.overview import link_after
 from labkit.course.notebook.progress import record_lab, recorded_share
 from labkit.course.notebook.version_warnings import added_to_errors, version_warning
 from labkit.course.program import skipped_cells
-from labkit.course.program.answer import Find, answer, earlier_labs, run_program, unavailable_labs
+from labkit.course.program.answer import (
+    ClassFinder,
+    Find,
+    answer,
+    earlier_labs,
+    run_program,
+    unavailable_labs,
+)
 from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook, saved_program
 from labkit.course.program.definitions import statements
 from labkit.course.program.kernel import executed_cells
@@ -52,7 +60,7 @@ from labkit.explore.counterexamples import last_failure
 from labkit.explore.counterexamples.counterexample_view import sentence
 from labkit.explore.counterexamples.muted_output import is_worth_repeating, output_note, run_aloud
 from labkit.explore.runs.experiment import Plan
-from labkit.explore.runs.repeatability import MakeRun, repeatability_warning
+from labkit.explore.runs.repeatability import repeatability_warning
 from labkit.explore.searches.batches import Task
 from labkit.explore.searches.workers import Workers
 from labkit.view.kernel import shell
@@ -213,7 +221,7 @@ def _remember(
     remembered.remember(lab, retrials.failures, notebook)
 
 
-def _as_graded(find: Find, program: Program) -> tuple[Find, Program]:
+def _as_graded(find: ClassFinder, program: Program) -> tuple[ClassFinder, Program]:
     """Load a program on the reference answers to earlier labs, or note that they are missing."""
     if missing_labs := unavailable_labs(program):
         note = (
@@ -236,9 +244,9 @@ def _with_score_note(
         return result
 
     # The grader repeats only the standard runs. Even those may go differently there: it builds on
-    # the reference answers, and a slip such as a global variable is not shared between its nodes.
+    # the reference answers, and a global variable is not shared between its nodes.
     has_other_runs = not all(part.is_standard for part in result.parts)
-    if result.score < result.max and (has_other_runs or uses_own_labs or result.slip):
+    if result.score < result.max and (has_other_runs or uses_own_labs or result.has_shared_state):
         return replace(result, score_note=ESTIMATE_NOTE)
     return replace(result, score_note=UPPER_BOUND_NOTE)
 
@@ -410,7 +418,7 @@ def _normalized_statements(program: Program) -> set[str]:
 
 def _evaluate(
     exercise: Exercise,
-    find: Find,
+    find: ClassFinder,
     program: Program,
     seeds: Sequence[int] | None,
     **options: Any,
@@ -418,6 +426,8 @@ def _evaluate(
     """Judge a program while showing the progress. The options are those of `evaluate`."""
     progress = _ProgressDisplay([part.name for part in exercise.parts])
     workers = Workers(count=None)
+    shared_state = SharedState(find.live_globals)
+    state_notes: list[str] = []
     warning = None
     try:
         build = builder(find, exercise.nodes[0])
@@ -434,10 +444,15 @@ def _evaluate(
                 task_in_worker=partial(_task_of_part, exercise.name, find),
                 **options,
             )
-            # A failure that has a replay was repeated, and the learner is waiting for its report.
-            if not result.is_provisional and not _shows_replay(result):
-                with suppress(KeyboardInterrupt):  # The verdict is complete without this.
-                    warning = repeatability_warning(_sample_of_runs(exercise, build, result, seeds))
+            with suppress(KeyboardInterrupt):  # The verdict is complete without these warnings.
+                runs = [] if result.is_provisional else sample_runs(exercise, result.parts, seeds)
+                variables = shared_state.find(exercise, build, runs, program.cells)
+                state_notes = shared_state_notes(variables, program.own)
+                # A failure that has a replay was repeated already.
+                if not state_notes and not _shows_replay(result):
+                    warning = repeatability_warning(
+                        partial(exercise.part(name).run, build, seed) for name, seed in runs
+                    )
     except Exception as error:
         raise CourseError(sentence(_explain_error_in_checks(error, program))) from error
     finally:
@@ -446,10 +461,10 @@ def _evaluate(
     for part in result.parts:
         if part.counterexample is result.counterexample:
             last_failure.remember(part.counterexample, result.exercise, part.found_in)
-    notes = [*program.notes, *result.notes, *limitations(), *workers.notes]
+    notes = [*state_notes, *program.notes, *result.notes, *limitations(), *workers.notes]
     if warning is not None:
         notes.append(warning.removesuffix("."))
-    result = replace(result, notes=tuple(notes))
+    result = replace(result, notes=tuple(notes), has_shared_state=bool(state_notes))
     if result.is_provisional:
         return result
     if seeds is not None and len(seeds) == 1 and not _shows_replay(result):
@@ -493,20 +508,6 @@ def _output_note(result: ExerciseResult) -> str:
     first_part = next((part for part in result.parts if part.muted), result.parts[0])
     one_run = f'check("{result.exercise}", part="{first_part.found_in}", seed={muted.seed})'
     return output_note(muted, result.counterexample, one_run)
-
-
-def _sample_of_runs(
-    exercise: Exercise, build: Build, result: ExerciseResult, seeds: Sequence[int] | None
-) -> Iterator[MakeRun]:
-    """Yield one run of each part that was judged: a failing one, or else its first."""
-    for part_result in result.parts:
-        part = exercise.part(part_result.found_in)
-        if not isinstance(part, Part) or part_result.status:
-            continue
-        seed = part_result.seed
-        if seed is None:
-            seed = seeds[0] if seeds else 0
-        yield partial(part.run, build, seed)
 
 
 def _explain_error_in_checks(error: Exception, program: Program) -> str:

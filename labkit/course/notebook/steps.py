@@ -15,6 +15,7 @@ from labkit.authoring.exercise import builder
 from labkit.authoring.parts import Judge, Part
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result_view import warning_html
+from labkit.authoring.shared_state import SharedState, name_variables
 from labkit.authoring.step_check import StepCheck
 from labkit.catalog import CourseError, Unit, current_course, import_file
 from labkit.catalog.cells import unwritten
@@ -346,6 +347,7 @@ def _verdict(
     if problem := answer.outdated or _definition_error(check, program):
         return StepVerdict(problem, wrong=True)
 
+    shared_state = SharedState(program.namespace)
     failures = notebook.setdefault(FAILURES_VARIABLE, {}).setdefault(check.name, [])
     # Nobody has played the challenges of a solved notebook.
     if check.repairs is not None and not sealed.solved():
@@ -355,6 +357,12 @@ def _verdict(
     own_code = [source for _, source in answer.sources]
     if not verdict.passed and (mistake := find_mistake(own_code, verdict.message)):
         return StepVerdict(sentence(mistake), wrong=True, remarks=verdict.remarks)
+    if not verdict.passed and (names := name_variables(shared_state.look(), own_code)):
+        remark = Remark(
+            f"Your code has changed state that all nodes and runs share: {names}. To give each "
+            "node its own, create it in `start`, as an attribute of `self`."
+        )
+        return replace(verdict, remarks=(remark, *verdict.remarks))
     return verdict
 
 

@@ -26,7 +26,7 @@ from labkit.node import Node, as_node, undefined_node
 Find = Callable[[str], type[Node]]  # looks up one of a program's node classes by name
 
 
-def answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> tuple[Find, Program]:
+def answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> tuple[ClassFinder, Program]:
     """Load the learner's answer from a running notebook.
 
     Outside IPython there are no cells, so the classes are taken as they are and the program is
@@ -44,7 +44,7 @@ def answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -> tuple[Fi
         CourseError: The answer is incomplete or does not run.
     """
     program = executed_program(lab, names, notebook) if is_notebook(notebook) else Program()
-    find = run_program(program) if program.cells else _ClassFinder(notebook)
+    find = run_program(program) if program.cells else ClassFinder(notebook)
     for name in names:
         find(name)  # raises if the name is missing or is not a node class
     return find, program
@@ -101,7 +101,7 @@ def _explain_missing_name(program: Program, notebook: Mapping[str, Any]) -> str:
 
 def run_program(
     program: Program, *, own_earlier_labs: bool = True, module: ModuleType | None = None
-) -> Find:
+) -> ClassFinder:
     """Run a program, and return a function that finds its node classes by name.
 
     Args:
@@ -136,7 +136,7 @@ def run_program(
     placeholders = {name: undefined_node(name) for name in program.missing}
     # The given names take precedence, so that a program cannot replace the lab's own nodes.
     run_again = partial(run_program, program, own_earlier_labs=own_earlier_labs)
-    return _ClassFinder(namespace | given | placeholders, run_again)
+    return ClassFinder(namespace | given | placeholders, run_again, namespace)
 
 
 def _explain_exception(error: Exception, program: Program) -> str:
@@ -156,15 +156,22 @@ def _explain_exception(error: Exception, program: Program) -> str:
     return f"{location} raises {type(error).__name__}: {str(error).rstrip('.')}. {advice}"
 
 
-class _ClassFinder:
+class ClassFinder:
     """A `Find` that can be sent to another process.
 
     Args:
-        namespace: The program's globals.
+        namespace: Where the classes are looked up.
         run_again: Makes the finder from the program's source. Without it, the classes are sent.
+        live_globals: The globals that the program's functions use, if it has its own module.
     """
 
-    def __init__(self, namespace: Mapping[str, Any], run_again: Callable[[], Find] | None = None):
+    def __init__(
+        self,
+        namespace: Mapping[str, Any],
+        run_again: Callable[[], Find] | None = None,
+        live_globals: dict[str, Any] | None = None,
+    ):
+        self.live_globals = live_globals or {}
         self._namespace = namespace
         self._run_again = run_again
         self._classes: dict[str, type[Node]] = {}
@@ -189,7 +196,7 @@ class _ClassFinder:
         if self._run_again is not None:
             return self._run_again, ()
         classes = {name: value for name, value in self._namespace.items() if _is_node_class(value)}
-        return _ClassFinder, (classes | self._classes,)
+        return ClassFinder, (classes | self._classes,)
 
 
 def _is_node_class(value: Any) -> TypeGuard[type[Node]]:

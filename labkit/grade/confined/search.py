@@ -17,6 +17,7 @@ import labkit.protocols
 from labkit.authoring.exercise import Exercise, builder
 from labkit.authoring.measure import Measure
 from labkit.authoring.parts import Part, waiving
+from labkit.authoring.shared_state import SharedState
 from labkit.catalog import current_course
 from labkit.catalog.plugins import PROTOCOLS
 from labkit.engine.runtime.loop import VirtualLoop
@@ -51,7 +52,8 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     """Load the program, then answer the referee's requests."""
     sys.stdout = sys.stderr = Printed()
     load(program, program.nodes, code or compiled(program))
-    build = builder(vars(sys.modules["__main__"]).__getitem__, program.nodes[0])
+    namespace = vars(sys.modules["__main__"])
+    build = builder(namespace.__getitem__, program.nodes[0])
     stop_endless_loops(current_step)
 
     @cache
@@ -63,6 +65,12 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
     with link.makefile("rb") as lines:
         for line in collecting_garbage(lines):
             request = wire.decode_search(line)
+            if isinstance(request, wire.FindSharedState):
+                exercise = _exercises[request.exercise]
+                state = SharedState(namespace)
+                variables = state.find(exercise, build, request.runs, program.cells)
+                link.sendall(wire.encode(variables) + b"\n")
+                continue
             measure = _exercises[request.exercise].part(request.part).measure
             experiment = experiment_of(request.exercise, request.part, request.waived)
             answer = try_seed(experiment, measure, request.seed)

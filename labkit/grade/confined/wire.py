@@ -128,13 +128,20 @@ class Event(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
     machines: list[tuple[str, bool]] | None = None
 
 
-class Search(msgspec.Struct, forbid_unknown_fields=True):
+class Search(msgspec.Struct, forbid_unknown_fields=True, tag=True):
     """Tells the search process to make a part's run with this seed."""
 
     exercise: str
     part: str
     seed: int
     waived: tuple[str, ...] = ()  # as in `Part`
+
+
+class FindSharedState(msgspec.Struct, forbid_unknown_fields=True, tag=True):
+    """Asks a process that holds whole clusters for the result of `SharedState.find`."""
+
+    exercise: str
+    runs: list[tuple[str, int]]
 
 
 class Task(msgspec.Struct, forbid_unknown_fields=True):
@@ -315,7 +322,8 @@ decode_command = msgspec.json.Decoder(Command).decode
 decode_exit_status = msgspec.json.Decoder(ExitStatus).decode
 decode_first_line = msgspec.json.Decoder(Boot | Rerun).decode
 decode_event = msgspec.json.Decoder(Event).decode
-decode_search = msgspec.json.Decoder(Search).decode
+decode_search = msgspec.json.Decoder(Search | FindSharedState).decode
+decode_variables = msgspec.json.Decoder(list[tuple[str, ...]]).decode
 decode_searched = msgspec.json.Decoder(Searched).decode
 decode_task = msgspec.json.Decoder(Task).decode
 decode_task_judged = msgspec.json.Decoder(TaskJudged).decode

@@ -280,6 +280,7 @@ def run(
     try:
         with budget.enforced(), Referee(exercise, program, sandbox, secret, budget) as referee:
             referee.judge()
+        state_notes = referee.shared_state_notes()
     except LoadError as error:
         return _load_failure(error, program, sandbox)
     except (SubmissionError, BudgetSpent) as error:
@@ -299,7 +300,7 @@ def run(
         result,
         printed=referee.printed,
         events=referee.events,
-        notes=referee.runs.notes,
+        notes=[*state_notes, *referee.runs.notes],
         cpu=cpu,
         seeds=referee.runs.seeds,
         strict_runs=referee.results[-1].runs if isinstance(exercise.parts[-1], Adversary) else 0,
@@ -318,6 +319,7 @@ def _run_unsafely(
         with unsafe.UnsafeScorer(exercise, program, job, limits) as scorer:
             scorer.judge()
             results = scorer.with_recordings()
+            state_notes = scorer.shared_state_notes()
     except LoadError as error:
         return _load_failure(error, program, NO_SANDBOX)
     except (SubmissionError, BudgetSpent) as error:
@@ -328,7 +330,7 @@ def _run_unsafely(
         status,
         message,
         exercise.result(results, program.own),
-        notes=scorer.notes,
+        notes=[*state_notes, *scorer.notes],
         seeds=scorer.seeds,
         search_runs=scorer.searched,
         search_failed=scorer.search_failed,

@@ -17,7 +17,7 @@ import gc
 import io
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, redirect_stderr
+from contextlib import AbstractContextManager, contextmanager, redirect_stderr, suppress
 from dataclasses import replace
 
 from labkit.authoring.charges import Charges
@@ -26,6 +26,7 @@ from labkit.authoring.labs import place_in_lab
 from labkit.authoring.parts import Adversary, AnyPart, Judge, Part
 from labkit.authoring.result import PartResult
 from labkit.authoring.seeds import seeds_from
+from labkit.authoring.shared_state import sample_runs, shared_state_notes
 from labkit.course.program.assembly import Program
 from labkit.engine.data.shortening import shorten
 from labkit.engine.data.tracebacks import MissingCode
@@ -36,7 +37,7 @@ from labkit.grade.confined import wire
 from labkit.grade.grades import INFRASTRUCTURE, NEEDS_REVIEW, UNSCORED
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.budget import BudgetSpent, ResourceBudget
-from labkit.grade.sandboxing.processes import Child, SubmissionError, unreadable_data
+from labkit.grade.sandboxing.processes import Channel, Child, SubmissionError, unreadable_data
 from labkit.grade.sandboxing.sandbox import Sandbox, SandboxError
 
 # After a part with more events than this, its garbage is collected. Otherwise it would count
@@ -415,9 +416,34 @@ class Referee(Scorer):
             child.close()
             self._child = None
 
+    def shared_state_notes(self) -> list[str]:
+        """Return the warning about state outside the nodes, if any. Call this after `judge`."""
+        runs = sample_runs(self.exercise, self.results)
+        if runs:
+            with suppress(_SearchBroken), self._start_search() as (_, channel):
+                request = wire.FindSharedState(self.exercise.name, runs)
+                variables = channel.ask(request, wire.decode_variables)
+                return shared_state_notes(variables, self.program.own)
+        return []
+
     @contextmanager
     def _search_process(self, part: Part) -> Iterator[TrySeed]:
-        """Provide a search process for a part's runs, on a budget of its own.
+        """Provide a search process for a part's runs. This raises what `_start_search` raises."""
+        with self._start_search() as (child, channel):
+
+            def try_seed(seed: int) -> wire.Searched:
+                request = wire.Search(
+                    exercise=self.exercise.name, part=part.name, seed=seed, waived=part.waived
+                )
+                reply = channel.ask(request, wire.decode_searched)
+                child.command(wire.Command("ask"))  # This charges the processor time.
+                return reply
+
+            yield try_seed
+
+    @contextmanager
+    def _start_search(self) -> Iterator[tuple[Child, Channel]]:
+        """Provide a process that runs whole clusters, on a budget of its own.
 
         Raises:
             _SearchBroken: This process, or that of an earlier part, has failed.
@@ -436,16 +462,7 @@ class Referee(Scorer):
             ):
                 channel = child.start(share=2)
                 channel.cpu *= SEARCH_CPU_FACTOR
-
-                def try_seed(seed: int) -> wire.Searched:
-                    request = wire.Search(
-                        exercise=self.exercise.name, part=part.name, seed=seed, waived=part.waived
-                    )
-                    reply = channel.ask(request, wire.decode_searched)
-                    child.command(wire.Command("ask"))  # This charges the processor time.
-                    return reply
-
-                yield try_seed
+                yield child, channel
         except (SubmissionError, BudgetSpent) as error:
             if isinstance(error, SubmissionError) and error.status == INFRASTRUCTURE:
                 raise

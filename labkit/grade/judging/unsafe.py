@@ -14,8 +14,8 @@ import msgspec
 
 from labkit.authoring.exercise import Exercise
 from labkit.authoring.parts import AnyPart
-from labkit.authoring.python_mistakes import find_shared_state
 from labkit.authoring.result import PartResult
+from labkit.authoring.shared_state import Variable, sample_runs, shared_state_notes
 from labkit.course.program.assembly import Program
 from labkit.engine.data.tracebacks import MissingCode
 from labkit.errors import LabkitError
@@ -72,7 +72,7 @@ class JudgeTask(msgspec.Struct, tag=True):
     cells: list[tuple[str, str]]
 
 
-Request = Load | JudgePart | Record | JudgeTask
+Request = Load | JudgePart | Record | JudgeTask | wire.FindSharedState
 
 
 class PartJudged(msgspec.Struct, kw_only=True):
@@ -183,11 +183,6 @@ class UnsafeScorer(Scorer):
         self.seeds: list[int] = []
         self.searched = 0
         self.search_failed = False
-        if shared_state := find_shared_state(program.own):
-            self.notes.append(
-                f"{shared_state}. Without a sandbox, all nodes ran in one process, as in a "
-                "notebook. A sandbox may give another mark"
-            )
         self._program = program
         self._job = job
         self._limits = limits
@@ -262,6 +257,15 @@ class UnsafeScorer(Scorer):
                     text = self._server.ask(request, str, seconds=self._limits.event_wall)
                     results[index] = replace(result, counterexample=Counterexample.from_json(text))
         return results
+
+    def shared_state_notes(self) -> list[str]:
+        """Return the warning about state outside the nodes, if any. Call this last."""
+        variables: list[Variable] = []
+        if self._server is not None:
+            request = wire.FindSharedState(self._job.lab, sample_runs(self.exercise, self.results))
+            with self._after_judging():
+                variables = self._server.ask(request, list[Variable], self._limits.event_wall)
+        return shared_state_notes(variables, self._program.own)
 
     @contextmanager
     def _after_judging(self) -> Iterator[None]:

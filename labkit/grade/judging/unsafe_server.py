@@ -18,6 +18,7 @@ from labkit.authoring.exercise import builder
 from labkit.authoring.labs import load
 from labkit.authoring.parts import Adversary, Build, Part, waiving
 from labkit.authoring.result import PartResult
+from labkit.authoring.shared_state import SharedState, Variable
 from labkit.catalog import CourseError
 from labkit.course.program.answer import run_program
 from labkit.course.program.assembly import Program
@@ -70,10 +71,11 @@ class LoadedProgram:
         for name, _ in earlier_cells:
             del linecache.cache[name]  # Feedback must not quote an answer that is not released.
 
-        own_cells = [cell for cell in program.cells if cell not in earlier_cells]
-        self._find = run_program(replace(program, cells=own_cells), own_earlier_labs=False)
+        self._cells = [cell for cell in program.cells if cell not in earlier_cells]
+        self._find = run_program(replace(program, cells=self._cells), own_earlier_labs=False)
         for name in program.names:
             self._find(name)
+        self._shared_state = SharedState(self._find.live_globals)
 
     @property
     def _build(self) -> Build:
@@ -127,6 +129,11 @@ class LoadedProgram:
 
         yield try_seed
 
+    def shared_variables(self, request: wire.FindSharedState) -> list[Variable]:
+        """Return the variables in which the program keeps state outside its nodes."""
+        exercise = load(request.exercise)
+        return self._shared_state.find(exercise, self._build, request.runs, self._cells)
+
     def recorded(self, failure: unsafe.FailureKey) -> str:
         """Return the JSON text of a part's counterexample, traced if it can be repeated."""
         counterexample = self._counterexamples[failure]
@@ -166,6 +173,8 @@ class Responder:
                 return self._program.judge_part(request)
             case unsafe.Record():
                 return self._program.recorded(request.failure)
+            case wire.FindSharedState():
+                return self._program.shared_variables(request)
             case unsafe.JudgeTask():
                 return tasks.judge_task(request.task, request.cells)
 

@@ -34,24 +34,6 @@ def node(body: str, head: str = "", top: str = "") -> str:
         (node("self.retry()", "async def retry(self): pass"), "is missing an `await`"),
         (node("self.after(1, self.b())"), "calls the timer's method immediately"),
         (
-            node("self.seen.add(1 in self.seen)", "seen = set()"),
-            "Line 3 of A (`seen = set()`) keeps state in a class",
-        ),
-        (
-            node("mine = self.seen.setdefault(1, {})", "seen = {}"),
-            "keeps state in a class attribute",
-        ),
-        (
-            node("self.seen[1].add(len(self.seen))", "seen = defaultdict(set)"),
-            "keeps state in a class attribute",
-        ),
-        (node("A.n += 1; return A.n", "n = 0"), "keeps state in a class attribute"),
-        (
-            node("SEEN[1] = len(SEEN)", top="SEEN = {}"),
-            "Line 1 (`SEEN = {}`) keeps state in a global",
-        ),
-        (node("global n; n += 1; return n", top="n = 0"), "keeps state in a global"),
-        (
             node("self.a[1] = dict.fromkeys(self.peers, []); self.a[1][2].append(3)"),
             "write `{key: [] for key in self.peers}` instead",
         ),
@@ -73,14 +55,9 @@ def test_each_common_mistake_is_reported(text: str, expected: str) -> None:
         node("x = self.call(1); return (await x).answer"),
         node("await gather(self.call(1), self.sleep(1))"),
         node("self.spawn(self.retry())", "async def retry(self): pass"),
-        node("self.seen = set(); self.seen.add(1 in self.seen)", "seen = set()"),
-        node("self.n += 1; return self.n", "n = 0"),
-        node("return self.table[1]", "table = {1: 2}"),
         node("self.a = dict.fromkeys(self.peers, 0); self.a[1] += 1"),
         node("self.a = dict.fromkeys(self.peers, []); self.a[1] = self.a[1] + [2]"),
         node("self.a = [[]] * 3; self.a.append([]); self.c[1].append(2)"),
-        node("LOG.append(1)", top="LOG = []"),
-        node("seen = []; seen.append(len(seen))", top="seen = []"),
     ],
 )
 def test_similar_but_correct_code_is_not_reported(text: str) -> None:
@@ -188,8 +165,8 @@ def with_mistake(code: str, kind: str, name: str) -> str:
     """Correct code, and a subclass of its class `name` that fails because of one mistake."""
     head, body = {
         "await": ("", "self.sleep(1)"),
-        "class attribute": ("seen = []", "self.seen.append(len(self.seen))"),
-        "global": ("", "SEEN.append(len(SEEN))"),
+        "seen": ("seen = []", "self.seen.append(len(self.seen))"),
+        "SEEN": ("", "SEEN.append(len(SEEN))"),
     }[kind]
     return (
         f"{code}\nSEEN = []\nclass {name}({name}):\n    {head}\n    def start(self):\n        "
@@ -207,9 +184,9 @@ def test_tasks_explain_each_mistake_and_then_accept_a_correct_answer(
     for (name, _), _ in zip(tasks(session, unit), range(tried), strict=False):
         code = sealed.step(name).code
         call = f"step({name!r})"
-        for kind in ("await", "class attribute", "global"):
+        for kind in ("await", "seen", "SEEN"):
             session.run(with_mistake(code, kind, writes[name]))
-            assert kind in session.run(call).text and kind in session.run(call).text, name
+            assert f"<code>{kind}</code>" in session.run(call).html, name
         session.run(f"{code}\nBase = {writes[name]}\nclass Base(Base): pass")
         session.run(f"class {writes[name]}(Base):\n    def start(self):\n        1 / 0")
         session.run("class Base(Node): pass")
@@ -227,9 +204,10 @@ def test_labs_explain_each_mistake_and_then_accept_a_correct_answer(
     main = suite.exercise.nodes[0]
     call = f"check({name!r}, part={suite.exercise.parts[0].name!r}, seed=0)"
     session.run(f"{suite.given}\nfrom labkit.course import check")
-    for kind in ("await", "class attribute", "global"):
+    for kind in ("await", "seen", "SEEN"):
         session.run(with_mistake(suite.solution, kind, main))
-        assert kind in session.run(call).slip
+        result = session.run(call)
+        assert f"`{kind}`" in (result.slip or result.notes[0])
     for cell in ("class Base(Node): pass", f"class {main}(Base): pass", "class Base(Node): x = 1"):
         session.run(cell)
     with pytest.raises(CourseError, match="still uses the old Base"):

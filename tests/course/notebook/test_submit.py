@@ -130,12 +130,15 @@ def test_submit_finds_a_renamed_notebook(
         session.run("submit('first')")
 
 
-@pytest.mark.parametrize(("expression", "warns"), [("next(self.counter)", True), ("1", False)])
+@pytest.mark.parametrize(
+    ("expression", "warns"), [("next(self.counter.numbers)", True), ("1", False)]
+)
 def test_check_warns_only_if_two_runs_with_one_seed_differ(
     course: Course, session: Notebook, expression: str, warns: bool
 ) -> None:
     members = f"""
-    counter = iter(range(10**9))
+    counter = __import__("threading").local()  # labkit cannot look inside this
+    counter.numbers = iter(range(10**9))
     def __init__(self):
         self.number = {expression}"""
     session.shell.run_cell(answer(course) + members, store_history=True)
