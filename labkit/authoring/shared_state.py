@@ -27,7 +27,7 @@ from labkit.cluster import Cluster
 from labkit.engine.data.tracebacks import compile_cell
 from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.descriptions import join_names
-from labkit.explore.runs.experiment import Plan
+from labkit.explore.runs.experiment import Plan, Run
 from labkit.explore.runs.runaway import ENDLESS
 
 # A variable's name, after those of the classes and functions that hold it.
@@ -106,6 +106,12 @@ class SharedState:
         self._changed |= self._initial.differences(_Snapshot(self._namespace))
         return self._changed
 
+    def run(self, part: Part, build: Build, seed: int) -> Run:
+        """Like `Part.run`, but watch the variables meanwhile."""
+        self.look()
+        with quietly(seed):
+            return part.experiment(build).run(Plan(seed), watch=self._watching)
+
     def find(
         self,
         exercise: Exercise,
@@ -113,29 +119,26 @@ class SharedState:
         runs: Sequence[SampleRun],
         cells: Sequence[tuple[str, str]],
     ) -> list[Variable]:
-        """Return the variables that runs change, or that differ each time the cells are run.
+        """Make some runs of a lab, and then return `variables(cells)`."""
+        for part, seed in runs:
+            if self.run(exercise.part(part), build, seed).ended == ENDLESS:
+                break  # Such runs are slow.
+        return self.variables(cells) if runs else []
+
+    def variables(self, cells: Sequence[tuple[str, str]]) -> list[Variable]:
+        """Return the variables that have changed, or that differ each time the cells are run.
 
         Args:
-            exercise: The lab's checks.
-            build: The program's cluster factory.
-            runs: The runs to watch. A lasting change by an earlier run counts too.
             cells: The label and the source of each of the program's cells.
         """
-        if not runs or not cells:
-            return []
-        self.look()
+        changed = self.look()
         with quietly():
-            for part, seed in runs:
-                run = exercise.part(part).experiment(build).run(Plan(seed), watch=self._watching)
-                self.look()
-                if run.ended == ENDLESS:  # Such runs are slow.
-                    break
             # These two seeds differ even in the toss of a coin.
             drawn = self._loaded(cells, seed=0).differences(self._loaded(cells, seed=1))
-        return sorted(self._changed | drawn)
+        return sorted(changed | drawn)
 
     def _loaded(self, cells: Sequence[tuple[str, str]], seed: int) -> _Snapshot:
-        namespace = {"__name__": self._namespace["__name__"], "display": lambda *_, **__: None}
+        namespace = {"__name__": self._namespace.get("__name__"), "display": lambda *_, **__: None}
         random_state = random.getstate()
         random.seed(seed)
         try:

@@ -446,13 +446,15 @@ def _evaluate(
             )
             with suppress(KeyboardInterrupt):  # The verdict is complete without these warnings.
                 runs = [] if result.is_provisional else sample_runs(exercise, result.parts, seeds)
-                variables = shared_state.find(exercise, build, runs, program.cells)
-                state_notes = shared_state_notes(variables, program.own)
-                # A failure that has a replay was repeated already.
-                if not state_notes and not _shows_replay(result):
+                # A failure that has a replay was repeated, and the learner is waiting for it.
+                if not _shows_replay(result):
                     warning = repeatability_warning(
-                        partial(exercise.part(name).run, build, seed) for name, seed in runs
+                        partial(shared_state.run, exercise.part(name), build, seed)
+                        for name, seed in runs
                     )
+                if runs:
+                    variables = shared_state.variables(program.cells)
+                    state_notes = shared_state_notes(variables, program.own)
     except Exception as error:
         raise CourseError(sentence(_explain_error_in_checks(error, program))) from error
     finally:
@@ -462,7 +464,7 @@ def _evaluate(
         if part.counterexample is result.counterexample:
             last_failure.remember(part.counterexample, result.exercise, part.found_in)
     notes = [*state_notes, *program.notes, *result.notes, *limitations(), *workers.notes]
-    if warning is not None:
+    if warning is not None and not state_notes:
         notes.append(warning.removesuffix("."))
     result = replace(result, notes=tuple(notes), has_shared_state=bool(state_notes))
     if result.is_provisional:
