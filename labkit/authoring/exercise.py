@@ -12,7 +12,7 @@ from typing import Any
 from labkit.authoring.charges import Charges
 from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.parts import Adversary, AnyPart, Build, Judge, Part, copy_part
-from labkit.authoring.python_mistakes import find_mistake, find_shared_state
+from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.seeds import seeds_from
 from labkit.catalog import CourseError
@@ -309,6 +309,9 @@ class Exercise:
             # Any class in the failing part may be at fault, so the adversary must run them all.
             suspects = self.part(result.name).classes(self.nodes)
             if suspects and suspects <= part.classes(self.nodes):
+                if result.status:
+                    message = f"not run: the part {result.name!r} could not be judged"
+                    return _without_points(part, result.status, message)
                 message = f"not run: the part {result.name!r} has already found a violation"
                 return _without_points(part, "skipped", message)
         return None
@@ -429,11 +432,4 @@ class Exercise:
             return replace(
                 result, slip=find_mistake(texts, failure_messages, self.watched_attributes)
             )
-
-        if shared_state := find_shared_state(texts):
-            warning = (
-                f"{shared_state}. The grader runs each node in its own process, so its result may "
-                "differ"
-            )
-            return replace(result, notes=(warning,))
         return result

@@ -280,14 +280,19 @@ def run(
     try:
         with budget.enforced(), Referee(exercise, program, sandbox, secret, budget) as referee:
             referee.judge()
+        state_notes = referee.shared_state_notes()
     except LoadError as error:
         return _load_failure(error, program, sandbox)
     except (SubmissionError, BudgetSpent) as error:
         return JudgingSummary(error.status, f"while its cells ran, {error.detail}")
 
-    status, message = _status_and_message(referee)
     cpu = budget.cpu + budget.uncharged
-    results = with_recordings(referee.results, program, exercise.nodes, sandbox, budget.limits)
+    results = referee.results
+    try:
+        results = with_recordings(results, program, exercise.nodes, sandbox, budget.limits)
+    except SubmissionError as error:
+        referee.problems.append((error.status, error.detail))
+    status, message = _status_and_message(referee)
     result = exercise.result(results, program.own)
     return JudgingSummary(
         status,
@@ -295,7 +300,7 @@ def run(
         result,
         printed=referee.printed,
         events=referee.events,
-        notes=referee.runs.notes,
+        notes=[*state_notes, *referee.runs.notes],
         cpu=cpu,
         seeds=referee.runs.seeds,
         strict_runs=referee.results[-1].runs if isinstance(exercise.parts[-1], Adversary) else 0,
@@ -314,6 +319,7 @@ def _run_unsafely(
         with unsafe.UnsafeScorer(exercise, program, job, limits) as scorer:
             scorer.judge()
             results = scorer.with_recordings()
+            state_notes = scorer.shared_state_notes()
     except LoadError as error:
         return _load_failure(error, program, NO_SANDBOX)
     except (SubmissionError, BudgetSpent) as error:
@@ -324,7 +330,7 @@ def _run_unsafely(
         status,
         message,
         exercise.result(results, program.own),
-        notes=scorer.notes,
+        notes=[*state_notes, *scorer.notes],
         seeds=scorer.seeds,
         search_runs=scorer.searched,
         search_failed=scorer.search_failed,
