@@ -79,6 +79,6 @@ def test_a_handler_without_its_decorator_is_reported():
         def on_ask(self, msg, sender):
             pass
 
-    cluster = Cluster(Deaf, size=1)
+    cluster = Cluster(Deaf, size=1, raise_errors=False)
     cluster.run(1)
     assert "put @on(Ask) above it" in next(cluster.trace.select("error")).data["error"]

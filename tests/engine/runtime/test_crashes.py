@@ -125,7 +125,7 @@ def test_the_watchdog_ends_a_loop_that_catches_its_own_typo():
                 except:  # noqa: E722
                     continue
 
-    cluster = Cluster(Careless, size=2)
+    cluster = Cluster(Careless, size=2, raise_errors=False)
     cluster.loop.step_cpu_limit = 0.1
     cluster.run(1)
     errors = [event.data["error"] for event in cluster.trace.select("error")]
