@@ -4,12 +4,11 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator
-from numbers import Real
 from typing import Any, Protocol
 
 from labkit.engine.data.kinds import EventKind
-from labkit.engine.faults.faults import duration_of
 from labkit.engine.network.network import Network
+from labkit.engine.runtime.arguments import duration
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.errors import LabkitError, RemoteError
 from labkit.message import Error, Message, not_a_message
@@ -229,8 +228,5 @@ class Client:
 
 def _seconds_to_wait(timeout: Any) -> float | None:
     """Convert a timeout as a node does: one in the past means now, and infinity means never."""
-    if isinstance(timeout, Real) and timeout < 0:
-        return 0.0
-    if timeout is None or timeout == math.inf:
-        return None
-    return duration_of(timeout, "timeout")
+    seconds = math.inf if timeout is None else duration(timeout, "the timeout")
+    return None if seconds == math.inf else seconds

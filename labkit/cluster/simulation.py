@@ -6,7 +6,6 @@ import hashlib
 import itertools
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -30,7 +29,7 @@ from labkit.engine.network.network import Machine, Network
 from labkit.engine.network.timetable import Timetable, TimetableScheduler
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.observation import StepObserver, process_factory
-from labkit.engine.runtime.process import MidStepCrash, Process
+from labkit.engine.runtime.process import Process
 from labkit.engine.runtime.world import ProcessHandle
 from labkit.engine.trace.trace import Trace, compact
 from labkit.errors import BudgetExceeded, LabkitError, UnknownNode
@@ -639,9 +638,7 @@ class Cluster(FaultInjection, WithoutLinkSettings, display.Displayable, metaclas
         self.accept("send", self._send, sender, to, msg)
 
     def _send(self, sender: str, to: str, msg: Message) -> None:
-        node = self.nodes[sender]
-        with suppress(MidStepCrash):  # A fault may be waiting for this very message.
-            node.send(self.check_id(to), msg)
+        self.nodes[sender].send(self.check_id(to), msg)
 
     # --- clients
 

@@ -125,7 +125,8 @@ class Disk(MutableMapping[Any, Any]):
             values.plain(value)
         value = values.copy(value, f"disk[{key!r}]")
         self._write(key, value, deleted=False)
-        self._data[key] = value
+        if self._process.alive:  # Otherwise the debugger would show a write that never happened.
+            self._data[key] = value
 
     def __delitem__(self, key: Any) -> None:
         if key not in self._data:

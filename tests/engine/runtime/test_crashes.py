@@ -113,6 +113,7 @@ def test_catching_a_crash_within_a_step_has_no_effect(capsys, caplog):
 def test_the_debugger_shows_no_line_after_a_crash():
     recording = record_run(Stubborn, faults=[CRASH_AT_A_SEND])
     assert code_of(recording, recording.steps[1])[-1] == 'self.send("n1", Ask())'
+    assert not recording.steps[1].changes
 
 
 @pytest.mark.usefixtures("slow")

@@ -1,4 +1,4 @@
-"""Malformed data is refused. Honest data is tried in tests/generated/test_values.py."""
+"""Malformed data is refused. Honest data is tried in tests/generated."""
 
 import contextlib
 from typing import Any
