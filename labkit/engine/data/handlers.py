@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from inspect import iscoroutinefunction
 from types import FunctionType
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -46,7 +47,7 @@ def refuse_misnamed_start(program: type) -> None:
     """Raise HandlerError if a class that lacks `start` has a method that was meant to be it."""
     for name in _MISNAMED_STARTS:
         method = vars(program).get(name)
-        if type(method) is FunctionType and not hasattr(method, _MARK_ATTRIBUTE):
+        if type(method) is FunctionType and method.__code__.co_argcount == 1:
             raise HandlerError(
                 f"labkit never calls {program.__name__}.{name}: if it should run at boot, rename "
                 "it to start, and otherwise choose another name"
@@ -55,8 +56,11 @@ def refuse_misnamed_start(program: type) -> None:
 
 def refuse_unregistered(program: type, kind: type) -> None:
     """Raise HandlerError if a class without handlers has a method that is named like one."""
-    for name in ("on_message", "on_receive", f"on_{kind.__name__.lower()}"):
-        if hasattr(program, name) and not handled(program):
+    members = vars(program)
+    if handled(program) or any(map(iscoroutinefunction, members.values())):
+        return  # A coroutine may yet call `receive`, and pass the message on.
+    for name in members:
+        if name.replace("_", "") in ("onmessage", "onreceive", f"on{kind.__name__.lower()}"):
             raise HandlerError(
                 f"labkit never calls {program.__name__}.{name}: to make it the handler of "
                 f"{kind.__name__}, put @on({kind.__name__}) above it"

@@ -155,6 +155,12 @@ def label_of(file: str) -> str:
     return f"{path.parent.name}/{path.name}"
 
 
+def is_program_file(filename: str) -> bool:
+    """Return whether code belongs to neither labkit nor another library."""
+    is_library = filename.startswith(_STANDARD_LIBRARY) or f"-packages{os.sep}" in filename
+    return not (is_library or is_hidden(filename))
+
+
 def program_stack(error: BaseException) -> list[SourceLocation]:
     """Return the program's lines that led to an exception, the innermost last."""
     places = []

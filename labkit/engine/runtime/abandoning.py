@@ -14,7 +14,6 @@ import contextlib
 import functools
 import gc
 import sys
-from collections.abc import Iterable
 from types import CoroutineType, GeneratorType, MethodType
 from typing import Any
 
@@ -32,14 +31,14 @@ _LINKS = frozenset(
 )
 
 
-def never_finalize(coroutines: Iterable[Any]) -> None:
-    """Mark coroutines as finalized, with those that they await and their open context managers.
+def never_finalize(coroutine: Any) -> None:
+    """Mark a coroutine as finalized, with those that it awaits and their open context managers.
 
     On a Python whose objects have another layout, this does nothing.
     """
     if not _is_possible():
         return
-    pending = list(coroutines)
+    pending = [coroutine]
     visited_ids = set()
     while pending:
         value = pending.pop()

@@ -114,6 +114,8 @@ class _DeterministicHash:
 class Task(_DeterministicHash, asyncio.Task):
     """An asyncio task whose hash is the same in every run."""
 
+    disarmed_at: object = None  # the future that it awaited at the last `Tasks.disarm`
+
 
 class Future(_DeterministicHash, asyncio.Future):
     """An asyncio future whose hash is the same in every run."""
@@ -309,7 +311,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                 if steps_at_this_instant >= self.standstill_limit:
                     return (
                         f"{steps_at_this_instant:,} steps ran without virtual time advancing "
-                        "(nodes are replying to one another without delay)"
+                        "(either nodes are replying to one another without delay, or a sleep, "
+                        "timer or timeout of zero or negative seconds is repeated)"
                     )
         finally:
             self.steps_taken += steps

@@ -251,6 +251,7 @@ class Process:
             self._fail(error, message)
             return
         except BaseException:
+            self.error = None
             self._finish_unwinding()
             raise
 
@@ -462,7 +463,7 @@ class Process:
         if base_handler is not None:
             return base_handler
         if self._uses_inbox:
-            if not (self.tasks.waiting or self.timers_created):  # Nothing could call `receive`.
+            if not self.tasks.waiting:
                 handlers.refuse_unregistered(type(self.node), kind)
             return self._deliver_to_inbox
         raise HandlerError(handlers.why_none(type(self.node), kind))
@@ -506,7 +507,9 @@ class Process:
                 self._refused_coroutine = coroutine  # unless `_reply` returns
                 self._reply(result, sender, call)
                 self._refused_coroutine = None
-        except (Exception, BaseExceptionGroup, SystemExit, watchdog.EndlessLoop) as error:
+        except (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt):
+            raise
+        except BaseException as error:
             self.error = error  # The task would swallow the error, so the current step raises it.
 
     def _reply(self, result: Any, sender: str | None, call: int | None) -> None:

@@ -107,7 +107,11 @@ class Tasks:
 
     def disarm(self) -> None:
         """Make sure that freeing the tasks, where they wait now, runs none of the node's code."""
-        never_finalize(task.get_coro() for task in self.waiting)
+        for task in self.waiting:
+            awaited = task._fut_waiter  # type: ignore[attr-defined]
+            if awaited is None or awaited is not task.disarmed_at:
+                task.disarmed_at = awaited
+                never_finalize(task.get_coro())
 
     def abandon(self) -> None:
         """Disarm the tasks, and let them be freed before the loop is."""

@@ -15,6 +15,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from labkit.engine.runtime.uncatchable import Uncatchable
 from labkit.engine.stdlib.debuggers import is_paused
 from labkit.engine.stdlib.interception import real_function
 
@@ -25,19 +26,13 @@ if TYPE_CHECKING:
 PENDING_LIMIT = 1_000_000
 
 _CHECK_INTERVAL = 0.2  # real seconds between two checks
-# A bare `except:` catches `EndlessLoop`, unless that happens to strike outside its `try`. So a step
-# that goes on is struck again after this many seconds of CPU time, until it ends.
-REPEAT_INTERVAL = 0.01
 # `_wait_until_outside_warnings` polls this often and at this interval, so for about half a second.
 _MAX_WARNING_POLLS = 1000
 _WARNING_POLL_INTERVAL = 0.0005
 
 
-class EndlessLoop(BaseException):
-    """Raised in a node's code by the watchdog.
-
-    It is not an Exception, so that `except Exception` inside the endless loop does not catch it.
-    """
+class EndlessLoop(Uncatchable):
+    """Raised in a node's code by the watchdog."""
 
     def __str__(self) -> str:
         return (
@@ -69,7 +64,6 @@ class Watchdog:
         # the thread's CPU time when the watchdog first saw that position.
         self._last_position: tuple[VirtualLoop, float] | None = None
         self._cpu_time_at_position = 0.0
-        self._struck_step: tuple[int, float] | None = None  # the process's `id()`, and the time
 
     def watch(self, loop: VirtualLoop | None) -> VirtualLoop | None:
         """Watch a loop of the calling thread, or stop with None. Return the previous loop."""
@@ -105,30 +99,22 @@ class Watchdog:
         # collecting garbage can take longer than a step may.
         if loop is None or loop.current is None:
             self._last_position = None
-            self._struck_step = None
             return None
 
         position = (loop, loop.now)
-        cpu_time = _cpu_time(thread_id)
-        step = (id(loop.current), loop.now)
         # Time that is spent at a breakpoint does not count.
-        if (
-            position != self._last_position
-            or self._struck_step not in (None, step)
-            or is_paused(sys._current_frames().get(thread_id))
-        ):
+        if position != self._last_position or is_paused(sys._current_frames().get(thread_id)):
             self._last_position = position
-            self._cpu_time_at_position = cpu_time
-            self._struck_step = None
+            self._cpu_time_at_position = _cpu_time(thread_id)
             return None
 
-        is_flooded = len(loop.heap) > PENDING_LIMIT
-        limit = REPEAT_INTERVAL if is_flooded or self._struck_step else loop.step_cpu_limit
-        if cpu_time - self._cpu_time_at_position < limit:
-            return None
-        self._cpu_time_at_position = cpu_time
-        self._struck_step = step
-        return Flood if is_flooded else EndlessLoop
+        if len(loop.heap) > PENDING_LIMIT:
+            self._last_position = None
+            return Flood
+        if _cpu_time(thread_id) - self._cpu_time_at_position >= loop.step_cpu_limit:
+            self._last_position = None
+            return EndlessLoop
+        return None
 
     def _run(self) -> None:
         while True:
@@ -146,7 +132,7 @@ class Watchdog:
                     # The step may have ended by itself since the check.
                     if self._loop is loop and loop.now == checked_at and loop.current is not None:
                         _raise_in_thread(thread_id, error)
-            real_function("time.sleep")(REPEAT_INTERVAL if self._struck_step else _CHECK_INTERVAL)
+            real_function("time.sleep")(_CHECK_INTERVAL)
 
     def _sleep_until_needed(self) -> None:
         self._last_position = None

@@ -3,11 +3,14 @@
 import asyncio
 import gc
 import logging
+import sys
 import weakref
+from contextlib import nullcontext, suppress
 
 import pytest
 
 from labkit import Cluster, Fault, Message, Node
+from labkit.engine.runtime.watchdog import watchdog
 from tests.tracing.recording import code_of, record_run
 
 CRASH_AT_A_SEND = Fault(0.5, "crash", "n1", when=("send", "n1", 1))
@@ -54,7 +57,9 @@ def waiting_cluster(wait, cleanups, faults=()):
 
 @pytest.mark.usefixtures("slow")
 @pytest.mark.parametrize("crashes", [True, False])
-def test_coroutines_are_freed_without_running(crashes):
+def test_coroutines_are_freed_without_running(crashes, monkeypatch):
+    # The watchdog's thread would hold on to a cluster until its next check.
+    monkeypatch.setattr(watchdog, "watch", lambda loop: None)
     cleanups = []
     clusters = [waiting_cluster(wait, cleanups) for wait in WAITS.values()]
     nodes = [weakref.ref(cluster.nodes["n1"]) for cluster in clusters]
@@ -116,18 +121,42 @@ def test_the_debugger_shows_no_line_after_a_crash():
     assert not recording.steps[1].changes
 
 
-@pytest.mark.usefixtures("slow")
-def test_the_watchdog_ends_a_loop_that_catches_its_own_typo():
-    class Careless(Node):
-        async def start(self):
-            while True:
-                try:
-                    await self.call("n1", Ask(), timeout="soon")
-                except:  # noqa: E722
-                    continue
+async def retry_a_typo(node, depth=2):
+    while True:
+        try:
+            await (retry_a_typo(node, depth - 1) if depth else node.cal("n1"))
+        except:  # noqa: E722
+            continue
 
-    cluster = Cluster(Careless, size=2, raise_errors=False)
+
+def wait_busily(node):
+    while True:
+        try:
+            with suppress(BaseException), nullcontext():
+                while node.id:
+                    pass
+        except BaseException as error:
+            node.note(error)
+        finally:
+            node.note("finally")
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("start", [retry_a_typo, wait_busily])
+def test_no_except_block_can_catch_the_watchdog(start):
+    trace_function = sys.gettrace()
+    cluster = Cluster(type("Careless", (Node,), {"start": start}), size=2, raise_errors=False)
     cluster.loop.step_cpu_limit = 0.1
     cluster.run(1)
-    errors = [event.data["error"] for event in cluster.trace.select("error")]
+    errors = [event.data["error"] for event in cluster.trace.select("error", "note")]
     assert [error.partition(":")[0] for error in errors] == ["EndlessLoop"] * 2
+    assert (sys.gettrace(), sys.exception()) == (trace_function, None)
+
+
+def test_pytest_can_fail_a_test_from_a_coroutine():
+    class Judge(Node):
+        async def start(self):
+            pytest.fail("two leaders")
+
+    with pytest.raises(pytest.fail.Exception):
+        Cluster(Judge, size=1).run(1)
