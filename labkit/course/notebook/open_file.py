@@ -53,9 +53,10 @@ def file_to_judge(
     matches = [file for file in files if executed and _saved(lab, names, file) == executed]
     candidates = matches or files
     last_saved = max(files, key=os.path.getmtime)
+    # The kernel's code must agree with a second clue: the reported name, or else the last save.
     if reported in candidates:
         chosen = reported
-    elif reported is None and candidates == [last_saved]:
+    elif reported is None and (last_saved in matches or len(files) == 1):
         chosen = last_saved
     else:
         calls = "".join(f"\n  {_call_for(lab, file)}" for file in files)

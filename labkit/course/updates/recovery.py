@@ -77,7 +77,7 @@ class Recovery:
             if self._is_readable(file):
                 return ""
 
-        if self._is_readable(file):
+        if self._is_readable(file) and not _is_cut_short(file, safety_copy):
             # Jupyter was stopped before it began to overwrite the file, or after it had finished.
             if _content(file).startswith(_content(safety_copy)):
                 safety_copy.unlink(missing_ok=True)
@@ -113,6 +113,8 @@ class Recovery:
             _safety_copy(file): "your last complete save",
             _checkpoint(file): "Jupyter's checkpoint",
         }
+        if not self._may_hold_work(source):
+            descriptions[source] = "a blank copy, because no readable copy held any work"
         kept_files = self._set_aside(file, {"replaced": file})
         try:
             write_atomically(file, source.read_bytes())
@@ -123,7 +125,7 @@ class Recovery:
         _safety_copy(file).unlink(missing_ok=True)  # If it is still there, it holds no work.
 
         notice = (
-            f"Your {self._name(file)} was not saved properly, so it was restored from "
+            f"Your {self._name(file)} was damaged or incomplete, so it was restored from "
             f"{descriptions.get(source, self._name(source))}. Check it for your latest changes."
         )
         if kept_files:
@@ -174,6 +176,13 @@ class Recovery:
 
     def _name(self, file: Path) -> str:
         return short_path(file, self._folder)
+
+
+def _is_cut_short(file: Path, complete_file: Path) -> bool:
+    """Return whether a file is only the beginning of another. A text file can be read even so."""
+    content = _content(file)
+    complete_content = _content(complete_file)
+    return content != complete_content and complete_content.startswith(content)
 
 
 def _wait_for_save(file: Path) -> None:

@@ -137,7 +137,7 @@ def test_submit_finds_a_renamed_notebook(
         pytest.param("", ["mine"], "mine", "mine", id="a host that reports no name"),
         pytest.param("first", ["first", "mine"], "mine", "first", id="duplicated"),
         pytest.param("first", ["mine"], "first", None, id="renamed, and a fresh one in its place"),
-        pytest.param("copy", ["first", "mine"], "mine", None, id="equal copies"),
+        pytest.param("copy", ["first", "mine"], "mine", "mine", id="equal copies"),
         pytest.param("copy", ["first"], "mine", None, id="an edit that has not run"),
         pytest.param("copy", [], "mine", None, id="an edit that is not saved"),
     ],

@@ -123,3 +123,10 @@ def test_a_save_that_is_under_way_may_finish(folder: Path, monkeypatch) -> None:
     monkeypatch.setattr(time, "sleep", lambda seconds: save.__exit__(None, None, None))
     assert recover(folder) == []
     assert texts(folder / LAB)[1] == "latest"
+
+
+def test_a_text_file_that_was_cut_short_is_restored(folder: Path) -> None:
+    leave(folder, {".~mine.py": b"def f(): pass", "mine.py": b"def f"})
+    recover(folder)
+    assert (folder / "mine.py").read_bytes() == b"def f(): pass"
+    assert b"def f" in tree(folder).values()
