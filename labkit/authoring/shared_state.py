@@ -13,6 +13,7 @@ import re
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from enum import Enum
 from functools import partial
 from itertools import islice
 from operator import length_hint
@@ -29,6 +30,7 @@ from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.descriptions import join_names
 from labkit.explore.runs.experiment import Plan, Run
 from labkit.explore.runs.runaway import ENDLESS
+from labkit.message import Message
 
 # A variable's name, after those of the classes and functions that hold it.
 Variable = tuple[str, ...]
@@ -119,23 +121,21 @@ class SharedState:
         runs: Sequence[SampleRun],
         cells: Sequence[tuple[str, str]],
     ) -> list[Variable]:
-        """Make some runs of a lab, and then return `variables(cells)`."""
+        """Make some runs of a lab, and return the variables that have changed or are `drawn`."""
         for part, seed in runs:
             if self.run(exercise.part(part), build, seed).ended == ENDLESS:
                 break  # Such runs are slow.
-        return self.variables(cells) if runs else []
+        return sorted(self.look() | self.drawn(cells)) if runs else []
 
-    def variables(self, cells: Sequence[tuple[str, str]]) -> list[Variable]:
-        """Return the variables that have changed, or that differ each time the cells are run.
+    def drawn(self, cells: Sequence[tuple[str, str]]) -> set[Variable]:
+        """Return the variables that differ each time the cells are run.
 
         Args:
             cells: The label and the source of each of the program's cells.
         """
-        changed = self.look()
         with quietly():
             # These two seeds differ even in the toss of a coin.
-            drawn = self._loaded(cells, seed=0).differences(self._loaded(cells, seed=1))
-        return sorted(changed | drawn)
+            return self._loaded(cells, seed=0).differences(self._loaded(cells, seed=1))
 
     def _loaded(self, cells: Sequence[tuple[str, str]], seed: int) -> _Snapshot:
         namespace = {"__name__": self._namespace.get("__name__"), "display": lambda *_, **__: None}
@@ -203,8 +203,11 @@ class _Snapshot:
         if not isinstance(scope, type | FunctionType) or scope.__module__ != self._module:
             return None
         if isinstance(scope, type):
-            own_classes = [cls for cls in scope.__mro__ if cls.__module__ == self._module]
-            return {name: value for cls in own_classes[::-1] for name, value in vars(cls).items()}
+            variables: dict[str, Any] = {}
+            for cls in reversed(scope.__mro__):
+                if cls.__module__ == self._module:
+                    variables |= _class_variables(cls)
+            return variables
         code = scope.__code__
         parameters = code.co_varnames[: code.co_argcount]
         defaults = dict(zip(parameters[::-1], (scope.__defaults__ or ())[::-1], strict=False))
@@ -239,10 +242,19 @@ class _Snapshot:
             # Inside a node, the functions of `random` draw from the node's own generator.
             is_simulated = value is getattr(random, value.__name__, None)
             return [] if is_simulated else [value.__self__]
-        if type(value).__module__ == self._module:
+        if type(value).__module__ == self._module and not isinstance(value, Enum):
             names = [*getattr(value, "__dict__", ()), *getattr(value, "__slots__", ())]
             return [getattr(value, name) for name in names if not _RESERVED_NAME.fullmatch(name)]
         return [_ADDRESS.sub("", repr(value)), _hidden_state(value)]
+
+
+def _class_variables(cls: type) -> dict[str, Any]:
+    """Return a class's attributes and the defaults of its fields, by their names in the source."""
+    mangled_prefix = f"_{cls.__name__.lstrip('_')}__"
+    variables = {name.replace(mangled_prefix, "__"): value for name, value in vars(cls).items()}
+    if issubclass(cls, Message):
+        variables |= zip(cls.__struct_fields__[::-1], cls.__struct_defaults__[::-1], strict=False)
+    return variables
 
 
 def _hidden_state(value: Any) -> object:

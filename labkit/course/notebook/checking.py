@@ -433,14 +433,16 @@ def _evaluate(
             )
             with suppress(KeyboardInterrupt):  # The verdict is complete without these warnings.
                 runs = [] if result.is_provisional else sample_runs(exercise, result.parts, seeds)
-                # A failure that has a replay was repeated, and the learner is waiting for it.
-                if not _shows_replay(result):
+                if runs and _shows_replay(result):  # The learner is waiting, so watch only that.
+                    for name, seed in sample_runs(exercise, result.failed_parts[:1], seeds):
+                        shared_state.run(exercise.part(name), build, seed)
+                else:
                     warning = repeatability_warning(
                         partial(shared_state.run, exercise.part(name), build, seed)
                         for name, seed in runs
                     )
                 if runs:
-                    variables = shared_state.variables(program.cells)
+                    variables = shared_state.look() | shared_state.drawn(program.cells)
                     state_notes = shared_state_notes(variables, program.own)
     except Exception as error:
         raise CourseError(sentence(_explain_error_in_checks(error, program))) from error
@@ -451,7 +453,7 @@ def _evaluate(
         if part.counterexample is result.counterexample:
             last_failure.remember(part.counterexample, result.exercise, part.found_in)
     notes = [*state_notes, *program.notes, *result.notes, *limitations(), *workers.notes]
-    if warning is not None and not state_notes:
+    if warning is not None:
         notes.append(warning.removesuffix("."))
     result = replace(result, notes=tuple(notes), has_shared_state=bool(state_notes))
     if result.is_provisional:

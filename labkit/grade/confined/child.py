@@ -28,6 +28,7 @@ from labkit.engine.data.changes import list_types_in
 from labkit.engine.data.course_modules import COURSE_PACKAGES
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.sending import as_declared, by_value
+from labkit.engine.data.tracebacks import is_program_file, program_stack
 from labkit.engine.data.values import SCALARS
 from labkit.engine.faults.faulty_disk import disk_full
 from labkit.engine.network.network import Network
@@ -154,6 +155,8 @@ def serve(link: socket.socket, program: wire.Program, code: Code | None) -> None
 
 def _report_internal_error(link: socket.socket, error: Exception) -> None:
     """Tell the referee, to which it would otherwise seem that the node has ended its process."""
+    if any(is_program_file(place.file) for place in program_stack(error)):
+        raise error  # The program's own code has raised it, as in a `__post_init__`.
     _send_line(link, wire.Answer(seq=-1, effects=[], internal_error=ascii(error)))
 
 

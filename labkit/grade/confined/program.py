@@ -117,9 +117,8 @@ def _declaration(message_class: type[Message]) -> wire.Declaration:
     for field, default in zip(
         reversed(fields), reversed(message_class.__struct_defaults__), strict=False
     ):
-        with suppress(
-            LabkitError, TypeError
-        ):  # The field has no default, or one that cannot be sent.
+        # The field may have no default, or one that cannot be sent.
+        with suppress(LabkitError, TypeError):
             value = default.factory() if hasattr(default, "factory") else default
             defaults[field] = wire.pack(values.copy(value))
     return wire.Declaration(list(fields), defaults)

@@ -18,7 +18,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 
 import msgspec
 
-from labkit.engine.data import records
+from labkit.engine.data import records, values
 from labkit.engine.data.changes import ListType
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.snapshots import compares_identity
@@ -413,7 +413,7 @@ def _pack_uncommon(value: Any) -> Any:
         tag = "named tuple" if isinstance(value, tuple) else "data"
         packed_fields = {name: pack(item) for name, item in fields.items()}
         return {"#": tag, "c": list(class_info(kind)), "v": packed_fields}
-    raise TypeError(f"a {kind.__name__} is not data")
+    return pack(values.copy(value))  # A `__post_init__` may have made it, as a `defaultdict`.
 
 
 def _pack_items(items: Iterable[Any]) -> list[Any]:

@@ -420,7 +420,8 @@ class Referee(Scorer):
         """Return the warning about state outside the nodes, if any. Call this after `judge`."""
         runs = sample_runs(self.exercise, self.results)
         if runs:
-            with suppress(_SearchBroken), self._start_search() as (_, channel):
+            # The parts have been judged, and their marks stand without the warning.
+            with suppress(_SearchBroken, SubmissionError), self._start_search() as (_, channel):
                 request = wire.FindSharedState(self.exercise.name, runs)
                 variables = channel.ask(request, wire.decode_variables)
                 return shared_state_notes(variables, self.program.own)

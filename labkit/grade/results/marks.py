@@ -30,7 +30,8 @@ from labkit.grade.submissions.sheets import number
 FEEDBACK = "feedback"  # the folder of the students' pages
 REVIEW_ADVICE = (
     "the cause may be a bug in labkit. Read the code on the feedback page, and if it is an "
-    "ordinary answer, grade that notebook alone with --unsafe. In any case enter a mark in the "
+    "ordinary answer, grade that notebook alone with --unsafe, whose mark may be too high if it "
+    "warns of state outside the nodes. In any case enter a mark in the "
     "LMS, which may otherwise keep an earlier one or leave the assignment out of the total"
 )
 

@@ -35,6 +35,10 @@ STATE = [
     ("@dataclasses.dataclass\nclass C: n: int\nX = C(0)", "X.n += 1", "`X`"),
     ("", "Echo.last = 1", "`last` in `Echo`"),
     ("class C:\n def __init__(self, xs=[]): xs.append(1)", "C()", "`xs` in `C.__init__`"),
+    ("class R(enum.Enum): A = 1; B = 2\nX = [R.A]", "X[0] = R.B", "`X`"),
+    ("class M(Message): id: int = random.getrandbits(30)", "M()", "`id` in `M`"),
+    ("class C: __ids = itertools.count()", "next(C._C__ids)", "`__ids` in `C`"),
+    ("X = set()", "X.add(1); self.after(0, X.clear); return Answer(n=-9)", "`X`"),
     (CLOSURE, "f()", "`n` in `f`"),
     ("@functools.cache\ndef f(): return []", "f()", "`f`"),
 ]
@@ -84,6 +88,13 @@ def test_all_three_judges_give_the_same_warning(sandbox: Sandbox) -> None:
     for place in (sandbox, NO_SANDBOX):
         verdict = grade(Job("echo", echo.notebook(text), "secret"), place).verdict
         assert (verdict.score, verdict.notes) == (4, [note])
+
+
+@pytest.mark.usefixtures("echo_course", "sandbox")
+def test_a_message_that_needs_shared_state_to_arrive_is_graded() -> None:
+    message = "X = []\nclass M(Message):\n def __post_init__(self): assert X"
+    verdict, _ = echo.graded(solution(message, "X.append(1); return M()"))
+    assert (verdict.status, verdict.score) == ("crashed", 0)
 
 
 def test_a_sandbox_cannot_put_its_own_words_into_the_warning() -> None:
