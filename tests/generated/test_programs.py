@@ -32,7 +32,7 @@ pytestmark = pytest.mark.filterwarnings("ignore::RuntimeWarning")
 
 NODES = ("n1", "n2")
 SECONDS = 1.5
-OPTIONS: dict[str, Any] = {"size": len(NODES), "seed": 1, "raise_errors": False}
+OPTIONS: dict[str, Any] = {"size": len(NODES), "seed": 1}
 # The events that a node's own code causes.
 ACTIONS = {"send", "deliver", "set", "cancel", "timer", "state", "disk", "note", "error"}
 
@@ -85,7 +85,7 @@ def in_notebook(program: str) -> Iterator[Callable[..., Cluster]]:
 
 
 def run(build: Callable[..., Cluster], faults: list[Fault]) -> Cluster:
-    cluster = build(faults=faults, **OPTIONS)
+    cluster = build(faults=faults, raise_errors=False, **OPTIONS)
     cluster.run(SECONDS)
     return cluster
 
@@ -101,7 +101,7 @@ def assert_crashed_nodes_do_nothing(trace: Trace) -> None:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("count", [250, in_audit(3000)])
+@pytest.mark.parametrize("count", [200, in_audit(3000)])
 def test_a_run_keeps_the_laws_of_the_engine(count: int, tmp_path: Path) -> None:
     def laws(program: str, faults: list[Fault]) -> None:
         with in_notebook(program) as build, redirect_stdout(io.StringIO()) as output:

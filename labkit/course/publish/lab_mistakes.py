@@ -49,6 +49,8 @@ def _may_call_helper(node: ast.AST) -> bool:
     match node:
         case ast.Call(func=ast.Name(id=name)):
             return name in ("map", "filter") or not hasattr(builtins, name)
+        case ast.Expr(value=ast.Call(func=ast.Attribute())):
+            return True
         case ast.Call(func=ast.Attribute(attr=name)):
             return not any(hasattr(kind, name) for kind in (dict, list, set, str))
     return isinstance(node, ast.Call)

@@ -47,6 +47,7 @@ def refuse_misnamed_start(program: type) -> None:
     """Raise HandlerError if a class that lacks `start` has a method that was meant to be it."""
     for name in _MISNAMED_STARTS:
         method = vars(program).get(name)
+        # With further parameters, it is a handler or a helper.
         if type(method) is FunctionType and method.__code__.co_argcount == 1:
             raise HandlerError(
                 f"labkit never calls {program.__name__}.{name}: if it should run at boot, rename "

@@ -164,7 +164,8 @@ def is_program_file(filename: str) -> bool:
 def program_stack(error: BaseException) -> list[SourceLocation]:
     """Return the program's lines that led to an exception, the innermost last."""
     places = []
-    for frame, line in traceback.walk_tb(error.__traceback__):
+    # A frame that raises the exception again occurs twice. Its last entry has the original line.
+    for frame, line in dict(traceback.walk_tb(error.__traceback__)).items():
         code = frame.f_code
         if not is_hidden(code.co_filename):
             linecache.lazycache(code.co_filename, frame.f_globals)  # A module may have no file.

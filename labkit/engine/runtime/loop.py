@@ -114,7 +114,7 @@ class _DeterministicHash:
 class Task(_DeterministicHash, asyncio.Task):
     """An asyncio task whose hash is the same in every run."""
 
-    disarmed_at: object = None  # the future that it awaited at the last `Tasks.disarm`
+    awaited_when_disarmed: object = None  # see `Tasks.disarm`
 
 
 class Future(_DeterministicHash, asyncio.Future):

@@ -228,7 +228,8 @@ class Process:
             reply: The number of this node's call, if the message is the reply to one.
         """
         # Every event of a run passes through here. The method is not split up, because each
-        # further function call would slow down the whole simulation.
+        # further function call would slow down the whole simulation. `Uncatchable` looks for this
+        # method on the stack, by its name.
         loop = self.loop
         loop.current = self
         try:

@@ -109,8 +109,9 @@ class Tasks:
         """Make sure that freeing the tasks, where they wait now, runs none of the node's code."""
         for task in self.waiting:
             awaited = task._fut_waiter  # type: ignore[attr-defined]
-            if awaited is None or awaited is not task.disarmed_at:
-                task.disarmed_at = awaited
+            # A task that still awaits the same future has not moved.
+            if awaited is None or awaited is not task.awaited_when_disarmed:
+                task.awaited_when_disarmed = awaited
                 never_finalize(task.get_coro())
 
     def abandon(self) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dis
 import sys
+import traceback
 from functools import partial
 from types import FrameType
 from typing import Any
@@ -25,23 +26,20 @@ class Uncatchable(BaseException):
 
     def __init__(self, *args: object):
         super().__init__(*args)
-        frames = _program_frames_of_step(sys._getframe(1))
-        if frames:
-            escape = _Escape(self, outermost_frame=frames[-1])
-            for frame in frames:
+        program_frames = []
+        for frame, _ in traceback.walk_stack(sys._getframe(1)):
+            if is_program_file(frame.f_code.co_filename):
+                program_frames.append(frame)
+            elif frame.f_code.co_qualname == _STEP_FUNCTION:
+                self._end_step(frame.f_locals["self"], program_frames)
+                break
+
+    def _end_step(self, process: Any, program_frames: list[FrameType]) -> None:
+        process.error = self  # A task would keep the exception as its result.
+        if program_frames:
+            escape = _Escape(self, outermost_frame=program_frames[-1])
+            for frame in program_frames:
                 escape.watch(frame)
-
-
-def _program_frames_of_step(frame: FrameType | None) -> list[FrameType]:
-    """Return the program's frames, the innermost first, or none if no step is running."""
-    frames = []
-    while frame is not None:
-        if is_program_file(frame.f_code.co_filename):
-            frames.append(frame)
-        elif frame.f_code.co_qualname == _STEP_FUNCTION:
-            return frames
-        frame = frame.f_back
-    return []
 
 
 class _Escape:
@@ -61,6 +59,7 @@ class _Escape:
             sys.settrace(self._outer_trace_function)
         elif event == "line" and _next_instruction(frame) not in _BOOKKEEPING:
             # If a trace function raises, Python stops tracing, and then drops that function.
+            # That is the moment to start tracing again.
             frame.f_trace.when_dropped = partial(self.watch, frame)
             raise self._error
 

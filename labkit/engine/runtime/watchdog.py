@@ -29,6 +29,7 @@ _CHECK_INTERVAL = 0.2  # real seconds between two checks
 # `_wait_until_outside_warnings` polls this often and at this interval, so for about half a second.
 _MAX_WARNING_POLLS = 1000
 _WARNING_POLL_INTERVAL = 0.0005
+_WARNING_MODULES = ("warnings", "_py_warnings")
 
 
 class EndlessLoop(Uncatchable):
@@ -155,7 +156,7 @@ def _wait_until_outside_warnings(thread_id: int) -> None:
     """
     for _ in range(_MAX_WARNING_POLLS):
         frame = sys._current_frames().get(thread_id)
-        while frame is not None and frame.f_globals.get("__name__") != "warnings":
+        while frame is not None and frame.f_globals.get("__name__") not in _WARNING_MODULES:
             frame = frame.f_back
         if frame is None:
             return

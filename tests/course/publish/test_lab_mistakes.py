@@ -32,6 +32,7 @@ AUDIT = ("audit", "--seeds", 1, "--depth", 0.01)
         ("moment and helper(moment)", ""),
         ("moment and leaders(moment) <= LIMIT", ".*always holds.*"),
         ("list(map(helper, moment))", ""),
+        ("tracker.update(moment)", ""),
         ("pass", ".*always holds.*"),
         ("ok = len(moment.nodes.values()) <= LIMIT", ".*always holds.*"),
         ("if moment: print('two leaders')", ".*always holds.*"),

@@ -129,6 +129,10 @@ async def retry_a_typo(node, depth=2):
             continue
 
 
+async def retry_in_tasks(node):
+    await asyncio.gather(retry_a_typo(node), return_exceptions=True)
+
+
 def wait_busily(node):
     while True:
         try:
@@ -142,7 +146,7 @@ def wait_busily(node):
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("start", [retry_a_typo, wait_busily])
+@pytest.mark.parametrize("start", [retry_a_typo, retry_in_tasks, wait_busily])
 def test_no_except_block_can_catch_the_watchdog(start):
     trace_function = sys.gettrace()
     cluster = Cluster(type("Careless", (Node,), {"start": start}), size=2, raise_errors=False)
