@@ -9,12 +9,13 @@ from contextlib import contextmanager, redirect_stdout
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from hypothesis import HealthCheck, given, note, settings
 from hypothesis import strategies as st
 
-from labkit import Cluster, Fault, Trace
+from labkit import Cluster, Error, Fault, Trace
 from labkit.engine.data.tracebacks import compile_cell
 from labkit.engine.stdlib.isolation import standard_library
 from labkit.grade.grades import Job
@@ -77,8 +78,8 @@ def cells_of(program: str) -> list[tuple[str, str]]:
 def in_notebook(program: str) -> Iterator[Callable[..., Cluster]]:
     """Define the program in this process, and yield what builds its clusters."""
     module = types.ModuleType("__main__")
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setitem(sys.modules, "__main__", module)
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setitem(sys.modules, "__main__", module)
         for name, source in cells_of(program):
             exec(compile_cell(name, source), vars(module))
         yield partial(Cluster, module.Player)
@@ -86,6 +87,7 @@ def in_notebook(program: str) -> Iterator[Callable[..., Cluster]]:
 
 def run(build: Callable[..., Cluster], faults: list[Fault]) -> Cluster:
     cluster = build(faults=faults, raise_errors=False, **OPTIONS)
+    cluster.client("c1").invoke("n1", Error(code=1), timeout=0.05)
     cluster.run(SECONDS)
     return cluster
 
@@ -172,5 +174,6 @@ def test_three_judges_give_the_same_points(count: int, sandbox: Sandbox, tmp_pat
         seeds = [None, *(part.seed for part in refereed.parts if part.points < part.max)]
         assert min(echo.checked(answer, seed=seed).score for seed in seeds) == refereed.score
 
-    echo.course(tmp_path, CHECKS)
+    with patch.object(echo, "CHECKS", CHECKS):
+        echo.course(tmp_path)
     for_programs(count, same_points)

@@ -11,7 +11,7 @@ from heapq import heappush
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.faults.faults import TRIGGER_KINDS, Fault, TriggerKind
-from labkit.engine.runtime.process import abort_step
+from labkit.engine.stdlib.callers import calling_process
 from labkit.engine.trace.trace import Trace
 
 if TYPE_CHECKING:
@@ -88,4 +88,5 @@ class FaultTriggers:
             fault = self._pending_crash
             self._pending_crash = None
             self._inject(fault)
-            abort_step()
+            if process := calling_process():  # The referee and a script act outside any step.
+                process.abort_step()

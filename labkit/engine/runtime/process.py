@@ -18,7 +18,7 @@ from contextlib import ExitStack
 from functools import partial
 from math import inf
 from types import CoroutineType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from labkit.engine.data import handlers, part_messages
 from labkit.engine.data.advice import advice_for
@@ -39,7 +39,6 @@ from labkit.engine.runtime.loop import Handle, VirtualLoop
 from labkit.engine.runtime.tasks import Tasks
 from labkit.engine.runtime.timers import Timer
 from labkit.engine.runtime.world import NodeProgram, World
-from labkit.engine.stdlib.callers import calling_process
 from labkit.engine.stdlib.quiet import silently
 from labkit.engine.stdlib.virtual_random import MakeRandom, RandomStreams
 from labkit.errors import BudgetExceeded, HandlerError, NodeDown, RemoteError
@@ -55,25 +54,6 @@ MAX_CALLBACKS_PER_STEP = 100_000
 
 class MidStepCrash(BaseException):
     """Raised in a node's code when the node crashes there, so that the rest of the step is lost."""
-
-
-def abort_step() -> None:
-    """End the step that is running, if any, because its node has just been stopped.
-
-    Only an exception can take Python out of a function, and the program may catch it, or have a
-    `finally` block. So until the step ends, the node's calls have no effect, its output is
-    discarded, and its first `await` never returns.
-
-    Raises:
-        MidStepCrash: A node's code has led to this call.
-    """
-    process = calling_process()
-    if process is None:
-        return
-    process.unwinding = ExitStack()
-    process.unwinding.enter_context(silently())
-    process.error = MidStepCrash(f"{process.id} crashed here")
-    raise process.error
 
 
 # The exceptions that end only the node that raised them. KeyboardInterrupt ends the whole run.
@@ -426,6 +406,18 @@ class Process:
         self.loop.ready.clear()
         self.loop.overdue.clear()
         self.tasks.abandon()
+
+    def abort_step(self) -> NoReturn:
+        """Raise MidStepCrash, because the process has been stopped in the middle of its step.
+
+        The program may catch that, or have a `finally` block. So until the step ends, the node's
+        calls have no effect, its output is discarded, and its first `await` never returns. An
+        `Uncatchable` exception would need a trace function, and the debugger has its own.
+        """
+        self.unwinding = ExitStack()
+        self.unwinding.enter_context(silently())
+        self.error = MidStepCrash(f"{self.id} crashed here")
+        raise self.error
 
     def reseed(self, seed: str) -> None:
         """Draw the random numbers of the node and its parts from another `seed` from now on."""

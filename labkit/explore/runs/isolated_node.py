@@ -21,7 +21,7 @@ from labkit.engine.runtime.disk import Write
 from labkit.engine.runtime.futures import Waiter
 from labkit.engine.runtime.loop import VirtualLoop
 from labkit.engine.runtime.observation import StepObserver, process_factory
-from labkit.engine.runtime.process import Clock, Process, abort_step
+from labkit.engine.runtime.process import Clock, Process
 from labkit.engine.runtime.timers import Timer
 from labkit.errors import LabkitError, UnknownNode
 from labkit.explore.runs.random_choices import Unsearchable
@@ -240,10 +240,11 @@ class Harness:
         point = (kind, len(earlier_points) + 1)
         self.crash_points.append(point)
         if point == self._crash_at:
-            assert self.process is not None
-            self.process.stop()
+            process = self.process
+            assert process is not None
+            process.stop()
             self._mark_down("fault")
-            abort_step()
+            process.abort_step()
 
     def _make_durable(self, writes: list[Write]) -> None:
         for key, value, deleted in writes:
