@@ -135,7 +135,7 @@ class RunningContext:
     Scenarios run a cluster in thousands of short pieces, so this avoids the cost of a generator.
     """
 
-    __slots__ = ("_loop", "_outer_loop", "_outer_task", "_preparation")
+    __slots__ = ("_loop", "_preparation")
 
     def __init__(self, loop: VirtualLoop):
         self._loop = loop
@@ -150,18 +150,12 @@ class RunningContext:
             self._preparation = loop.prepared()
             self._preparation.__enter__()
 
-        loop._is_running = True
-        self._outer_loop = events._get_running_loop()
-        self._outer_task = _swap_current_task(self._outer_loop, None)
-        events._set_running_loop(loop)
+        loop.become_running()
 
     def __exit__(self, error_type: Any, error: Any, traceback: Any) -> None:
         loop = self._loop
         try:
-            events._set_running_loop(self._outer_loop)
-            _swap_current_task(self._outer_loop, self._outer_task)
-            loop.current = None
-            loop._is_running = False
+            loop.cease_running()
         finally:
             if self._preparation is not None:
                 self._preparation.__exit__(error_type, error, traceback)
@@ -208,6 +202,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self._is_running = False
         self._is_prepared = False
         self._end_reached = False
+        self._outer_loop: asyncio.AbstractEventLoop | None = None
+        self._outer_task: Any = None
 
     # --- the interface for the engine
 
@@ -362,6 +358,21 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         """Return a context in which this is the thread's running loop."""
         return RunningContext(self)
 
+    def become_running(self) -> None:
+        """Take the place of the thread's running loop, for `RunningContext`."""
+        self._outer_loop = events._get_running_loop()
+        self._is_running = True
+        self._outer_task = _swap_current_task(self._outer_loop, None)
+        events._set_running_loop(self)
+
+    def cease_running(self) -> None:
+        """Undo `become_running`, unless that has been done."""
+        if self._is_running:
+            events._set_running_loop(self._outer_loop)
+            _swap_current_task(self._outer_loop, self._outer_task)
+            self.current = None
+            self._is_running = False
+
     @contextmanager
     def prepared(self) -> Iterator[None]:
         """Set up the interpreter for a run, and restore it afterwards.
@@ -381,6 +392,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             with isolation():
                 yield
         except KeyboardInterrupt as interrupt:
+            self.cease_running()  # It may have struck as `running` was entered or left.
             drop_frames_without_a_line(interrupt.__traceback__)
             raise
         finally:

@@ -270,3 +270,15 @@ def test_sets_of_tasks_and_of_strings_do_not_depend_on_the_hash_seed():
         )
         outputs.add(done.stdout)
     assert len(outputs) == 1, outputs
+
+
+def test_an_interrupt_between_two_pieces_of_a_run_gives_the_kernel_its_loop_back():
+    async def cell():
+        kernel_loop = asyncio.get_running_loop()
+        loop = Cluster(Node, size=1).loop
+        with pytest.raises(KeyboardInterrupt), loop.prepared():
+            loop.running().__enter__()
+            raise KeyboardInterrupt
+        assert asyncio.get_running_loop() is kernel_loop
+
+    asyncio.run(cell())
