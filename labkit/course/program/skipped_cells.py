@@ -21,6 +21,7 @@ from labkit.course.files.manifest import original_files
 from labkit.course.program.definitions import Cell, FunctionOrClass, Import, Statement
 from labkit.course.program.kernel import defining_cell, executed_cells
 from labkit.course.program.unrun_edits import code_cells, code_sources, reported_notebook_path
+from labkit.errors import NodeError
 from labkit.view.kernel import is_colab, is_vs_code
 
 # The code of a prediction is compiled under a file name that begins like this.
@@ -108,8 +109,8 @@ def needed_names(cell: Cell) -> set[str]:
 def _advice_for_error(error: BaseException, notebook: dict[str, Any]) -> str:
     if not isinstance(error, Exception) or isinstance(error, CourseError | SyntaxError):
         return ""
-    # The error of a node is the cause of the one that the cluster raises.
-    for candidate in (error, error.__cause__):
+    cause = error.error if isinstance(error, NodeError) else error.__cause__
+    for candidate in (error, cause):
         if isinstance(candidate, NameError):
             return advice_for_names([candidate.name] if candidate.name else [], notebook)
     return _RunningNotebook(notebook).advice_for_unwritten_task()

@@ -19,6 +19,7 @@ CELLS = {
     "limit": "LIMIT = 1",
     "base": "class Base(Node):\n    def start(self):\n        self.limit = LIMIT",
     "child": "class Child(Base):\n    pass",
+    "quiet run": "Cluster(Child, size=1, raise_errors=False).run(0.1)",
     "run": "Cluster(Child, size=1).run(0.1)",
     "task": "def double(x):\n    # YOUR CODE HERE\n    ...",
     "step": 'step("double")',
@@ -97,8 +98,9 @@ def test_a_skipped_cell_gets_one_sentence_that_says_what_to_run(unit, executed, 
 @pytest.mark.usefixtures("slow")
 def test_a_node_that_crashes_for_a_skipped_cell_gets_the_sentence_too(unit, capsys):
     unit.error_of("imports", "base", "child")
+    assert "needs `LIMIT`: run the cell `LIMIT = 1`" in unit.error_of("run")
     capsys.readouterr()
-    unit.error_of("run")
+    unit.error_of("quiet run")
     assert "needs `LIMIT`: run the cell `LIMIT = 1`" in capsys.readouterr().out
 
 
