@@ -1,7 +1,7 @@
 """Converts or refuses the arguments of a node's calls, before any `World` sees them.
 
-A world only gets floats and strings of exactly those types. So the simulator, which would take any
-object, and the grader, which has to send it to another process, accept the same programs.
+A world gets Python's own floats and strings. So the simulator, which would take any object,
+and the grader, which has to send it to another process, accept the same programs.
 """
 
 from __future__ import annotations
@@ -17,6 +17,10 @@ from labkit.errors import HandlerError, UnknownNode
 CALLS_PER_BOOT = 1 << 32
 
 
+class SymbolicNumber(float):
+    """A random number whose value an exhaustive search leaves open. It must not be converted."""
+
+
 def seconds(value: Any, meaning: str) -> float:
     """Return a number of any type, such as NumPy's, as a float. It may be negative or infinite.
 
@@ -27,6 +31,8 @@ def seconds(value: Any, meaning: str) -> float:
     Raises:
         HandlerError: The value is not a number, or is NaN.
     """
+    if isinstance(value, SymbolicNumber):
+        return value
     try:
         if not math.isnan(value):
             return float(value)
@@ -39,7 +45,8 @@ def duration(value: Any, meaning: str) -> float:
     """Like `seconds`, but a wait that has already ended takes no time, as in asyncio."""
     if type(value) is float and value > 0:
         return value
-    return max(0.0, seconds(value, meaning))
+    number = seconds(value, meaning)
+    return 0.0 if number < 0 else number
 
 
 def receiver(value: Any) -> str:

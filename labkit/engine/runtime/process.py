@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Coroutine
 from contextlib import ExitStack
 from functools import partial
-from math import inf
+from math import isinf
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -546,7 +546,7 @@ class Process:
 
     def wake_at(self, due: float, callback: Callable[[Any], Any], argument: Any) -> None:
         """Have `callback(argument)` called at a virtual time. Infinity means never."""
-        if due != inf and self.alive:
+        if self.alive and not isinf(due):
             self._wake_in_world(due, callback, argument)
 
     async def call(self, to: str, message: Message, timeout: float | None) -> Any:

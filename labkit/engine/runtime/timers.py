@@ -6,7 +6,7 @@ A timer that is reset or cancelled leaves a stale entry on the heap, which is la
 from __future__ import annotations
 
 from collections.abc import Callable
-from math import inf
+from math import isinf
 from typing import TYPE_CHECKING, Any
 
 from labkit.engine.runtime import arguments
@@ -123,7 +123,7 @@ class Timer:
         self.delay = arguments.duration(delay, "the timer's delay")
         now = process.loop.now
         due = now + self.delay / process.local_clock.rate
-        if due == inf:
+        if isinf(due):
             self.cancel()
             return
         self.due = due

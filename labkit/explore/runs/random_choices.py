@@ -13,6 +13,8 @@ import random
 from collections.abc import Sequence
 from typing import Any, NoReturn
 
+from labkit.engine.runtime.arguments import SymbolicNumber
+
 # Every outcome of a draw is a branch of the search. A draw with more outcomes needs an exact
 # search.
 MAX_OUTCOMES = 64
@@ -79,7 +81,7 @@ class EnumeratedRandom(random.Random):
     triangular = vonmisesvariate = weibullvariate = binomialvariate = _refuse  # type: ignore[assignment]
 
 
-class Interval(float):
+class Interval(SymbolicNumber):
     """An unknown number between `low` and `high`, with interval arithmetic.
 
     As a float it has a nominal value, by default the midpoint, which is what a state shows. An
