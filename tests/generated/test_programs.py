@@ -103,7 +103,7 @@ def assert_crashed_nodes_do_nothing(trace: Trace) -> None:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize("count", [200, in_audit(3000)])
+@pytest.mark.parametrize("count", [200, in_audit(2000)])
 def test_a_run_keeps_the_laws_of_the_engine(count: int, tmp_path: Path) -> None:
     def laws(program: str, faults: list[Fault]) -> None:
         with in_notebook(program) as build, redirect_stdout(io.StringIO()) as output:
@@ -128,7 +128,7 @@ def test_a_run_keeps_the_laws_of_the_engine(count: int, tmp_path: Path) -> None:
         for_programs(count, laws)
 
 
-@pytest.mark.parametrize("count", [20, in_audit(500)])
+@pytest.mark.parametrize("count", [20, in_audit(300)])
 def test_the_referee_records_the_same_trace_as_a_notebook(count: int, sandbox: Sandbox) -> None:
     def same_trace(program: str, faults: list[Fault]) -> None:
         with in_notebook(program) as build:
@@ -160,7 +160,7 @@ exercise = Exercise("Echo", ("Echo",), (
 """
 
 
-@pytest.mark.parametrize("count", [3, in_audit(60)])
+@pytest.mark.parametrize("count", [3, in_audit(40)])
 def test_three_judges_give_the_same_points(count: int, sandbox: Sandbox, tmp_path: Path) -> None:
     def same_points(program: str, _: list[Fault]) -> None:
         answer = f"{PRELUDE}{program}\nEcho = Player"

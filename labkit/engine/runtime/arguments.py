@@ -31,7 +31,7 @@ def seconds(value: Any, meaning: str) -> float:
     Raises:
         HandlerError: The value is not a number, or is NaN.
     """
-    if isinstance(value, SymbolicNumber):
+    if (type(value) is float and not math.isnan(value)) or isinstance(value, SymbolicNumber):
         return value
     try:
         if not math.isnan(value):
@@ -43,7 +43,7 @@ def seconds(value: Any, meaning: str) -> float:
 
 def duration(value: Any, meaning: str) -> float:
     """Like `seconds`, but a wait that has already ended takes no time, as in asyncio."""
-    if type(value) is float and value > 0:
+    if type(value) is float and value > 0.0:  # the usual case, for speed
         return value
     number = seconds(value, meaning)
     return 0.0 if number < 0 else number

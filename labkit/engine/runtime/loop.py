@@ -466,8 +466,9 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             # Overdue callbacks join the next round of ready callbacks, so make sure of a round.
             self.call_soon(_do_nothing)
         else:
-            # The conversion between the clocks may round down.
-            due = max(process.global_time(when), self.now)
+            due = process.global_time(when)
+            if due < self.now:  # The conversion between the clocks has rounded down.
+                due = self.now
             process.wake_at(due, process.run_handle, handle)
         return handle
 
