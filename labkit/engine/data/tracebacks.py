@@ -12,6 +12,7 @@ import sys
 import traceback
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
+from itertools import groupby
 from pathlib import Path, PurePath
 from types import CodeType, ModuleType, TracebackType
 from typing import Any, Literal, NamedTuple
@@ -164,14 +165,14 @@ def is_program_file(filename: str) -> bool:
 def program_stack(error: BaseException) -> list[SourceLocation]:
     """Return the program's lines that led to an exception, the innermost last."""
     places = []
-    # A frame that raises the exception again occurs twice. Its last entry has the original line.
-    for frame, line in dict(traceback.walk_tb(error.__traceback__)).items():
+    entries = traceback.walk_tb(error.__traceback__)
+    visible_entries = [entry for entry in entries if not is_hidden(entry[0].f_code.co_filename)]
+    for frame, repetitions in groupby(visible_entries, key=lambda entry: entry[0]):
+        # A frame that raises the exception again is repeated. The last entry has the first raise.
+        _, line = list(repetitions)[-1]
         code = frame.f_code
-        if not is_hidden(code.co_filename):
-            linecache.lazycache(code.co_filename, frame.f_globals)  # A module may have no file.
-            places.append(
-                SourceLocation(code.co_filename, line or code.co_firstlineno, code.co_name)
-            )
+        linecache.lazycache(code.co_filename, frame.f_globals)  # A module may have no file.
+        places.append(SourceLocation(code.co_filename, line or code.co_firstlineno, code.co_name))
     own_places = [place for place in places if not place.file.startswith(_STANDARD_LIBRARY)]
     # A program may itself have been compiled from a string, or be installed among the libraries.
     return (own_places or places)[-MAX_FRAMES:]
