@@ -112,9 +112,19 @@ def find_outdated_class(selected: Sequence[Statement], definitions: Definitions)
                 continue
             # A definition such as `class Raft(Raft)` extends the old value on purpose.
             extends_old_value = name in latest_definition.eager
-            if not extends_old_value and latest_definition.tree != used_definitions[-1].tree:
+            has_changed = _origin(name, latest_definition) != _origin(name, used_definitions[-1])
+            if has_changed and not extends_old_value:
                 return _ask_to_rerun(statement.code, name)
     return ""
+
+
+def _origin(name: str, definition: Statement) -> str:
+    """Identify what a statement binds a name to, whatever else it imports."""
+    if isinstance(definition.code, ast.ImportFrom):
+        for alias in definition.code.names:
+            if (alias.asname or alias.name) == name:
+                return f"{definition.code.module}.{alias.name}"
+    return definition.tree
 
 
 def _ask_to_rerun(outdated_definition: FunctionOrClass, redefined_name: str) -> str:

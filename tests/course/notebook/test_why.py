@@ -123,6 +123,7 @@ def test_a_program_that_was_broken_after_its_pass_is_sent_back_to_check(session)
     assert not notes_in(card)
 
 
+@pytest.mark.usefixtures("slow")
 def test_a_rare_failure_that_check_has_found_counts_as_not_passing(session):
     session.run(PROGRAM.replace("total = 0", "total = int(0.35 < self.random.random() < 0.58)"))
     assert notes_in(session.run("why('first')"))

@@ -208,3 +208,9 @@ def test_the_text_of_an_earlier_answer_is_not_in_the_sandbox():
     )
     program = Program([(label, "answer = 42  # TOP SECRET"), ("cell", spy)], [label])
     assert "(42, False)" in grader.run(load("echo"), program, probe(), "secret").message
+
+
+@pytest.mark.usefixtures("echo_course", "slow")
+def test_importing_a_base_class_again_does_not_outdate_the_answer() -> None:
+    answer = f"from labkit import Node, on\n{echo.SOLUTION}\nfrom labkit import Error, Node"
+    assert echo.checked(answer, seed=0).score == 4
