@@ -155,7 +155,10 @@ def test_a_failure_in_an_unknown_format_is_ignored(course, session):
 
 @pytest.fixture
 def check_breaking(course: Course, session: Notebook, slow: None):
-    """Checks a program that breaks some rules. Returns the result, and the parts in run order."""
+    """Checks a program that breaks some rules. Returns the result, and the parts in run order.
+
+    A failing part comes once more at the end, when its run is watched for shared state.
+    """
     (course.lab("first").folder / "checks.py").write_text(SEVERAL_PARTS)
 
     def run(*breaks: str, arguments: str = ""):
@@ -176,7 +179,7 @@ def recorded_shares() -> dict[str, float]:
 def test_a_violation_stops_the_parts_of_its_class_which_keep_their_points(check_breaking):
     check_breaking()
     result, order = check_breaking("A", "C")
-    assert order == ["cheap", "early", "apart"]
+    assert order == ["cheap", "early", "apart", "early"]
     assert recorded_shares() == {"cheap": 1, "early": 0, "middle": 1, "apart": 1, "late": 1}
     for report in result._repr_mimebundle_().values():
         assert "stopped at a failure" in report and "of 10 points" not in report
@@ -203,7 +206,7 @@ def test_the_violation_that_stops_a_check_is_shown_rather_than_a_cost(check_brea
 
 def test_the_last_failure_comes_first_and_similar_runs_come_last(check_breaking):
     check_breaking("C")
-    assert check_breaking("A", "C")[1] == ["middle", "apart"]
+    assert check_breaking("A", "C")[1] == ["middle", "apart", "middle"]
     assert check_breaking("E")[1] == ["middle", "cheap", "early", "middle", "apart", "late"]
     _, order = check_breaking()
     assert order[:8] == ["late", "cheap", "early", "middle", "apart", "late", "middle", "late"]
