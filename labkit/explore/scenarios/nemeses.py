@@ -6,6 +6,7 @@ Each nemesis states what it allows, and injects it where it does most harm.
 from __future__ import annotations
 
 import math
+import random
 from abc import abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -139,7 +140,8 @@ class Crashes(Nemesis):
 
     def room(self, a: Attack) -> int:
         """Return how many more of its nodes may go down now."""
-        running_count = len(a.s.running(*self.of))
+        # A lost node may still be running, until the send at which it crashes.
+        running_count = len(set(a.s.running(*self.of)) - a.s.lost)
         if self.at_once == "all":
             return running_count
         # Nodes and twins may have been added since the attack began.
@@ -180,7 +182,8 @@ class Crashes(Nemesis):
             if rng.random() < MASS_CRASH_PROBABILITY:
                 victims = rng.sample(running, rng.randint(1, min(room, len(running))))
             elif rng.random() < MID_HANDLER_CRASH_PROBABILITY:
-                yield from self._crash_in_handler(a, victims[0])
+                event = rng.choice(MID_HANDLER_EVENTS)
+                yield from _crash_in_handler(a, rng, victims[0], event, within=a.left - shortest)
                 another_went_down = len(s.running(*self.of)) < len(running)
                 if s.cluster.up(victims[0]) and another_went_down:
                     victims = []  # there may be no room left for this crash
@@ -195,14 +198,6 @@ class Crashes(Nemesis):
             else:
                 s.spawn(self._restart(a, victims, downtime))
 
-    def _crash_in_handler(self, a: Attack, victim: str) -> Activity:
-        """Wait until the victim has crashed at one of its next sends or writes, or give up."""
-        event = a.rng.choice(MID_HANDLER_EVENTS)
-        within = min(a.left - self.downtime[0], MID_HANDLER_WAIT * a.s.time_scale)
-        count = a.rng.randint(1, MAX_MID_HANDLER_COUNT)
-        a.s.crash_at(victim, event, count, min(within, a.left - TRIGGER_MARGIN))
-        yield Until(lambda: not a.s.cluster.up(victim), within + 1e-6)
-
     def _restart(self, a: Attack, victims: list[str], seconds: float) -> Activity:
         s = a.s
         yield seconds
@@ -211,7 +206,7 @@ class Crashes(Nemesis):
 
 @dataclass(frozen=True, kw_only=True)
 class NodeLoss(Nemesis):
-    """Nodes are lost with their disks.
+    """Nodes are lost with their disks. A final crash may fall between two sends of one step.
 
     Attributes:
         at_most: How many in a run: a number, "minority" or "all".
@@ -221,7 +216,7 @@ class NodeLoss(Nemesis):
     Example:
         >>> from labkit.explore import NodeLoss
         >>> NodeLoss(at_most="minority").describe()
-        'A minority of the nodes may crash and never restart.'
+        'A minority of the nodes may crash, even in the middle of a handler, and never restart.'
     """
 
     at_most: Limit = 1
@@ -242,7 +237,15 @@ class NodeLoss(Nemesis):
         return [self.spacing]
 
     def describe(self) -> str:
-        fate = "restart with an empty disk" if self.replaced else "crash and never restart"
+        return self.describe_after(())
+
+    def describe_after(self, earlier: Sequence[Nemesis]) -> str:
+        if self.replaced:
+            fate = "restart with an empty disk"
+        elif any(isinstance(nemesis, Crashes) for nemesis in earlier):
+            fate = "crash and never restart"  # the reader already knows when a crash may occur
+        else:
+            fate = "crash, even in the middle of a handler, and never restart"
         apart = f", at least {self.spacing:g} s apart" if self.spacing else ""
         return f"{_how_many(self.at_most)} of the {self.targets} may {fate}{apart}."
 
@@ -259,8 +262,31 @@ class NodeLoss(Nemesis):
 
             while _would_exceed_crashes(a, victim):
                 yield LOSS_RETRY_PAUSE * s.time_scale
-            s.lost.add(victim)
-            s.crash(victim)
+            yield from self._lose(a, victim)
+
+    def _lose(self, a: Attack, victim: str) -> Activity:
+        """Crash a node for good, either now or at one of its next sends."""
+        s = a.s
+        s.lost.add(victim)
+        rng = s.rng(f"loss of {victim}")
+        within = a.left / 2  # so that an idle node, too, is down before the attack ends
+        can_wait = s.cluster.up(victim) and within > TRIGGER_MARGIN
+        if can_wait and rng.random() < MID_HANDLER_CRASH_PROBABILITY:
+            # Nobody reads the disk again, so the order of writes does not matter.
+            yield from _crash_in_handler(a, rng, victim, "send", within=within)
+            if not s.cluster.up(victim):
+                return
+        s.crash(victim)
+
+
+def _crash_in_handler(
+    a: Attack, rng: random.Random, victim: str, event: str, *, within: float
+) -> Activity:
+    """Wait until the victim has crashed at one of its next events of this kind, or give up."""
+    within = min(within, MID_HANDLER_WAIT * a.s.time_scale)
+    count = rng.randint(1, MAX_MID_HANDLER_COUNT)
+    a.s.crash_at(victim, event, count, min(within, a.left - TRIGGER_MARGIN))
+    yield Until(lambda: not a.s.cluster.up(victim), within + 1e-6)
 
 
 def _would_exceed_crashes(a: Attack, victim: str) -> bool:
@@ -276,7 +302,7 @@ def _would_exceed_crashes(a: Attack, victim: str) -> bool:
             for fault in s.cluster.faults.only("crash")
             if fault.when and s.now <= fault.time + fault.options.get("within", 0) + TRIGGER_MARGIN
         }
-        going_down = {victim, *doomed_nodes}.intersection(s.running(*crashes.of))
+        going_down = {victim, *doomed_nodes}.intersection(s.running(*crashes.of)) - s.lost
         if victim in going_down and len(going_down) > crashes.room(replace(a, nodes=nodes)):
             return True
     return False

@@ -139,6 +139,20 @@ def test_other_nemeses_do_not_take_more_nodes_down_than_crashes_allow(other):
 
 
 @pytest.mark.usefixtures("slow")
+def test_a_final_crash_can_interrupt_a_broadcast_and_replays_from_its_faults():
+    model = SystemModel(faults=(NodeLoss(at_most=2),))
+    last_send_counts = set()
+    for seed in range(12):
+        cluster = attacked(model, "nemeses", seed)
+        assert sum(not cluster.up(node) for node in ROLES) == 2
+        replay = attacked(model, "nemeses", seed, cluster.faults)
+        assert replay.trace.digest() == cluster.trace.digest()
+        steps = Past.of(cluster.trace).steps()
+        last_send_counts.update(len(step.sent) for step in steps if step.interrupted)
+    assert last_send_counts >= {1, 2}  # of the three that a broadcast has
+
+
+@pytest.mark.usefixtures("slow")
 def test_the_messages_that_a_repair_releases_trigger_no_crash(monkeypatch):
     class Echo(Node):
         def start(self):
