@@ -5,8 +5,9 @@ from itertools import permutations
 import pytest
 
 from labkit import Cluster
+from notebooks.support.broadcast.steps import all_deliver
 from tests.harness.plays import NEXT, play
-from tests.harness.units import judge, passes, rejection, rematch, solved
+from tests.harness.units import judge, passes, rejection, rematch, solved, violations
 
 RELAY = """
 class Reliable(Reliable):
@@ -152,3 +153,9 @@ def test_relaying_by_bob_stops_only_the_replayed_attack():
     code = RELAY.format(**RIGHT_RELAY | {"sends": "is_new and self.id in (post.origin, 'bob')"})
     assert rematch("broadcast", "leave nobody out", code).kind == "stopped"
     assert "never shows" in rejection("broadcast", "leave nobody out", code)
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_guarantees_catch_a_broadcast_that_never_relays():
+    code = RELAY.format(**RIGHT_RELAY | {"sends": "is_new and post.origin == self.id"})
+    assert all_deliver.title in violations("broadcast", code, depth=0.2)
