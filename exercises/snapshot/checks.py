@@ -24,6 +24,7 @@ from labkit.authoring import (
     Scenario,
     SystemModel,
     attack_models,
+    is_old,
     is_wide,
     shows_attributes,
 )
@@ -40,6 +41,9 @@ LONG_DELAY = 35.0
 BACKLOG = 70
 WIDE_SNAPSHOTS = Range(1, 12)  # during one attack of a wide run
 WIDE_ATTACK = 0.6  # seconds
+# The longest pause between a branch's payments in an old run, in seconds. All attacks of such a run
+# together then have about as many payments as another run, which keeps the check quick.
+OLD_MAX_PAUSE = 0.4
 
 MODEL = SystemModel(
     clusters=(2, 3, 3, 4, 5),
@@ -175,8 +179,8 @@ def attack(s: Scenario, model: SystemModel, first_auditor: int) -> None:
     for branch in branches:
         # Some branches make no payments, which exposes a design that depends on regular traffic.
         if rng.random() < 0.85:
-            max_pause = rng.choice([0.05, 0.2])
-            s.spawn(payer(s, branch, seconds + MAX_LATENCY, amounts, max_pause))
+            max_pause = OLD_MAX_PAUSE if is_old(s) else rng.choice([0.05, 0.2])
+            s.spawn(payer(s, branch, s.now + seconds + MAX_LATENCY, amounts, max_pause))
 
     initiators = rng.sample(branches, rng.randint(1, len(branches)))
     spread = rng.choice([0.0, 0.1, seconds / 2])  # the period in which all snapshots start

@@ -1,8 +1,12 @@
 """The lab snapshot: idle programs earn no points, and counterexamples are shrunk."""
 
+from itertools import dropwhile
+
 import pytest
 
 from labkit.authoring.result_view import result_text
+from labkit.authoring.run_kinds import KINDS
+from labkit.check import Past
 from tests.harness.suites import lab_suite
 
 BANK = lab_suite("snapshot")
@@ -49,3 +53,14 @@ def test_a_list_that_all_channels_share_is_not_blamed_on_a_transfer_of_the_same_
     assert violation.diagnosis == "mixed-channels"
     payer, _ = violation.nodes
     assert not any(fact.is_message and fact.node == payer for fact in violation.evidence)
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_branches_still_pay_in_the_later_attacks_of_a_run() -> None:
+    def pays_after_first_attack(seed: int) -> bool:
+        calls = Past.of(BANK.run(BANK.solution, "adversary", seed).trace).calls
+        # The auditor a100 belongs to the second attack.
+        later_calls = dropwhile(lambda call: call.client != "a100", calls)
+        return any(call.kind == "Pay" for call in later_calls)
+
+    assert any(map(pays_after_first_attack, range(len(KINDS))))
