@@ -72,7 +72,9 @@ LAST_SHARD = len(KEYS) - 1
 # The shard that moves most gets this extra weight, so that transactions overlap with its moves.
 HOT_SHARD_WEIGHT = 6
 CLAIM_PROBABILITY = 0.3  # a claim of a taken seat makes a transaction abort
-READ_OWN_WRITE_PROBABILITY = 0.15
+# How a transaction names its first key a second time, with the share of the transactions that do.
+# That exposes a store which keeps one answer or one write for each key.
+REPETITION_SHARES = {"read after": 0.15, "read before": 0.15, "append again": 0.15, "none": 0.55}
 
 # The seconds of the adversary's long fault are limited here. While a lock is held, every retry adds
 # an entry to a log, so a longer one takes much time and memory to simulate even in a correct store.
@@ -92,7 +94,7 @@ WIDE_ATTACK = 1.0  # seconds
 # the usual interval at which a leader looks for work, and is shorter than an election timeout.
 SLOW_REPLICATION = 0.055
 
-Command = tuple[str, str]  # "Get", "Append", "Claim" or "AppendNothing", and a key
+Command = tuple[str, str]  # "Get", "Append", "Claim", "AppendNothing" or "AppendAgain", and a key
 
 
 def layout(groups: str) -> dict[str, str]:
@@ -140,6 +142,7 @@ MODEL = SystemModel(
         workload=(
             "A client runs one transaction at a time, and the reply may be lost. After "
             f"{RETRY_TIMEOUT:g} s, the client retries at any server, or gives up for good. A "
+            "transaction may name a key twice, but never claims a key that it has written. A "
             "reconfiguration may be requested before the previous move has finished, but the last "
             "group never leaves. Servers may read configurations, but not change them."
         ),
@@ -195,6 +198,8 @@ class Store(Administrator):
             return self.s.message("Get", key=key)
         if kind == "AppendNothing":
             return self.s.message("Append", key=key, value="")
+        if kind == "AppendAgain":  # the rules need the words in a key to be distinct
+            return self.s.message("Append", key=key, value=f"again-{word}")
         return self.s.message(kind, key=key, value=word)
 
     def transact(
@@ -233,9 +238,15 @@ class Store(Administrator):
         if rng.random() < CLAIM_PROBABILITY:
             seats = rng.sample(SEATS, rng.randint(1, min(2, self.max_keys)))
             commands = commands[1:] + [("Claim", seat) for seat in seats]
-        if rng.random() < READ_OWN_WRITE_PROBABILITY:
-            _, first_key = commands[0]
+
+        first_kind, first_key = commands[0]
+        (repetition,) = rng.choices(list(REPETITION_SHARES), list(REPETITION_SHARES.values()))
+        if repetition == "read after":
             commands.append(("Get", first_key))
+        elif repetition == "read before":
+            commands.insert(0, ("Get", first_key))
+        elif repetition == "append again" and first_kind == "Append":
+            commands.append(("AppendAgain", first_key))
         return commands
 
     def work(self, max_pause: float = 0.1, guests: int = 0, users: Sequence[str] = USERS) -> None:

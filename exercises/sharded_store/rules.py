@@ -87,7 +87,7 @@ class Transaction:
 
     Attributes:
         first: The transaction's first attempt.
-        word: What the transaction writes. No other transaction writes the same.
+        word: What the transaction first writes to each key. No other transaction writes the same.
         written: The keys that the transaction appends to or claims.
         claims: The keys that the transaction claims.
         replied: The first attempt that got a reply.
