@@ -109,7 +109,8 @@ MODEL = SystemModel(
     assumptions=Assumptions(
         workload=(
             f"A job takes up to {MAX_JOB_SECONDS:g} s, and may take no time at all. A worker gets "
-            "its next job once it has replied to the previous one or has restarted."
+            "its next job once it has replied to the previous one or has restarted. No two jobs "
+            "have the same text."
         ),
         requirements=(
             "The ledger must be safe whatever happens. Mutual exclusion is required only of "

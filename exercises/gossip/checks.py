@@ -95,6 +95,10 @@ MODEL = SystemModel(
             f"slower links, where a message takes {LOAD_LATENCY * 1000:g} ms. Their faults begin "
             "only after the measurement."
         ),
+        requirements=(
+            f"A cluster of {LOAD_CLUSTER_SIZE} nodes has to converge only while all its running "
+            "replicas can reach each other."
+        ),
         adversary=(
             f"In the adversary's runs, {WIDE_CLIENTS} clients update {WIDE_ELEMENTS} elements.",
             REPEATED_ATTACKS,

@@ -52,6 +52,13 @@ MODEL = replace(
     log.MODEL,
     clusters=(3, 3, 3, 4, 5),
     epoch=("term", "role", "discarded"),
+    assumptions=replace(
+        log.MODEL.assumptions,
+        workload=(
+            f"{log.MODEL.assumptions.workload} A leader that is cut off from the majority cannot "
+            "compact its new entries, but it never gets enough commands to fill its disk."
+        ),
+    ),
 )
 
 

@@ -93,8 +93,9 @@ MODEL = SystemModel(
     assumptions=Assumptions(
         requirements=(
             "A clerk must make progress only while it can reach a connected majority of the "
-            "servers. A new clerk must be able to read all data, even if the earlier clerks are "
-            "lost."
+            "servers. A partition may last meanwhile, but no progress is required while a single "
+            "link is cut. A new clerk must be able to read all data, even if the earlier clerks "
+            "are lost."
         ),
         adversary=(
             WIDE_LOAD.statement,

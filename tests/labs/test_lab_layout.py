@@ -66,3 +66,10 @@ def test_a_lab_that_scores_cost_does_not_promise_full_marks_for_correctness(lab:
     for sentence in lab.solved.read_text("utf-8").lower().split("."):
         if "full marks" in sentence and "correct" in sentence:
             assert ("cost" in sentence) == (has_measure or has_limit)
+
+
+@pytest.mark.parametrize("lab", COURSE.labs, ids=lambda lab: lab.name)
+def test_the_first_code_to_write_precedes_the_system_model(lab: Lab) -> None:
+    page = cells.read(lab.solved).cells
+    first_solution = [cells.solved_role(cell) for cell in page].index("solution")
+    assert not [cell.id for cell in page[:first_solution] if "{{contract}}" in cell.source]
