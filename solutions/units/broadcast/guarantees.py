@@ -16,8 +16,8 @@ POSTS = 8
 ATTACK_SECONDS = 1.0
 
 
-def model(program: str, *, crashes: bool) -> SystemModel:
-    faults = (Delays(), NodeLoss(at_most=len(GROUP) - 1)) if crashes else (Delays(),)
+def model(program: str, *, crashes: int) -> SystemModel:
+    faults = (Delays(), NodeLoss(at_most=crashes)) if crashes else (Delays(),)
     return SystemModel(clusters=dict.fromkeys(GROUP, program), faults=faults)
 
 
@@ -25,7 +25,7 @@ def users(s: Scenario) -> Activity:
     rng = s.rng("users")
     for number in range(POSTS):
         post(s, rng.choice(GROUP), f"post {number}")
-        yield rng.uniform(0, ATTACK_SECONDS / POSTS)
+        yield rng.uniform(0, 2 * ATTACK_SECONDS / POSTS)  # so that the posts span the attack
 
 
 def chat(s: Scenario) -> None:
@@ -61,10 +61,12 @@ RELIABLE = (integrity, all_deliver)
 FIFO = (*RELIABLE, order_rule("FIFO order", is_causal=False))
 ONE_ORDER = (integrity, total_order, order_rule("Causal order", is_causal=True))
 
+# `NodeLoss` loses as many phones as it may, and it takes two survivors to disagree.
 GUARANTEES = (
-    Adversary(1, model("Reliable", crashes=True), chat, RELIABLE, runs=300),
-    Adversary(1, model("Fifo", crashes=True), chat, FIFO, runs=300),
-    Adversary(1, model("Ordered", crashes=False), chat, (*ONE_ORDER, all_deliver), runs=300),
+    Adversary(1, model("Reliable", crashes=2), chat, RELIABLE, runs=300),
+    Adversary(1, model("Fifo", crashes=2), chat, FIFO, runs=300),
+    Adversary(1, model("Fifo", crashes=3), chat, FIFO, runs=100),
+    Adversary(1, model("Ordered", crashes=0), chat, (*ONE_ORDER, all_deliver), runs=300),
     # The challenge claims that a crash costs only liveness.
-    Adversary(1, model("Ordered", crashes=True), chat, ONE_ORDER, runs=300),
+    Adversary(1, model("Ordered", crashes=2), chat, ONE_ORDER, runs=300),
 )
