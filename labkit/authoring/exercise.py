@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import accumulate, pairwise
 from typing import Any
 
-from labkit.authoring.charges import Charges
+from labkit.authoring.charges import Charges, payers_of
 from labkit.authoring.earlier_failures import Retrials
-from labkit.authoring.parts import Adversary, AnyPart, Build, Judge, Part, copy_part
+from labkit.authoring.parts import Adversary, AnyPart, Build, Judge, Part, copy_part, waiving
 from labkit.authoring.python_mistakes import find_mistake
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.authoring.seeds import seeds_from
@@ -155,10 +155,13 @@ class Exercise:
             messages.
         name: The lab's name, which is set when the lab is loaded.
         model: The system model. By default it is the adversary's.
+        stages: The steps in which a learner solves the lab, if it has any. Each stage's title maps
+            to the names of the parts that its edit makes pass. Stages do not affect a mark.
 
     Raises:
         LabkitError: `nodes` is not a tuple of names, there is no part, two parts have the same
-            name or pay for the same rule, or an `Adversary` is not the last part.
+            name or pay for the same rule, an `Adversary` is not the last part, or the stages do
+            not follow the order of the parts.
     """
 
     title: str
@@ -167,6 +170,7 @@ class Exercise:
     budget: float = 240.0
     name: str = ""
     model: SystemModel | None = None
+    stages: Mapping[str, tuple[str, ...]] = field(default_factory=dict, hash=False)
 
     def __post_init__(self) -> None:
         if (
@@ -193,6 +197,7 @@ class Exercise:
             )
 
         self._check_payers()
+        self._check_stages(names)
         *earlier_parts, last_part = self.parts
         if any(isinstance(part, Adversary) for part in earlier_parts):
             raise LabkitError(
@@ -216,6 +221,14 @@ class Exercise:
                         f"the part {part.name!r} cannot pay for {rule!r}: pass rules of the kind "
                         '"cost"'
                     )
+
+    def _check_stages(self, part_names: list[str]) -> None:
+        staged_names = [name for names in self.stages.values() for name in names]
+        if not all(self.stages.values()) or staged_names != part_names[: len(staged_names)]:
+            raise LabkitError(
+                f"stages={self.stages!r}: give each stage a tuple of one or more parts, and take "
+                f"the parts in their order: {', '.join(part_names)}"
+            )
 
     @property
     def max(self) -> float:
@@ -255,7 +268,38 @@ class Exercise:
             CourseError: A name is unknown.
         """
         chosen_names = {self.part(name).name for name in names}
-        return replace(self, parts=tuple(part for part in self.parts if part.name in chosen_names))
+        parts = tuple(part for part in self.parts if part.name in chosen_names)
+        return replace(self, parts=parts, stages={})
+
+    @property
+    def stage_headings(self) -> list[str]:
+        """The heading of each stage, as the lab's notebook must have it."""
+        return [f"Stage {number}: {title}" for number, title in enumerate(self.stages, start=1)]
+
+    def stage(self, number: int) -> Exercise:
+        """Return a copy with only the parts of one stage, counted from 1.
+
+        These parts do not check the costs for which a later stage pays, because the learner has
+        not been asked to meet them yet.
+
+        Raises:
+            CourseError: There is no such stage.
+        """
+        if not self.stages:
+            raise CourseError(f"{self.name} has no stages; leave out `stage`")
+        if type(number) is not int or not 1 <= number <= len(self.stages):
+            raise CourseError(
+                f"{self.name} has no stage {number!r}; give a number from 1 to {len(self.stages)}"
+            )
+        stages_so_far = list(self.stages.values())[:number]
+        names_so_far = {name for names in stages_so_far for name in names}
+        later_costs = [
+            title
+            for title, payers in payers_of(self.parts).items()
+            if names_so_far.isdisjoint(payers)
+        ]
+        parts = tuple(waiving(self.part(name), later_costs) for name in stages_so_far[-1])
+        return replace(self, title=self.stage_headings[number - 1], parts=parts, stages={})
 
     def scaled(self, total: float) -> Exercise:
         """Return a copy worth `total` points, divided among the parts in the same proportions."""

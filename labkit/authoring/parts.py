@@ -124,7 +124,7 @@ class Part:
         form: How the rules and the scenario get values. Do not set it: a unit's task gets the
             nodes' "own" values, and an `Exercise` makes all of its parts "plain".
         waived: The titles of the cost rules that are not checked, because the program has paid for
-            them already. Do not set it: `Charges` does.
+            them already, or pays in a later stage. Do not set it.
     """
 
     name: str
@@ -508,8 +508,8 @@ def copy_part(part: _SomePart, **changes: Any) -> _SomePart:
 
 
 def waiving(part: _SomePart, titles: Sequence[str]) -> _SomePart:
-    """Return a copy of a part that does not check the cost rules with these titles."""
-    return copy_part(part, waived=tuple(titles))
+    """Return a copy of a part that does not check the cost rules with these titles either."""
+    return copy_part(part, waived=(*getattr(part, "waived", ()), *titles))
 
 
 def _build_answer(program: Program, form: Form, /, **options: Any) -> Cluster:

@@ -68,8 +68,8 @@ class PartResult:
 
     @property
     def passed(self) -> bool:
-        """Whether the program earns all of the part's points."""
-        return self.points == self.max
+        """Whether the program earns all points. A part that is worth none can still fail."""
+        return self.points == self.max and self.cause is None and not self.status
 
     @property
     def is_open(self) -> bool:
@@ -110,7 +110,7 @@ class ExerciseResult:
         output_note: Sentences that say where to find what the program printed, and how to reach
             its breakpoints. They are empty if it has neither.
         survived: After full marks for a whole lab in a notebook, the total of its simulated runs.
-        next_link: After full marks, the label and the address of what comes next in the course.
+        next_link: After full marks, the label and the address of the next stage, unit or lab.
     """
 
     exercise: str
@@ -138,6 +138,11 @@ class ExerciseResult:
     def max(self) -> float:
         """The points that the exercise is worth."""
         return round(sum(part.max for part in self.parts), 2)
+
+    @property
+    def passed(self) -> bool:
+        """Whether the program has passed every part."""
+        return all(part.passed for part in self.parts)
 
     @property
     def is_provisional(self) -> bool:

@@ -51,6 +51,9 @@ def result_text(result: ExerciseResult) -> str:
         for part in result.parts:
             lines += _part_lines(part, result)
         remarks = [result.retried, *_notes(result), result.output_note, result.score_note]
+        if result.next_link is not None:
+            label, _ = result.next_link
+            remarks.append(f"Next → {label}")
         return "\n".join([*lines, *filter(None, remarks)])
 
     shown_part, *other_parts = result.failed_parts
@@ -142,7 +145,7 @@ def so_far_html(parts: Sequence[PartResult]) -> str:
 
 def _heading(result: ExerciseResult) -> str:
     if result.is_provisional:
-        passed_count = sum(part.passed and not part.status for part in result.parts)
+        passed_count = sum(part.passed for part in result.parts)
         return (
             f"{result.title}: interrupted. Provisional result: {passed_count} of "
             f"{count_of(len(result.parts), 'part')} passed"

@@ -342,9 +342,8 @@ def _replace_regions(
     for begin, end in regions:
         indent = lines[begin].partition(BEGIN)[0]
         output += lines[position:begin]
-        faulty_lines = [line.replace(BUG, "", 1) for line in lines[begin:end] if _is_bug(line)]
-        if faulty_lines:
-            output += faulty_lines
+        if bug_lines := list(filter(_is_bug, lines[begin:end])):
+            output += _faulty_code(bug_lines)
         elif (begin, end) in with_statement:
             output += [indent + COMMENT, indent + statement]
         else:
@@ -354,7 +353,13 @@ def _replace_regions(
 
 
 def _is_bug(line: str) -> bool:
-    return line.lstrip().startswith(BUG)
+    return f"{line.strip()} ".startswith(BUG)
+
+
+def _faulty_code(bug_lines: list[str]) -> list[str]:
+    """Remove the marks. A mark without code is a blank line or, if it is the only one, nothing."""
+    code = [f"{line} ".replace(BUG, "", 1).rstrip() for line in bug_lines]
+    return [] if code == [""] else code
 
 
 def _definitions(source: str) -> list[ast.stmt]:
@@ -463,8 +468,13 @@ def _code_of_role(notebook: Any, cell_role: str) -> str:
 
 def without_markers(source: str) -> str:
     """Return a solved cell's code without the lines that mark its solutions and bugs."""
-    lines = [line for line in source.splitlines() if not _is_bug(line)]
+    lines = without_bugs(source).splitlines()
     return "\n".join(line for line in lines if line.strip() not in (BEGIN, END))
+
+
+def without_bugs(source: str) -> str:
+    """Return a solved cell's text without the faulty code that students get."""
+    return "".join(line for line in source.splitlines(keepends=True) if not _is_bug(line))
 
 
 # --- Metadata for nbgrader

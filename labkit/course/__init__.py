@@ -11,6 +11,7 @@ from labkit.catalog.importer import make_course_importable
 from labkit.course.notebook.challenges import challenge
 from labkit.course.notebook.checking import check, submit
 from labkit.course.notebook.histories import draw_history
+from labkit.course.notebook.lab_picture import finished_system
 from labkit.course.notebook.listing import save_program, source
 from labkit.course.notebook.overview import overview, reset_progress
 from labkit.course.notebook.predictions import predict, run_prediction
@@ -31,6 +32,7 @@ __all__ = [
     "debug",
     "draw_history",
     "earlier",
+    "finished_system",
     "load",
     "overview",
     "predict",

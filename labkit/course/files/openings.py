@@ -1,4 +1,4 @@
-"""How a learner's notebook stores the picture on which its unit opens."""
+"""How a learner's notebook stores the picture on which its unit or lab opens."""
 
 from __future__ import annotations
 
@@ -7,10 +7,12 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 OPENING_ID = "opening"  # of the cell whose output is the picture
+# A learner has no reference answer with which to draw a lab's picture, so its folder has a copy.
+OPENING_FILE = "opening.json"
 
 
 class Opening(NamedTuple):
-    """The pictures of a unit's opening.
+    """The pictures of an opening.
 
     Attributes:
         html: The moving picture.

@@ -21,11 +21,13 @@ from labkit.catalog import Course, CourseError, Lab, UnitAssignment, cells, curr
 from labkit.catalog.course import public_files
 from labkit.catalog.stock import library_files
 from labkit.course.files.dependencies import with_imported
+from labkit.course.files.openings import OPENING_FILE
 
 # Versions are compared to notice accidents, not attacks, and they are shown to students.
 _DIGEST_LENGTH = 8
 # Files in the folder of a lab or a unit that only explain it.
-_PROSE_PATTERNS = ("*.ipynb", "*.md", "*.png", "*.jpg", "*.gif", "*.svg", "*.pdf", "sealed.json")
+_PICTURE_PATTERNS = ("*.png", "*.jpg", "*.gif", "*.svg", OPENING_FILE)
+_PROSE_PATTERNS = ("*.ipynb", "*.md", "*.pdf", "sealed.json", *_PICTURE_PATTERNS)
 _DOCUMENTED_NODES = (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
 
 

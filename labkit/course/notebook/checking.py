@@ -97,6 +97,7 @@ HAND_IN_NOTICE = (
 def check(
     name: str,
     *,
+    stage: int | None = None,
     part: str | None = None,
     all_parts: bool = False,
     seeds: int | None = None,
@@ -113,6 +114,7 @@ def check(
 
     Args:
         name: The lab's name.
+        stage: Judge only the parts of the stage with this number, if the lab has stages.
         part: Judge only the part with this name.
         all_parts: Go on after a failure, to get the total score.
         seeds: The number of runs for each part. More runs find rarer bugs. This gives no points.
@@ -126,16 +128,16 @@ def check(
         The points of each part that was run. A notebook also shows a replay of the failure.
 
     Raises:
-        LabkitError: There is no such lab or part, an earlier lab must be passed first, a cell of
-            the answer has not run or has failed, or the answer imports something that the grader
-            does not provide.
+        LabkitError: There is no such lab, stage or part, an earlier lab must be passed first, a
+            cell of the answer has not run or has failed, or the answer imports something that the
+            grader does not provide.
     """
     skipped_cells.explain_errors(shell())
     lab = current_course().lab(name)
     warning = version_warning(lab, graded_version=version)
     with added_to_errors(warning):
         whole_lab = load(name)
-        exercise = whole_lab if part is None else whole_lab.only(part)
+        exercise = _chosen_parts(whole_lab, stage, part)
     chosen_seeds = _seeds_to_run(seed, count=seeds)
 
     notebook = sys._getframe(1).f_globals
@@ -161,18 +163,51 @@ def check(
     if chosen_seeds is not None or result.is_provisional:
         return result  # this is not a score
 
-    if part is None:
-        result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
-    elif result.score and (note := _open_charge_note(whole_lab, part, retrials)):
-        return replace(result, notes=(*result.notes, note))
-    elif not result.failed_parts:
+    if part is not None and result.passed:
         result = replace(result, notes=(*result.notes, *_unchecked_payer_notes(whole_lab, part)))
+    if exercise is not whole_lab:
+        result = _record_some_parts(result, whole_lab, retrials, notebook)
+        return result if stage is None else _with_next_stage(result, whole_lab, stage)
+
+    result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
     record_lab(result, notebook)
-    if part is not None or result.score < result.max:
+    if not result.passed:
         return result
     if note := save_passing_answer(lab, exercise.nodes, notebook):
         result = replace(result, notes=(*result.notes, note))
     return _with_next_link(_with_survived(result, exercise), lab)
+
+
+def _chosen_parts(whole_lab: Exercise, stage: int | None, part: str | None) -> Exercise:
+    if stage is not None and part is not None:
+        raise CourseError("give either `stage` or `part`, but not both")
+    if stage is not None:
+        return whole_lab.stage(stage)
+    return whole_lab if part is None else whole_lab.only(part)
+
+
+def _record_some_parts(
+    result: ExerciseResult, whole_lab: Exercise, retrials: Retrials, notebook: Container[str]
+) -> ExerciseResult:
+    """Record the points of a part or a stage, and add notes on how other parts affect them."""
+    notes = list(result.notes)
+    for part in result.parts:
+        if part.points and (note := _open_charge_note(whole_lab, part.name, retrials)):
+            notes.append(note)
+        else:
+            record_lab(replace(result, parts=(part,)), notebook)
+    return replace(result, notes=tuple(notes))
+
+
+def _with_next_stage(result: ExerciseResult, whole_lab: Exercise, stage: int) -> ExerciseResult:
+    if not result.passed:
+        return result
+    if stage == len(whole_lab.stages):
+        note = f'this was the last stage. Next, run `check("{whole_lab.name}")` for the whole lab'
+        return replace(result, notes=(note, *result.notes))
+    heading = whole_lab.stage_headings[stage]
+    anchor = heading.replace(" ", "-")  # as Jupyter names it
+    return replace(result, next_link=(heading, f"#{anchor}"))
 
 
 def _open_charge_note(exercise: Exercise, part: str, retrials: Retrials) -> str:
@@ -182,7 +217,7 @@ def _open_charge_note(exercise: Exercise, part: str, retrials: Retrials) -> str:
         names = payers.get(failure.rule, [])
         if part in names and failure.part not in names:
             return (
-                f"these points are not recorded, because this part also pays for a run of "
+                f"the points of `{part}` are not recorded, because it also pays for a run of "
                 f"`{failure.part}` that has violated “{failure.rule}”. "
                 f'`check("{exercise.name}")` tries that run again'
             )
@@ -249,15 +284,13 @@ def _with_score_note(
 
 def _with_survived(result: ExerciseResult, exercise: Exercise) -> ExerciseResult:
     """Add what the program has survived, if it has passed a whole lab with simulated runs."""
-    # A part that is worth no points has full marks even after a violation.
-    has_passed = all(part.passed and not (part.cause or part.status) for part in result.parts)
-    if not has_passed or not exercise.has_simulated_runs:
+    if not result.passed or not exercise.has_simulated_runs:
         return result
     return replace(result, survived=sum((part.survived for part in result.parts), Survived()))
 
 
 def _with_next_link(result: ExerciseResult, lab: Lab) -> ExerciseResult:
-    if result.score < result.max or sealed.solved():
+    if not result.passed or sealed.solved():
         return result
     return replace(result, next_link=link_after(lab))
 

@@ -99,7 +99,7 @@ def record_lab(result: ExerciseResult, notebook: Container[str]) -> None:
     for part in result.parts:
         if part.is_open or part.status == "undecided":  # Its earlier score stands.
             continue
-        share = part.points / part.max if part.max else 1.0
+        share = part.points / part.max if part.max else float(part.passed)
         save_if_in_notebook(PartScore(share, name=result.exercise, key=part.name), notebook)
 
 

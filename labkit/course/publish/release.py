@@ -25,6 +25,7 @@ from labkit.course.files.generated import (
     refuse,
     update,
 )
+from labkit.course.files.openings import OPENING_FILE
 from labkit.course.files.symlinks import refuse_links_in
 from labkit.course.notebook.challenges import locate_challenge
 from labkit.course.notebook.steps import find_step
@@ -49,7 +50,7 @@ def release(course: Course, dry_run: bool = False, *, redraw: bool = False) -> C
     Args:
         course: The current course.
         dry_run: Only report the changes, without making them.
-        redraw: Draw the opening pictures again, even of units whose code has not changed.
+        redraw: Draw the opening pictures again, even those whose code has not changed.
 
     Raises:
         CourseError: A solved notebook is unusable, something comes before its prerequisite, or a
@@ -123,7 +124,7 @@ def generated_files(
         add_hand_in(course, owner, solved)
     _fill_in_text(CourseText(course, week), owner, solved)
     if isinstance(owner, Lab):
-        texts = _lab_files(owner, solved)
+        texts = _lab_files(owner, solved, redraw=redraw)
     else:
         texts = _unit_files(owner, solved, redraw=redraw)
     return _as_files(course, texts)
@@ -140,7 +141,9 @@ def released_answer(lab: Lab, exercise: bytes) -> bytes:
     for cell in answer["cells"]:
         if cell["cell_type"] == "markdown":
             text = moved(texts.get(cell.get("id"), ""), lab.folder, lab.solved.parent)
-            cell["source"] = text.splitlines(keepends=True)
+        else:
+            text = cells.without_bugs(cells.source_of(cell))
+        cell["source"] = text.splitlines(keepends=True)
     return f"{json.dumps(answer, ensure_ascii=False, indent=1)}\n".encode()
 
 
@@ -154,14 +157,17 @@ def _fill_in_text(text: CourseText, owner: Unit | Lab, solved: Any) -> None:
         drop_unused_images(cell)
 
 
-def _lab_files(lab: Lab, solved: Any) -> dict[Path, str]:
+def _lab_files(lab: Lab, solved: Any, *, redraw: bool) -> dict[Path, str]:
     notebook = cells.for_students(solved, lab.solved)
     add_diagrams(lab, solved, notebook)
     # With these, the start page adds up a learner's points without running the lab's code.
     notebook.metadata["labkit"]["points"] = {
         part.name: part.points for part in load(lab.name).parts
     }
-    return {**_given_file(lab), lab.notebook: _serialize(notebook)}
+    texts = _given_file(lab)
+    if opening := add_opening_picture(lab, notebook, redraw=redraw):
+        texts[lab.folder / OPENING_FILE] = json.dumps(opening.as_output()["data"]) + "\n"
+    return texts | {lab.notebook: _serialize(notebook)}
 
 
 def _given_file(lab: Lab) -> dict[Path, str]:
@@ -219,10 +225,19 @@ def _serialize(notebook: Any) -> str:
 
 
 def _validate_cells(lab: Lab, solved: Any) -> None:
-    """Raise `CourseError` if a cell checks a different lab."""
+    """Raise `CourseError` if a cell checks a different lab, or a stage has no heading."""
+    lines = [line.strip() for cell in solved.cells for line in cell.source.splitlines()]
+    for heading in load(lab.name).stage_headings:
+        if f"## {heading}" not in lines:
+            raise CourseError(
+                f"{lab.solved} lacks the heading `## {heading}`, to which `check` links. Add it, "
+                f"or correct `stages` in {lab.folder / 'checks.py'}."
+            )
     for cell in solved.cells:
         where = f"{lab.solved}, cell {cell.id!r}"
-        checked_labs = re.findall(r"""^(?:check|why)\(\s*["']([^"']+)""", cell.source, re.MULTILINE)
+        checked_labs = re.findall(
+            r"""^(?:check|why|finished_system)\(\s*["']([^"']+)""", cell.source, re.MULTILINE
+        )
         if cell.cell_type == "code" and set(checked_labs) - {lab.name}:
             raise CourseError(
                 f"{where}: it checks the lab {checked_labs[0]!r}. Change that name to {lab.name!r}."

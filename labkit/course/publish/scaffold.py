@@ -9,6 +9,7 @@ from pathlib import Path
 from labkit.catalog import Course, CourseError, Lab, Unit, read_course, use_course
 from labkit.catalog.course import FILE, PASSED, SOLUTIONS, source_files
 from labkit.course.files import generated
+from labkit.course.files.openings import OPENING_FILE
 from labkit.course.files.symlinks import refuse_links
 from labkit.course.publish import handout, release, selection
 from labkit.course.publish.handout import included_files
@@ -90,7 +91,7 @@ def _files_to_copy(root: Path, course_file: str) -> generated.Files:
 def _code_files(root: Path) -> list[Path]:
     """List the authors' files of all units and labs, so that dropped ones can be put back too."""
     paths = [*source_files(root / "exercises"), *source_files(root / "notebooks" / "support")]
-    generated_patterns = ("*.ipynb", "exercises/*/given.py", "support/*/sealed.json")
+    generated_patterns = ("*.ipynb", "exercises/*/given.py", "support/*/sealed.json", OPENING_FILE)
     paths = [path for path in paths if not any(map(path.match, generated_patterns))]
     return [path for path in paths if not path.is_relative_to(root / "exercises" / PASSED)]
 

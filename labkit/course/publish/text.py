@@ -220,9 +220,14 @@ def _duration(owner: Unit | Lab) -> str:
 
 def _table_of_parts(exercise: Exercise) -> str:
     rows = ["| part | points | requirement |", "|---|---|---|"]
+    labels = {
+        name: f"{name} (stage {number})"
+        for number, names in enumerate(exercise.stages.values(), start=1)
+        for name in names
+    }
     for part in exercise.parts:
         requirement = part.title.replace("|", r"\|")
-        rows.append(f"| {part.name} | {part.points:g} | {requirement} |")
+        rows.append(f"| {labels.get(part.name, part.name)} | {part.points:g} | {requirement} |")
     return "\n".join(rows)
 
 

@@ -1,0 +1,27 @@
+"""`finished_system`: the picture on which a lab opens."""
+
+import json
+
+from labkit.catalog import CourseError, current_course
+from labkit.course.files.openings import OPENING_FILE
+from labkit.display import Card
+
+
+def finished_system(name: str) -> Card:
+    """Show a moving picture of the system that you build in a lab.
+
+    Args:
+        name: The lab's name.
+
+    Raises:
+        LabkitError: There is no such lab, or it has no picture.
+    """
+    file = current_course().lab(name).folder / OPENING_FILE
+    try:
+        picture = json.loads(file.read_bytes())
+    except (OSError, ValueError):
+        raise CourseError(
+            f"The picture in {file} is missing or damaged. The lab does not need it, so go on "
+            "with the next cell. (The lab's author draws it with `labkit release`.)"
+        ) from None
+    return Card(picture["text/html"], picture["text/plain"])
