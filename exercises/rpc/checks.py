@@ -535,4 +535,11 @@ exercise = Exercise(
             points=2.5, model=MODEL, workload=adversary, rules=RULES, runs=420, strict_runs=21
         ),
     ),
+    stages={
+        "a request that arrives twice": ("store",),
+        "a server that crashes": ("server",),
+        "a message that is lost": ("retries", "once"),
+        "a client that crashes": ("order", "crash"),
+        "a disk that fills up": ("memory",),
+    },
 )

@@ -15,6 +15,7 @@ from labkit.explore import Report, explore
 REPOSITORY = Path(__file__).parents[2]
 COURSE = read_course(REPOSITORY)
 LABS = [lab.name for lab in COURSE.labs]
+STAGED_LABS = [lab.name for lab in COURSE.labs if (lab.solved.parent / "stages").is_dir()]
 PROTOCOLS = sorted(file.stem for file in (REPOSITORY / "tests/protocols/scenarios").glob("*.py"))
 
 

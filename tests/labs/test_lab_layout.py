@@ -14,7 +14,7 @@ from labkit.course.program.imports import imported_modules
 from tests.harness.suites import COURSE, REPOSITORY
 
 GUIDE = (REPOSITORY / "docs" / "write-a-lab.md").read_text("utf-8")
-FILES = set(re.findall(r"^\| `(\w+\.py)` \|", GUIDE, re.MULTILINE))
+FILES = set(re.findall(r"^\| `(\w+\.(?:py|json))` \|", GUIDE, re.MULTILINE))
 PUBLIC = "|".join(
     name.replace("*", r"\w+")
     for name in re.findall(r"^\| `(labkit[\w.*]*)` \|", GUIDE, re.MULTILINE)
@@ -52,7 +52,7 @@ def test_a_hint_quotes_only_what_the_checks_can_say(name: str) -> None:
     hint_cells = [cell for cell in cells.read(lab.solved).cells if cell.id.endswith("hints")]
     assert hint_cells
     hints = "\n".join(cell.source for cell in hint_cells)
-    quotes = re.findall(r'<summary>"(.+)"</summary>', hints)
+    quotes = re.findall(r'<summary>(?:If the report says )?"(.+)"</summary>', hints)
     assert quotes and not [
         words for quote in quotes for words in quote.split(" … ") if words not in messages
     ]
