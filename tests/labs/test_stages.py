@@ -3,17 +3,25 @@
 A lab's `stages/1.diff`, `stages/2.diff`, ... are one student's edits, each on top of the last.
 """
 
+import base64
 import re
 from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
+from labkit import LabkitError
 from labkit.authoring.parts import Adversary
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_text
 from labkit.authoring.variants import patched
-from labkit.catalog import cells
+from labkit.catalog import cells, use_course
+from labkit.course import check, finished_system
+from labkit.course.files.openings import stored_opening
+from labkit.course.publish import handout
 from tests.harness.audit import in_audit
+from tests.harness.courses import labkit, notebook, replace_in
 from tests.harness.suites import COURSE, LABS, STAGED_LABS, lab_suite
 
 MAX_NEW_LINES = 25
@@ -87,3 +95,69 @@ def test_the_last_edit_gives_full_marks(lab: str) -> None:
     suite = lab_suite(lab)
     result = suite.judge(program_after(lab, len(suite.exercise.stages)))
     assert result.passed, result_text(result)
+
+
+def test_a_stage_says_what_comes_next() -> None:
+    def report(*, edits: int, stage: int) -> str:
+        session.run(program_after("rpc", edits))
+        return result_text(session.run(f'check("rpc", stage={stage})'))
+
+    with notebook() as session:
+        session.run("from labkit.course import check")
+        session.run(lab_suite("rpc").given)
+        assert "Next" not in report(edits=0, stage=1)
+        assert "Stage 1 failed when it was last checked" in report(edits=0, stage=2)
+        assert "Next → Stage 2: a server that crashes" in report(edits=1, stage=1)
+        assert "Stage 1" not in report(edits=1, stage=2)
+        assert "Next → Stage 5" in report(edits=4, stage=4)  # although it exceeds the disk limit
+        assert 'Next, run `check("rpc")`' in report(edits=5, stage=5)
+
+
+def test_a_stage_can_fail_in_a_lab_that_is_worth_no_points() -> None:
+    suite = lab_suite("rpc")
+    assert not suite.exercise.scaled(0).stage(1).evaluate(suite.build(suite.stub)).passed
+
+
+@pytest.mark.parametrize(
+    ("lab", "options", "problem"),
+    [
+        ("rpc", {"stage": 0}, "from 1 to 5"),
+        ("rpc", {"stage": "store"}, "from 1 to 5"),
+        ("rpc", {"stage": 1, "part": "store"}, "not both"),
+        ("bully", {"stage": 1}, "has no stages"),
+    ],
+)
+def test_an_unknown_stage_is_refused(lab: str, options: dict, problem: str) -> None:
+    with pytest.raises(LabkitError, match=problem):
+        check(lab, **options)
+
+
+@pytest.mark.parametrize("parts", ["store", (), ("stroe",), ("server", "store")])
+def test_a_stage_takes_the_next_parts(parts: tuple[str, ...]) -> None:
+    with pytest.raises(LabkitError, match="in their order"):
+        replace(lab_suite("rpc").exercise, stages={"first": parts})
+
+
+@pytest.mark.parametrize("lab", STAGED_LABS)
+def test_the_picture_survives_running_its_cell_and_names_no_private_message(lab: str) -> None:
+    opening = stored_opening(COURSE.lab(lab).notebook.read_bytes())
+    assert finished_system(lab)._repr_mimebundle_()["text/html"] == opening.html
+
+    svg = base64.b64decode(re.search(r'base64,([^"]+)', opening.html)[1]).decode()
+    suite = lab_suite(lab)
+    private_names = suite.namespace(suite.solution).keys() - suite.namespace(suite.stub).keys()
+    assert not private_names & set(re.findall(r"\b[A-Z]\w+", svg))
+
+
+def test_a_handout_has_the_picture_but_not_its_script_or_the_edits(tmp_path: Path) -> None:
+    labkit("course", "new", tmp_path / "course", "--stock", "--lab", "rpc")
+    course = use_course(tmp_path / "course")
+    files = handout.build(course, self_study=True)
+    assert "exercises/rpc/opening.json" in files
+    assert not [name for name in files if name.endswith((".diff", "opening.py"))]
+
+    solved = course.lab("rpc").solved
+    replace_in(solved.with_name("opening.py"), '"Client"', '"Clerk"')
+    assert "opening.py, which failed with KeyError" in labkit("release").output
+    replace_in(solved, "## Stage 2", "## Step 2")
+    assert "lacks the heading `## Stage 2" in labkit("release").output

@@ -172,7 +172,7 @@ def check(
     result = _with_score_note(result, exercise, uses_own_labs=bool(earlier_labs(program)))
     record_lab(result, notebook)
     if not result.passed:
-        return result
+        return _with_earlier_stage(result, whole_lab)
     if note := save_passing_answer(lab, exercise.nodes, notebook):
         result = replace(result, notes=(*result.notes, note))
     return _with_next_link(_with_survived(result, exercise), lab)
@@ -201,13 +201,27 @@ def _record_some_parts(
 
 def _with_next_stage(result: ExerciseResult, whole_lab: Exercise, stage: int) -> ExerciseResult:
     if not result.passed:
-        return result
+        return _with_earlier_stage(result, whole_lab)
     if stage == len(whole_lab.stages):
         note = f'this was the last stage. Next, run `check("{whole_lab.name}")` for the whole lab'
         return replace(result, notes=(note, *result.notes))
     heading = whole_lab.stage_headings[stage]
     anchor = heading.replace(" ", "-")  # as Jupyter names it
     return replace(result, next_link=(heading, f"#{anchor}"))
+
+
+def _with_earlier_stage(result: ExerciseResult, whole_lab: Exercise) -> ExerciseResult:
+    """Say so if the failure that is shown comes after a stage that has failed, as after Run All."""
+    for number, names in enumerate(whole_lab.stages.values(), start=1):
+        if not result.failed_parts or result.failed_parts[0].name in names:
+            break
+        if any(recorded_share(whole_lab.name, name) == 0 for name in names):
+            note = (
+                f"stage {number} failed when it was last checked, so begin with "
+                f'`check("{whole_lab.name}", stage={number})`'
+            )
+            return replace(result, notes=(note, *result.notes))
+    return result
 
 
 def _open_charge_note(exercise: Exercise, part: str, retrials: Retrials) -> str:

@@ -32,6 +32,16 @@ def test_a_solution_with_a_bug_becomes_the_faulty_code() -> None:
     assert cells.without_markers(text) == "def f(x):\n    return -x"
 
 
+@pytest.mark.parametrize(
+    ("bug_lines", "starter"),
+    [(["# BUG:"], "z = 3"), (["# BUG: x = 1", "# BUG:", "# BUG: y = 2"], "x = 1\n\ny = 2\nz = 3")],
+)
+def test_a_bug_mark_without_code_is_a_blank_line_or_nothing(bug_lines, starter: str) -> None:
+    text = "\n".join([cells.BEGIN, *bug_lines, "x = 0", cells.END, "z = 3"])
+    assert stub(text) == starter
+    assert cells.without_markers(text) == "x = 0\nz = 3"
+
+
 def test_code_around_a_solution_is_kept() -> None:
     text = (
         "def f(x):\n    y = x\n    # BEGIN SOLUTION\n    y += 1\n    # END SOLUTION\n    return y"

@@ -96,7 +96,7 @@ def test_a_cost_does_not_hide_the_bug_in_a_run_that_is_replayed():
 def test_checking_a_single_part_says_how_to_get_past_a_charge():
     finder, payer = checked(program("n == 105"), "part='adversary'", "part='cheap'")
     assert 'part="adversary", all_parts=True' in result_text(finder)
-    assert "not recorded, because this part also pays for a run of" in result_text(payer)
+    assert "not recorded, because it also pays for a run of" in result_text(payer)
 
 
 def checked_in_turn(*attempts):
