@@ -26,6 +26,7 @@ from labkit.engine.data.violation import Evidence
 from labkit.engine.trace.descriptions import WAKES_UP, brief
 from labkit.engine.trace.trace import Trace
 from labkit.explore.counterexamples.failing_run import Choice, FailingRun, code_names
+from labkit.explore.counterexamples.overlap import find_overlap
 from labkit.explore.counterexamples.run_faults import (
     describe_withholding,
     faults_of,
@@ -97,7 +98,7 @@ class Explanation:
         total: The number of steps in the run, up to the violation.
         opening: The step to show first, if the last one is not to blame for the violation.
         situation: The cluster's nodes, and who is down. For a stall, also what repeats, and the
-            last progress.
+            last progress. Then a value that changed during an `await`, if one is suspect.
         withholding: A sentence that says whom a timetable cuts off, if anybody. It is a detail,
             because shrinking holds back every message that the failure does not need.
         unlisted_faults: The number of faults that are not listed, because there are too many, or
@@ -150,6 +151,8 @@ def explain(recording: Recording, trace: Trace, violation: Violation) -> Explana
         suspects = [*actions, *selection.steps()[explained_count:]]
         suspects.sort(key=lambda step: step.node not in violation.nodes)
         telling_steps = [*stall.stuck_steps, *suspects]
+    overlap = find_overlap(run, recording, _with_chains(run, selection.steps()[:explained_count]))
+    selection.add(overlap.choices if overlap else ())
     for fault in faults:
         if fault.step not in roots and is_old_history(run, fault, selection.steps()):
             selection.choices.pop(fault.step.number, None)
@@ -157,12 +160,16 @@ def explain(recording: Recording, trace: Trace, violation: Violation) -> Explana
     choices = [choice for _, choice in sorted(selection.choices.items())]
     opening = _opening(recording, [*telling_steps, *run.cited_steps, *selection.steps()])
     withholding = describe_withholding(run)
-    world = describe_world(run, faults, has_cut=bool(withholding))
+    situation = [describe_world(run, faults, has_cut=bool(withholding))]
+    if stall is not None:
+        situation += stall.situation
+    if overlap is not None:
+        situation.append(overlap.situation)
     return Explanation(
         steps=tuple(_listed(run, choice) for choice in choices),
         total=len(run.steps),
         opening=None if _is_last_step_to_blame(run) else opening,
-        situation=(world, *stall.situation) if stall else (world,),
+        situation=tuple(situation),
         withholding=withholding,
         unlisted_faults=sum(fault.step.number not in selection.choices for fault in faults),
     )
@@ -433,6 +440,12 @@ def _chain_to(run: FailingRun, step: RecordedStep) -> Iterator[RecordedStep]:
         step = run.step(step.cause)
         if step.has_code and step.kind != "boot":
             yield step
+
+
+def _with_chains(run: FailingRun, roots: list[RecordedStep]) -> Iterable[RecordedStep]:
+    """Return these steps, and then the steps that have set them off, each once."""
+    steps = chain(roots, *(_chain_to(run, root) for root in roots))
+    return {step.number: step for step in steps}.values()
 
 
 def _describe_dependence(step: RecordedStep, dependent: RecordedStep) -> str:
