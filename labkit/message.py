@@ -7,6 +7,7 @@ sender. `send` rejects a message that cannot be encoded, and names the field.
 from __future__ import annotations
 
 import typing
+from types import CoroutineType
 
 import msgspec
 
@@ -103,6 +104,11 @@ class StandIn(Message):
 
 def not_a_message(kind: type) -> MessageError:
     """Return the error for an attempt to send a value of the class `kind`."""
+    if kind is CoroutineType:
+        return MessageError(
+            "only a Message can be sent, not a coroutine: to get its result, put `await` before "
+            "the call that creates it"
+        )
     if issubclass(kind, type):
         return MessageError(
             "only a Message can be sent, not a class: add parentheses to create one, as in Ping()"

@@ -79,12 +79,38 @@ def test_a_slip_in_a_node_is_explained_in_the_traceback_and_in_reports(statement
     assert words in describe_failure(error_of(statement))
 
 
+@pytest.mark.parametrize(
+    ("statement", "words"),
+    [
+        ("self.send(own, Ping())", "`start` cannot wait: define it with a plain `def`"),
+        ("await self.call(own, Ping(), timeout=1)", "the receiver is a coroutine"),
+        ("await self.sleep(own)", "`start(...)` was called without `await`"),
+        ("return reply", "the returned value is a coroutine, because `call(...)`"),
+        ("self.send('n1', reply)", "put `await` before"),
+        ("self.send('n1', Ping(id=reply))", "Ping.id is a coroutine"),
+        ("self.disk['replies'] = [reply]", "disk['replies'][0] is a coroutine"),
+        ("first, second = reply", "put `await` before"),
+        ("own + 1", "put `await` before"),
+        ("asyncio.run(reply)", "make the method an `async def`"),
+        ("asyncio.get_event_loop().run_until_complete(reply)", "make the method an `async def`"),
+        ("asyncio.new_event_loop().run_until_complete(reply)", "make the method an `async def`"),
+    ],
+)
+def test_a_coroutine_that_is_not_awaited_is_explained(statement, words):
+    coroutines = "own = self.start(); reply = self.call('n1', Ping(), timeout=1)"
+    # Python would warn about them at some later time, unless they are closed.
+    error = error_of(f"{coroutines}; own.close(); reply.close(); {statement}")
+    assert words in describe_failure(error)
+
+
 def test_advice_is_no_part_of_the_trace():
     error = error_of("pass", parameters="self, id")
     assert "no other arguments" in error.advice
     assert error.advice not in str(dict(error))
 
 
-@pytest.mark.parametrize("statement", ["await self.sleep(1 + '')", "async with 1: pass", "[].size"])
+@pytest.mark.parametrize(
+    "statement", ["await self.sleep(1 + '')", "async with 1: pass", "[].size", "raise RuntimeError"]
+)
 def test_other_errors_get_no_advice(statement):
     assert error_of(statement).advice == ""

@@ -13,6 +13,7 @@ from collections.abc import Collection
 from types import CoroutineType, TracebackType
 from typing import Any
 
+from labkit.engine.data.coroutines import SECOND_LOOP_ADVICE
 from labkit.engine.data.tracebacks import is_hidden
 from labkit.message import Message
 
@@ -20,6 +21,7 @@ _WHAT_TO_AWAIT = (
     "A node awaits call(), sleep(), receive() and its `async def` methods. Its other methods, such "
     "as send(), broadcast() and after(), return at once"
 )
+_MISSING_AWAIT = "To get the result of a coroutine, put `await` before the call that creates it"
 _READ_ONLY_NAMES = ("id", "peers", "connections", "now", "random", "disk")
 # The names that other frameworks have for the timers of `Node`.
 _FOREIGN_TIMER_NAMES = ("set_timer", "start_timer", "set_timeout", "set_interval", "call_later")
@@ -37,10 +39,19 @@ def advice_for(error: BaseException, node_object_ids: Collection[int]) -> str:
         node_object_ids: The `id()` of the node and of each of its parts.
     """
     entry = error.__traceback__
-    if entry is None or type(error) not in (TypeError, AttributeError):
+    if entry is None or type(error) not in (TypeError, AttributeError, RuntimeError):
         return ""
     while entry.tb_next is not None:
         entry = entry.tb_next
+    if isinstance(error, RuntimeError):
+        return _advice_on_runner(entry)
+    return _advice_on_instruction(error, entry, node_object_ids)
+
+
+def _advice_on_instruction(
+    error: BaseException, entry: TracebackType, node_object_ids: Collection[int]
+) -> str:
+    """Explain a TypeError or an AttributeError by the instruction at which its traceback ends."""
     instructions = dis.get_instructions(entry.tb_frame.f_code)
     *earlier, failed = [item for item in instructions if item.offset <= max(entry.tb_lasti, 0)]
 
@@ -57,16 +68,24 @@ def advice_for(error: BaseException, node_object_ids: Collection[int]) -> str:
                 f"labkit provides `self.{failed.argval}`: use it as it is, or choose another name"
             )
     elif type(error.obj) is CoroutineType:
-        return "To get the result of a coroutine, put `await` before the call that creates it"
+        return _MISSING_AWAIT
     elif id(error.obj) in node_object_ids and str(error.name).isidentifier():
         return _advice_on_missing_attribute(error.obj, str(error.name))
     return ""
 
 
-def _advice_on_call(error: BaseException, innermost: TracebackType) -> str:
-    """Explain a TypeError that arose where labkit calls a node's code, or starts a task."""
-    if not is_hidden(innermost.tb_frame.f_code.co_filename):
+def _advice_on_runner(innermost: TracebackType) -> str:
+    """Explain a RuntimeError if `asyncio.run` has raised it."""
+    if innermost.tb_frame.f_globals.get("__name__") != "asyncio.runners":
         return ""
+    return f"A node already runs in an event loop: {SECOND_LOOP_ADVICE}"
+
+
+def _advice_on_call(error: BaseException, innermost: TracebackType) -> str:
+    """Explain a TypeError about a coroutine, about a task, or from labkit's call of a node."""
+    if not is_hidden(innermost.tb_frame.f_code.co_filename):
+        # The operands are gone by now, but every wording of such an error names their types.
+        return _MISSING_AWAIT if CoroutineType.__name__ in str(error) else ""
     if innermost.tb_frame.f_code.co_qualname == "Process._start":
         return (
             "labkit calls `__init__(self)` and `start(self)` with no other arguments. A node has "

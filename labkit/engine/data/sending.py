@@ -14,6 +14,7 @@ from typing import Any
 import msgspec
 
 from labkit.engine.data import records, values
+from labkit.engine.data.coroutines import not_awaited
 from labkit.errors import MessageError
 from labkit.message import MAX_INT, MIN_INT, Message, StandIn, not_a_message
 
@@ -222,6 +223,8 @@ def _explain_unsendable(message: Message, error: Exception) -> str:
     hints = typing.get_type_hints(kind)
     for field in kind.__struct_fields__:
         value = getattr(message, field)
+        if type(value) is types.CoroutineType:
+            return not_awaited(value, f"{kind.__name__}.{field}")
         try:
             encoded = _encode(value)
         except Exception as cause:

@@ -19,6 +19,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from math import isfinite
 from operator import lt
+from types import CoroutineType
 from typing import Any
 from uuid import UUID
 
@@ -26,6 +27,7 @@ import msgspec
 from msgspec.structs import asdict, astuple
 
 from labkit.engine.data import records
+from labkit.engine.data.coroutines import not_awaited
 from labkit.engine.data.opaque import Opaque
 from labkit.errors import LabkitError
 from labkit.message import MAX_INT, MIN_INT, Message
@@ -261,6 +263,8 @@ def copy(value: Any, where: str = "the value") -> Any:
         return _copy(value)
     except _NotData:
         path, culprit = next(_find_non_data(value, where))
+    if type(culprit) is CoroutineType:
+        raise LabkitError(not_awaited(culprit, path))
     raise LabkitError(
         f"{path} is a {type(culprit).__name__}; only data can be stored: Python's own numbers "
         "and strings, lists, tuples, dicts, sets, enums, dataclasses and messages. Convert it to "

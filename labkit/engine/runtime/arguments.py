@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from types import CoroutineType
 from typing import Any
 
+from labkit.engine.data.coroutines import not_awaited
 from labkit.errors import HandlerError, UnknownNode
 
 # Each boot numbers its calls in a separate range of this size, so that a late reply to a call from
@@ -38,6 +40,8 @@ def seconds(value: Any, meaning: str) -> float:
             return float(value)
     except (TypeError, ValueError, OverflowError):
         pass
+    if type(value) is CoroutineType:
+        raise HandlerError(not_awaited(value, meaning))
     raise HandlerError(f"{meaning} is {value!r}, but it must be a number of seconds, such as 0.5")
 
 
@@ -56,6 +60,8 @@ def receiver(value: Any) -> str:
         UnknownNode: The value is not a string.
     """
     if not isinstance(value, str):
+        if type(value) is CoroutineType:
+            raise UnknownNode(not_awaited(value, "the receiver")) from None
         raise UnknownNode(
             f"cannot send to {value!r}: the receiver comes first, and is the id of one node, as in "
             'self.send("n2", msg)'

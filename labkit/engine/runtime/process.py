@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from labkit.engine.data import handlers, part_messages
 from labkit.engine.data.advice import advice_for
 from labkit.engine.data.changes import Watcher
+from labkit.engine.data.coroutines import not_awaited
 from labkit.engine.data.tracebacks import (
     ErrorDetails,
     definition_of,
@@ -507,6 +508,8 @@ class Process:
 
     def _reply(self, result: Any, sender: str | None, call: int | None) -> None:
         """Send a handler's result to the sender, or address the reply that it deferred."""
+        if type(result) is CoroutineType:
+            raise HandlerError(not_awaited(result, "the returned value"))
         if sender is None:
             raise HandlerError(
                 f"start() and timer methods must not return a value, but one returned {result!r}; "

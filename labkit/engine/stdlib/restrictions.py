@@ -15,6 +15,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple, NoReturn
 
+from labkit.engine.data.coroutines import SECOND_LOOP_ADVICE
 from labkit.engine.stdlib import retyping
 from labkit.engine.stdlib.callers import calling_process, simulated_process
 from labkit.engine.stdlib.interception import (
@@ -78,9 +79,7 @@ UNSUPPORTED_LOOP_METHODS = {
         "cluster.crash"
     ),
     "run_forever": "use cluster.run(seconds)",
-    "run_until_complete": (
-        "it is already running: await the coroutine, or start it with asyncio.create_task"
-    ),
+    "run_until_complete": f"its event loop is already running; {SECOND_LOOP_ADVICE}",
 }
 
 
@@ -176,6 +175,7 @@ _HOST_LOOKUPS = ("getaddrinfo", "gethostbyname", "gethostbyaddr")
 _BYPASSES = [
     _Bypass("time", ("sleep",), "time.sleep", _SLEEP_ADVICE),
     _Bypass("_thread", _THREAD_FUNCTIONS, "starting a thread", _THREADS_ADVICE),
+    _Bypass("asyncio", ("new_event_loop",), "a second event loop", SECOND_LOOP_ADVICE),
     _Bypass("socket.socket", ("__init__",), "a real socket", _SOCKETS_ADVICE),
     _Bypass("subprocess.Popen", ("__init__",), "starting a program", _PROGRAMS_ADVICE),
     _Bypass("os", _PROGRAM_FUNCTIONS, "starting a program", _PROGRAMS_ADVICE),
