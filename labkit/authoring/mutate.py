@@ -148,6 +148,8 @@ def _outcomes_without_test(statement: ast.If) -> tuple[bool, ...]:
     if statement.orelse:
         return True, False
     match statement.body:
+        case [ast.Return(value=ast.Call() | ast.Name())]:
+            return (True,)  # This may be a handler's reply, which only the test holds back.
         case [ast.Return() | ast.Break() | ast.Continue() | ast.Raise()]:
             return ()  # Dropping that statement removes the guard.
         case [*_, ast.Return() | ast.Break() | ast.Continue() | ast.Raise()]:

@@ -49,11 +49,10 @@ _CAVEAT = "A line without a note may still be needed."
 _LIMITS = (
     "It may matter only in a rare run or for a measured score, or another line may cover for it. "
     "The head of a loop and the first assignment of a local variable are never removed. "
-    "“Inconclusive” marks a removal that caused an exception, endless work or a missing attribute, "
-    "which hides whether the line also protects a rule."
+    "A question mark means that a removal was inconclusive: it caused an exception, endless work "
+    "or a missing attribute, which hides whether the line also protects a rule."
 )
 _SCOPE = "A note is about your code as it stands: another design may not need that line."
-_BREAKS = "Inconclusive: an error hides whether this line protects a rule"
 _HEADER = """
 <h4>{{ title }}</h4>
 <p>
@@ -83,7 +82,7 @@ _LINE_ROW = """
   </span>
   <span class="notes">
     {% if breaks and not notes %}
-      <span class="breaks" title="{{ breaks }}">inconclusive</span>
+      <span class="breaks" title="Inconclusive">?</span>
     {% endif %}
     {% for note, is_folded, premise, text in notes %}
       <button type="button" data-note="{{ note.number }}" class="{{ note.violation.kind }}
@@ -217,13 +216,11 @@ def listing_card(search: RemovalSearch, warnings: Sequence[str], summary: str) -
     notes = _shown_notes(search)
     text_lines = [f"{_TITLE}. {_SCOPE}", f"{_CAVEAT} {_LIMITS}", *warnings]
     for line in _lines(search):
-        text_lines.append(f"{line.number:4}  {line.text}")
         line_notes = [shown for shown in notes if line.begins(shown.note.removal)]
+        mark = "?" if _breaks(search, line) and not line_notes else " "
+        text_lines.append(f"{line.number:4}{mark} {line.text}")
         for shown in line_notes:
-            text = f"{shown.premise or 'Without it:'} {shown.text}"
-            text_lines.append(f"   >  {text} ({shown.note.violation.kind})")
-        if _breaks(search, line) and not line_notes:
-            text_lines.append(f"   x  {_BREAKS}")
+            text_lines.append(f"   >  {shown.premise or 'Without it:'} {shown.text}")
     return Card(str(html), "\n".join([*text_lines, summary]))
 
 
@@ -348,7 +345,7 @@ def _line_row(search: RemovalSearch, line: _Line, notes: Sequence[_ShownNote]) -
         indent=len(line.text) - len(line.text.lstrip()),
         pieces=_pieces(line, [shown.note for shown in notes]),
         notes=notes_in_html,
-        breaks=_BREAKS if _breaks(search, line) else "",
+        breaks=_breaks(search, line),
     )
     return str(html)
 

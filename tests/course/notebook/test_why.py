@@ -72,7 +72,7 @@ def session(course: Course) -> Iterator[Notebook]:
 def notes_in(card) -> dict[str, str]:
     """The note of each line of code that has one."""
     return {
-        code[4:].strip(): note[4:].strip().removesuffix(" (safety)")
+        code[4:].strip(): note[4:].strip()
         for code, note in pairwise(card.text.splitlines())
         if note.startswith("   >")
     }
@@ -94,6 +94,8 @@ def test_each_kind_of_removal_gets_its_note_and_a_repeated_one_is_folded(session
     }
     assert card.html.count(' folded"') == 4
     assert card.html.count('class="breaks"') == 2
+    assert [line[4:5] for line in card.text.splitlines()].count("?") == 2
+    assert card.text.lower().count("inconclusive") == 1
     assert "2 led to an exception" in card.text
     assert "1 violated no rule in a few runs; 1 remained untried" in card.text
     assert "may still be needed" in card.html
@@ -112,6 +114,19 @@ def test_it_warns_until_check_has_passed_and_changes_nothing_that_is_remembered(
     before = memory()
     assert "has not passed" not in session.run("why('first')").text
     assert memory() == before
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_test_before_a_returned_result_is_removed(session):
+    program = PROGRAM.replace("+= number", "+= self.weight(number) or 1")
+    program += """
+    def weight(self, number):
+        if number == 2:
+            return int("2")
+"""
+    session.run(program)
+    notes = notes_in(session.run("why('first')"))
+    assert notes["if number == 2:"] == "With `True` as the condition: the total is 4"
 
 
 def test_a_program_that_was_broken_after_its_pass_is_sent_back_to_check(session):
