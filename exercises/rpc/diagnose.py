@@ -14,6 +14,7 @@ GAVE_UP = 3.0  # seconds without an attempt, after which a client has stopped re
 # A client's `done` is stuck if it leaves out so many answered requests. A few are normal, since
 # replies overtake each other, and only the next request can report them.
 STUCK_DONE = 10
+SAVED_TOGETHER = "Are the data and the saved replies stored in one write, and loaded in `start`?"
 
 
 class RequestId(NamedTuple):
@@ -24,7 +25,7 @@ class RequestId(NamedTuple):
 
 
 def request_id(request: Envelope) -> RequestId:
-    return RequestId(request.sender, request["number"])
+    return RequestId(request["client"], request["number"])
 
 
 def attempts(past: Past, call: Call) -> list[Envelope]:
@@ -91,16 +92,18 @@ def _restart_between(past: Past, node: str, first_seq: int, last_seq: int) -> li
 
 
 def _first_reaching(
-    past: Past, client: str, field: str, least: int, before: float = math.inf
+    past: Past, request: Envelope, field: str, least: int, before: float = math.inf
 ) -> Envelope | None:
-    """Return the first message from a client to the server in which `field` is at least `least`.
+    """Return the first message of a request's client to the server with `field` at least `least`.
 
     Only the messages that arrived before the event with the sequence number `before` count.
     """
     for step in past.steps(SERVER):
         message = step.message
-        if step.seq >= before or message is None or message.sender != client:
+        if step.seq >= before or message is None or message.sender != request.sender:
             continue
+        if message.kind == "Request" and message["client"] != request["client"]:
+            continue  # a node may use several names, such as one for each boot
         if type(message[field]) is int and message[field] >= least:
             return message
     return None
@@ -110,25 +113,80 @@ def _cite_done(request: Envelope) -> Evidence:
     return cite(request, f"{request.sender} sends done={request['done']}")
 
 
-def _why_number_reused(past: Past, call: Call) -> Cause | None:
-    """Detect that the call's number is one that its client has used before."""
-    sent_attempts = attempts(past, call)
-    if not sent_attempts:
-        return None
-    first_attempt = sent_attempts[0]
-    earlier_uses = [
-        request
-        for request in past.sent(call.node, "Request")
-        if request.seq < first_attempt.seq
-        and request.time < call.time
-        and request["number"] == first_attempt["number"]
+def _with_same_id(past: Past, request: Envelope, call: Call) -> list[Envelope]:
+    """Return all Requests with the client and number of this one, until the end of a call."""
+    return [
+        other
+        for other in past.sent(kind="Request")
+        if request_id(other) == request_id(request) and other.seq < (call.end_seq or math.inf)
     ]
-    if not earlier_uses:
-        return None
 
-    fact = f"{call.node} already used the number {first_attempt['number']} for an earlier request"
-    evidence = [cite_request(first_attempt), cite_request(earlier_uses[0])]
-    if restart := _restart_between(past, call.node, earlier_uses[-1].seq, first_attempt.seq):
+
+def _why_renumbered(past: Past, call: Call) -> Cause | None:
+    """Detect that a call's command was sent with two numbers."""
+    first_attempt = None
+    for attempt in attempts(past, call):
+        if first_attempt is not None and attempt["number"] == first_attempt["number"]:
+            continue
+        namesakes = _with_same_id(past, attempt, call)
+        rivals = [other for other in namesakes if other["command"] != call.request]
+        if any(other.time < call.time and other not in rivals for other in namesakes):
+            continue  # this is a retry for an earlier user with the same command
+        if first_attempt is None:
+            first_attempt = attempt
+        elif rivals or call.kind != "Get":  # a read may safely be executed again
+            fact = (
+                f"{call.node} sent {describe(call)} as Request {first_attempt['number']}, and "
+                f"again as Request {attempt['number']}"
+            )
+            if rivals:
+                fact += ", a number that it also used for another command"
+            hint = f"{fact}. A retry must keep the same number and the same command"
+            evidence = [cite_request(request) for request in (attempt, first_attempt, *rivals[:1])]
+            return Cause("new-number", hint, evidence)
+    return None
+
+
+def _why_misidentified(past: Past, call: Call) -> Cause | None:
+    """Detect that the call has several numbers, or shares its client and number with another call.
+
+    No server can then get it right, so this comes before any hint that blames the server.
+    """
+    sent = attempts(past, call)
+    if not sent:
+        return None
+    if cause := _why_renumbered(past, call):
+        return cause
+
+    attempt = sent[0]
+    is_new = attempt.cause is not None and attempt.cause.sender == call.client
+    rivals = [
+        other
+        for other in _with_same_id(past, attempt, call)
+        if other["command"] != call.request or (is_new and other.time < call.time)
+    ]
+    if not rivals:
+        return None
+    for other_call in past.calls:
+        may_own_rival = other_call.request == rivals[0]["command"]
+        if may_own_rival and (cause := _why_renumbered(past, other_call)):
+            return cause
+    earlier, later = sorted((attempt, rivals[0]), key=lambda request: request.seq)
+    return _why_id_is_shared(past, earlier, later)
+
+
+def _why_id_is_shared(past: Past, earlier: Envelope, later: Envelope) -> Cause:
+    """Explain two different requests with the same client and number."""
+    evidence = [cite_request(later), cite_request(earlier)]
+    if earlier.sender != later.sender:
+        hint = (
+            f"{earlier.sender} and {later.sender} both sent a Request {later['number']} with "
+            f"client={later['client']!r}, so the server cannot tell the two requests apart"
+        )
+        return Cause("client-shared", hint, evidence)
+
+    fact = f"{later.sender} already used the number {later['number']} for an earlier request"
+    if restart := _restart_between(past, later.sender, earlier.seq, later.seq):
         hint = f"{fact}, before it restarted. Numbers must stay unique across a crash"
         return Cause("number-not-durable", hint, evidence + restart)
     hint = f"{fact}. The server can tell requests apart only by client and number"
@@ -145,7 +203,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
     sent = attempts(past, call)
     if not sent:
         return None
-    if cause := _why_number_reused(past, call):
+    if cause := _why_misidentified(past, call):
         return cause
 
     arrival_steps = arrivals(past, call)
@@ -165,15 +223,16 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
         return Cause("gave-up", f"{client} sent it {len(sent)} times, {advice}", evidence)
 
     if arrival_steps and not arrival_steps[-1].sent:
-        return _why_server_is_silent(past, request_id(last_attempt), arrival_steps)
+        return _why_server_is_silent(past, last_attempt, arrival_steps)
     return None
 
 
-def _why_server_is_silent(past: Past, id: RequestId, arrival_steps: list[Step]) -> Cause:
+def _why_server_is_silent(past: Past, request: Envelope, arrival_steps: list[Step]) -> Cause:
     """Explain why the server did not reply in the last of the steps in which a request arrived."""
-    client, number = id
+    client = request.sender
+    number = request["number"]
     silence = cite_arrival(arrival_steps[-1])
-    if release := _first_reaching(past, client, "done", number):
+    if release := _first_reaching(past, request, "done", number):
         hint = (
             f"{client} sent done={release['done']} while its request {number} was pending. "
             "`done` may include a number only when all requests up to that number are complete"
@@ -185,7 +244,7 @@ def _why_server_is_silent(past: Past, id: RequestId, arrival_steps: list[Step]) 
             "and it does not reply to the retries. Does it send the saved reply again?"
         )
         return Cause("silent-on-retry", hint, [silence, cite_arrival(answering_steps[0])])
-    if later := _first_reaching(past, client, "number", number + 1, before=arrival_steps[0].seq):
+    if later := _first_reaching(past, request, "number", number + 1, before=arrival_steps[0].seq):
         hint = (
             f"Request {number} arrived after one with a higher number, and the server has never "
             "replied to it. Does it assume that requests arrive in order?"
@@ -208,7 +267,7 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
         return Cause("answered-locally", hint)
     if anomaly.kind == "applied-twice" and write is not None:
         return _why_executed_again(past, write)
-    if cause := _why_number_reused(past, call) or _why_reply_mismatched(past, anomaly):
+    if cause := _why_misidentified(past, call) or _why_reply_mismatched(past, call):
         return cause
 
     # A Put that is executed twice makes no value appear twice, but it undoes the writes in between.
@@ -222,16 +281,35 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
 
     write_arrivals = arrivals(past, write)[:1] if write else []
     evidence = [cite_arrival(step) for step in write_arrivals + arrivals(past, call)[:1]]
-    if write is None or not write_arrivals:
-        return Cause(anomaly.kind, evidence=evidence)
-    restart = _restart_between(past, SERVER, write_arrivals[0].seq, call.end_seq)
-    if not restart:
-        return Cause(anomaly.kind, evidence=evidence)
-    hint = (
-        f"The server restarted after receiving {describe(write)}. "
-        "Do its effect and its saved reply reach the disk in one write, before the reply?"
-    )
-    return Cause("lost-in-crash", hint, evidence + restart)
+    if write_arrivals and (cause := _why_lost_in_crash(past, write_arrivals[0], call.end_seq)):
+        return cause._replace(evidence=[*evidence, *cause.evidence])
+    return Cause(anomaly.kind, evidence=evidence)
+
+
+def _why_lost_in_crash(past: Past, arrival: Step, end_seq: float) -> Cause | None:
+    """Detect that a restart lost data, between the arrival of a write and a later event."""
+    assert arrival.message is not None
+    for boot in past.boots(SERVER, arrival.time):
+        data = boot.after["store.data"]  # None if the design keeps its data elsewhere
+        is_intact = data is not None and data == boot.before["store.data"]
+        if not arrival.seq < boot.seq < end_seq or (is_intact and not arrival.interrupted):
+            continue
+
+        request = f"{arrival.message.sender}'s Request {arrival.message['number']}"
+        steps = [step for step in past.steps(SERVER) if arrival.seq <= step.seq < boot.seq]
+        if arrival.interrupted or any(step.written for step in steps):
+            hint = (
+                f"The server restarted after receiving {request}, and a value is missing. "
+                "Is the whole store saved in one write before the reply, and loaded in `start`?"
+            )
+        else:
+            hint = (
+                f"The server wrote nothing to its disk between {request} and its restart, and a "
+                "value is missing. `self.disk[key] = value` writes to the disk, but a later change "
+                "to `value`, or to an item of `self.disk[key]`, does not"
+            )
+        return Cause("lost-in-crash", hint, [cite(boot, "The server restarts")])
+    return None
 
 
 def _changes_data(past: Past, step: Step) -> bool:
@@ -255,20 +333,15 @@ def _why_executed_again(past: Past, write: Call) -> Cause | None:
     evidence = [cite_arrival(second), cite_arrival(first)]
 
     number = first.message["number"]
-    second_number = second.message["number"]
-    if number != second_number:
-        hint = (
-            f"{write.node} sent {describe(write)} as Request {number} and {second_number}. "
-            "A retry must keep the same number"
-        )
-        return Cause("new-number", hint, [cite_request(second.message), *evidence])
+    if request_id(first.message) != request_id(second.message):
+        return _why_renumbered(past, write)
 
     fact = (
         f"The server executed {describe(write)} again when a copy of Request {number} arrived at "
         f"{second.time:.3f} s"
     )
     restart = _restart_between(past, SERVER, first.seq, second.seq)
-    if release := _first_reaching(past, write.node, "done", number, before=second.seq):
+    if release := _first_reaching(past, first.message, "done", number, before=second.seq):
         fact += f", after done={release['done']}"
         if lowering := _why_done_lowered(past, RequestId(write.node, number), first, second):
             facts = [*evidence, _cite_done(release), *lowering.evidence]
@@ -276,8 +349,7 @@ def _why_executed_again(past: Past, write: Call) -> Cause | None:
         hint = f"{fact}. Does it reject a request whose reply it has discarded?"
         return Cause("late-duplicate", hint, [*evidence, _cite_done(release), *restart])
     if restart:
-        question = "Are the effect and the saved reply stored in a single disk write?"
-        hint = f"{fact}, after a restart. {question}"
+        hint = f"{fact}, after a restart. {SAVED_TOGETHER}"
         return Cause("duplicate-after-crash", hint, evidence + restart)
     advice = "Does it recognize a duplicate by client and number, and send the saved reply?"
     return Cause("duplicate-executed", f"{fact}. {advice}", evidence)
@@ -303,14 +375,12 @@ def _why_done_lowered(past: Past, id: RequestId, first: Step, second: Step) -> C
     return None
 
 
-def _why_reply_mismatched(past: Past, anomaly: Anomaly) -> Cause | None:
+def _why_reply_mismatched(past: Past, call: Call) -> Cause | None:
     """Detect that a user got something other than the server's first reply to its request."""
-    call = anomaly.call
     sent = attempts(past, call)
     if not sent or call.reply is None or call.answer is None:
         return None
     answer = call.reply["answer"]
-    number = sent[-1]["number"]
 
     # Follow the causes back: from the user's answer to the server's Reply, and to its Request.
     server_reply = call.answer.cause
@@ -319,35 +389,68 @@ def _why_reply_mismatched(past: Past, anomaly: Anomaly) -> Cause | None:
         if request is not None and request["command"] != call.request:
             fact = f"{call.node} returned the reply to a different request"
             text = f"The server sends {call.node} the Reply to Request {request['number']}"
-            evidence = [cite(server_reply, text), cite_request(sent[-1])]
-            return Cause(
-                "reply-mismatched", f"{fact}. Does it match replies by their number?", evidence
-            )
+            evidence = [
+                cite(server_reply, text),
+                cite_request(request.original or request),
+                cite_request(sent[-1]),
+            ]
+            question = "Does it match replies by their number?"
+            if server_reply.request is not None:  # `call` has matched this reply to its request
+                question = "Do two pending requests keep their values in the same attribute?"
+            return Cause("reply-mismatched", f"{fact}. {question}", evidence)
 
-    arrival_steps = arrivals(past, call)
-    replies = [reply for step in arrival_steps for reply in step.sent if reply.kind == "Reply"]
-    answers = [str(reply["answer"]) for reply in replies]
-    if answer in answers[1:] and answer != answers[0]:
+    replies = [
+        reply
+        for step in arrivals(past, call)
+        for reply in step.sent
+        if reply.kind == "Reply" and reply.seq < call.answer.seq
+    ]
+    answers = [reply["answer"] for reply in replies]
+    if answer not in answers:
+        return None
+    return _why_reply_is_foreign(past, replies[answers.index(answer)], first_reply=replies[0])
+
+
+def _why_reply_is_foreign(past: Past, reply: Envelope, first_reply: Envelope) -> Cause | None:
+    """Detect that the server's wrong reply did not come from its request's first execution."""
+    request = reply.cause
+    assert request is not None and reply.step is not None and first_reply.step is not None
+    number = request["number"]
+    evidence = [cite_arrival(reply.step)]
+    if reply["number"] != number:
+        hint = f"The server answered Request {number} with a Reply numbered {reply['number']}"
+        return Cause("wrong-number", hint, evidence)
+
+    is_read = request["command"]["$"] == "Get"
+    if not is_read and first_reply["number"] == number and first_reply["answer"] != reply["answer"]:
         hint = (
             f"The server replied differently to two copies of Request {number}. Does a duplicate "
             "get the saved reply?"
         )
-        differing_replies = (replies[answers.index(answer)], replies[0])
-        evidence = [cite_arrival(reply.step) for reply in differing_replies if reply.step]
-        return Cause("reply-changed", hint, evidence)
+        return Cause("reply-changed", hint, [*evidence, cite_arrival(first_reply.step)])
 
-    if not answer and anomaly.kind != "wrong-reply":
-        return None  # two clients can get an empty answer by coincidence
-    for reply in past.sent(SERVER, "Reply"):
-        if reply.receiver != call.node and (reply["number"], reply["answer"]) == (number, answer):
+    if _seems_executed(past, first_reply):
+        return None  # so another client can have got the same answer only by coincidence
+    for other in past.sent(SERVER, "Reply"):
+        is_same = (other["number"], other["answer"]) == (number, reply["answer"])
+        if is_same and other.receiver != reply.receiver and other.seq < first_reply.seq:
             hint = (
-                f"{reply.receiver} got the same answer to its own Request {number}. "
+                f"{other.receiver} got the same answer to its own Request {number}. "
                 "Does the server identify a request by both client and number?"
             )
-            evidence = [cite_arrival(step) for step in arrival_steps[:1]]
-            evidence.append(cite(reply, f"The server sends {reply.receiver} that answer"))
+            evidence.append(cite(other, f"The server sends {other.receiver} that answer"))
             return Cause("ignores-client", hint, evidence)
     return None
+
+
+def _seems_executed(past: Past, reply: Envelope) -> bool:
+    """Return whether a reply's step changed the data, or answered a read with the key's value."""
+    assert reply.step is not None and reply.cause is not None
+    command = reply.cause["command"]
+    data = reply.step.before["store.data"]
+    if command["$"] == "Get" and isinstance(data, dict):
+        return bool(data.get(command["key"], "") == reply["answer"])
+    return _changes_data(past, reply.step)
 
 
 def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -> Cause:
@@ -358,70 +461,62 @@ def why_unexpected(past: Past, answer: object, expected: dict[RequestId, str]) -
         answer: The wrong answer.
         expected: The correct answer to each request.
     """
-    earlier_steps = [step for step in past.steps(SERVER) if step.message][:-1]
-    requests = past.received(SERVER)
-    *earlier_ids, latest_id = [request_id(request) for request in requests]
-
-    def cite_arrivals(id: RequestId) -> list[Evidence]:
-        """Cite the first and the last earlier arrival of a request."""
-        steps = [step for step in earlier_steps if step.message and request_id(step.message) == id]
-        return [cite_arrival(step) for step in dict.fromkeys(steps[:1] + steps[-1:])]
-
-    def cite_writes(words: Collection[str]) -> list[Evidence]:
-        """Cite the earlier arrivals of the first request that wrote one of these words."""
-        for request in requests:
-            if any(word in words for word in _written_words(request)):
-                return cite_arrivals(request_id(request))
-        return []
-
+    latest_id = request_id(past.received(SERVER)[-1])
     words = str(answer).split()
-    restart = [cite(boot, "The server restarts") for boot in past.boots(SERVER)[1:][-1:]]
     if repeated_words := [word for word in words if words.count(word) > 1]:
-        cause = _why_value_appears_twice(earlier_ids, restarted=bool(restart))
-        return cause._replace(evidence=cite_writes(repeated_words) + restart)
+        return _why_value_appears_twice(past, _arrivals_of_write(past, repeated_words))
 
     missing_words = set(expected[latest_id].split()) - set(words)
-    if restart and set(_written_words(requests[-1])) <= set(words) and missing_words:
-        hint = (
-            "The server has restarted, and a value is missing. "
-            "Is the whole store saved in one write before the reply, and loaded in `start`?"
-        )
-        return Cause("lost-in-crash", hint, cite_writes(missing_words) + restart)
-    if latest_id in earlier_ids:
+    write_arrivals = _arrivals_of_write(past, missing_words)
+    evidence = [cite_arrival(step) for step in write_arrivals[:1]]
+    if write_arrivals and (cause := _why_lost_in_crash(past, write_arrivals[0], math.inf)):
+        return cause._replace(evidence=[*evidence, *cause.evidence])
+
+    if answering_steps := [step for step in arrivals_of(past, latest_id)[:-1] if step.sent]:
         hint = "This request is a retry. Does it get the same reply as the first time?"
-        return Cause("reply-changed", hint, cite_arrivals(latest_id))
+        return Cause("reply-changed", hint, [cite_arrival(answering_steps[0])])
     for other, other_answer in expected.items():
         if other != latest_id and other.number == latest_id.number and other_answer == answer:
             hint = (
                 f"That is the answer to another client's Request {latest_id.number}. "
                 "Does the store identify a request by both client and number?"
             )
-            return Cause("ignores-client", hint, cite_arrivals(other))
-    return Cause("wrong-reply", evidence=cite_writes(missing_words))
+            return Cause("ignores-client", hint, [cite_arrival(arrivals_of(past, other)[0])])
+    return Cause("wrong-reply", evidence=evidence)
 
 
-def _written_words(request: Envelope) -> list[str]:
-    return str(request["command"].get("value", "")).split()
+def arrivals_of(past: Past, id: RequestId) -> list[Step]:
+    """Return the steps in which the server received a request, in a part without a Client."""
+    return [step for step in past.steps(SERVER) if step.message and request_id(step.message) == id]
 
 
-def _why_value_appears_twice(earlier_ids: list[RequestId], restarted: bool) -> Cause:
-    """Explain a repeated value by the requests that arrived before the latest one."""
-    if earlier_ids:
-        previous_id = earlier_ids[-1]
-        if RequestId(previous_id.client, previous_id.number + 1) in earlier_ids:
-            hint = (
-                "A late duplicate arrived, and a value now appears twice. "
-                "Does the store reject a request whose reply it has discarded?"
-            )
-            return Cause("late-duplicate", hint)
-    if restarted:
+def _arrivals_of_write(past: Past, words: Collection[str]) -> list[Step]:
+    """Return the arrivals of the first request that wrote one of these words."""
+    for request in past.received(SERVER):
+        if str(request["command"].get("value", "")).strip() in words:
+            return arrivals_of(past, request_id(request))
+    return []
+
+
+def _why_value_appears_twice(past: Past, write_arrivals: list[Step]) -> Cause:
+    """Explain a repeated value by the arrivals of the request that wrote it."""
+    if len(write_arrivals) < 2:
+        return Cause("wrong-reply", evidence=[cite_arrival(step) for step in write_arrivals])
+    first, *_, last = write_arrivals
+    request = last.message
+    assert request is not None
+    evidence = [cite_arrival(first), cite_arrival(last)]
+    if _first_reaching(past, request, "number", request["number"] + 1, before=last.seq):
         hint = (
-            "A value appears twice after a restart. "
-            "Do the data and the saved replies reach the disk in one write?"
+            "A late duplicate arrived, and a value now appears twice. "
+            "Does the store reject a request whose reply it has discarded?"
         )
-        return Cause("duplicate-after-crash", hint)
+        return Cause("late-duplicate", hint, evidence)
+    if restart := _restart_between(past, SERVER, first.seq, last.seq):
+        hint = f"A value appears twice after a restart. {SAVED_TOGETHER}"
+        return Cause("duplicate-after-crash", hint, evidence + restart)
     hint = "A value appears twice. How does the store recognize a retry?"
-    return Cause("duplicate-executed", hint)
+    return Cause("duplicate-executed", hint, evidence)
 
 
 def why_large(past: Past, node: str) -> Cause:

@@ -24,6 +24,7 @@ from labkit.authoring import (
 from .diagnose import (
     SERVER,
     RequestId,
+    arrivals_of,
     cite_arrival,
     request_id,
     why_large,
@@ -209,7 +210,7 @@ def _wrong_reply(past: Past, reply: Envelope) -> Violation | None:
     evidence = [cite(reply, fact)]
     if reply["number"] != id.number:
         text = f"the reply to {_describe_request(request)}, has the number {reply['number']!r}"
-        hint = "Give the Reply the number of its Request"
+        hint = "A Reply needs the number of its Request. Was this one saved for another request?"
         return Violation(text, nodes, hint, "wrong-number", evidence=evidence)
     cause = why_unexpected(past, reply["answer"], expected)
     text = f"{_describe_request(request)}, returned {reply['answer']!r} instead of {expected[id]!r}"
@@ -235,11 +236,7 @@ def _no_reply(past: Past) -> Violation | None:
     oldest_id = next(iter(pending))
     text = f"{_describe_request(pending[oldest_id])}, got no reply"
     nodes = [SERVER, oldest_id.client]
-    arrival_steps = [
-        step
-        for step in past.steps(SERVER)
-        if step.message and request_id(step.message) == oldest_id
-    ]
+    arrival_steps = arrivals_of(past, oldest_id)
     evidence = [cite_arrival(step) for step in dict.fromkeys((arrival_steps[-1], arrival_steps[0]))]
     if oldest_id in answered_ids:
         hint = "A client retries when a reply is lost. Does a retry get the saved reply?"
