@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import deque
 
 from labkit import Trace
-from labkit.authoring import Envelope, Past, Rule, Step, Violation, cite, cite_traffic
+from labkit.authoring import Envelope, MessageCount, Past, Rule, Step, Violation, cite, cite_traffic
 from labkit.protocols.bully.invariants import rank
 
 from .diagnose import why_usurped
@@ -137,14 +137,14 @@ def _check_message_rate(past: Past, message: Envelope) -> Violation | None:
     return Violation(text, [message.sender], diagnosis="too-frequent", evidence=evidence)
 
 
-def election_messages(trace: Trace) -> float:
+def election_messages(trace: Trace) -> MessageCount:
     """Count the messages of a run, except those between a node and the leader that it follows."""
     leaders: dict[str, object] = {}
-    message_count = 0
+    messages = []
     for step in Past.of(trace).steps():
         node = step.node
         leaders[node] = step.after["leader"]
         for message in step.sent:
             if leaders[node] != message.receiver and leaders.get(message.receiver) != node:
-                message_count += 1
-    return message_count
+                messages.append(message)
+    return MessageCount(messages)

@@ -10,7 +10,16 @@ from dataclasses import replace
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Call, Past, Rule, Violation, cite, describe_call, requests_answered
+from labkit.authoring import (
+    Call,
+    MessageCount,
+    Past,
+    Rule,
+    Violation,
+    cite,
+    describe_call,
+    requests_answered,
+)
 from labkit.check import RegisterModel, answers_linearizable
 
 from .diagnose import end_time, is_hit, why_slow, why_unanswered, why_wrong
@@ -166,7 +175,7 @@ def miss_percentage(trace: Trace) -> float:
     return 100 * sum(not is_hit(read) for read in reads) / len(reads)
 
 
-def store_load(trace: Trace) -> float:
+def store_load(trace: Trace) -> MessageCount:
     """Return how many messages the store receives for 100 requests, from the first request on."""
     past = Past.of(trace)
-    return 100 * len(past.received(STORE, since=past.calls[0].time)) / len(past.calls)
+    return MessageCount(past.received(STORE, since=past.calls[0].time), per=len(past.calls) / 100)

@@ -20,11 +20,13 @@ from labkit.authoring import (
     Delays,
     Exercise,
     Measure,
+    MessageCount,
     MessageLoss,
     Nemesis,
     NodeLoss,
     Part,
     Partitions,
+    Past,
     Scenario,
     SystemModel,
     attack_models,
@@ -177,12 +179,13 @@ def few(s: Scenario) -> None:
         s.wait(MISTAKE_DURATION + SECOND_LOAD_PERIOD)
 
 
-def highest_load(trace: Trace) -> float:
+def highest_load(trace: Trace) -> MessageCount:
     """Return the load of the part "few" in its first period, or in its second if that is higher."""
-    loads = [load(trace, 0.0, FIRST_LOAD_PERIOD)]
+    past = Past.of(trace)
+    loads = [load(past, 0.0, FIRST_LOAD_PERIOD)]
     if trace.now > FIRST_LOAD_PERIOD + SECOND_LOAD_PERIOD:
-        loads.append(load(trace, trace.now - SECOND_LOAD_PERIOD, trace.now))
-    return max(loads)
+        loads.append(load(past, trace.now - SECOND_LOAD_PERIOD, trace.now))
+    return max(loads, key=float)
 
 
 def link(s: Scenario) -> None:

@@ -17,7 +17,7 @@ from statistics import fmean
 from typing import Any
 
 from labkit import Event, Trace
-from labkit.authoring import Cause, Evidence, Past, Rule, Step, Violation, cite
+from labkit.authoring import Cause, Evidence, MessageCount, Past, Rule, Step, Violation, cite
 from labkit.protocols.failure_detector.invariants import suspects, suspicions
 
 MAX_LATENCY = 0.05  # seconds that a message may take on a healthy link
@@ -434,7 +434,7 @@ def mistakes(trace: Trace) -> float:
     return sum(suspicion.crashed is None for suspicion in suspicions(trace))
 
 
-def load(trace: Trace, begin: float, end: float) -> float:
+def load(past: Past, begin: float, end: float) -> MessageCount:
     """Return the mean number of messages that a node sends per second, between two times."""
-    message_count = sum(begin <= event.time <= end for event in trace.select("send"))
-    return message_count / len(trace.nodes) / (end - begin)
+    messages = [message for message in past.sent(since=begin) if message.time <= end]
+    return MessageCount(messages, per=len(past.nodes) * (end - begin))

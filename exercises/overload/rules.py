@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from labkit import Trace
-from labkit.authoring import Envelope, Evidence, Past, Rule, Violation, cite
+from labkit.authoring import Envelope, Evidence, MessageCount, Past, Rule, Violation, cite
 
 CROWD = "crowd"
 SERVER = "server"
@@ -316,16 +316,16 @@ retries.on_end(lambda past: _check_failures(past, lossy=True, share=1 / 3))
 # --- measures
 
 
-def attempts_per_order(trace: Trace) -> float:
+def attempts_per_order(trace: Trace) -> MessageCount:
     """Return the clients' messages to the server for each order, during the trouble."""
     past = Past.of(trace)
     begin, end = trouble(past)
     sent = [message for message in past.sent(since=begin) if message.time < end]
-    attempt_count = sum(
-        message.receiver == SERVER and message.sender != DATABASE for message in sent
-    )
+    attempts = [
+        message for message in sent if message.receiver == SERVER and message.sender != DATABASE
+    ]
     order_count = sum(message.sender == CROWD and message.kind == "Order" for message in sent)
-    return attempt_count / order_count
+    return MessageCount(attempts, per=order_count)
 
 
 def time_to_recover(trace: Trace) -> float:

@@ -15,6 +15,7 @@ from labkit.authoring import (
     Cause,
     Envelope,
     Evidence,
+    MessageCount,
     Past,
     Rule,
     Violation,
@@ -627,20 +628,21 @@ def _keeps_forgotten_slots(past: Past, call: Call) -> Violation | None:
     return None
 
 
-def messages_per_decision(trace: Trace) -> float:
+def messages_per_decision(trace: Trace) -> MessageCount:
     """Return the messages between servers, per slot whose value a client has learned."""
     past = Past.of(trace)
     slots = {call.request["slot"] for call in past.calls if call.kind == "Propose" and call.reply}
-    return _count_messages(past, since=0.0) / len(slots) if slots else float("inf")
+    return MessageCount(_between_servers(past, since=0.0), per=len(slots))
 
 
 def messages_per_metered_decision(past: Past, calls: list[Call]) -> float:
     """Return the messages between servers per call. The first, which may need phase 1, is free."""
-    return _count_messages(past, since=calls[1].time) / (len(calls) - 1)
+    return len(_between_servers(past, since=calls[1].time)) / (len(calls) - 1)
 
 
-def _count_messages(past: Past, since: float) -> int:
-    return sum(
-        message.receiver in past.nodes and message.receiver != message.sender
+def _between_servers(past: Past, since: float) -> list[Envelope]:
+    return [
+        message
         for message in past.sent(since=since)
-    )
+        if message.receiver in past.nodes and message.receiver != message.sender
+    ]

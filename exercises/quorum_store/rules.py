@@ -11,7 +11,7 @@ from itertools import combinations
 from typing import Any
 
 from labkit import Trace
-from labkit.authoring import Call, Past, Rule, Violation, requests_answered
+from labkit.authoring import Call, MessageCount, Past, Rule, Violation, requests_answered
 from labkit.check import RegisterModel, answers_linearizable
 
 from .diagnose import MAJORITY, SERVERS, cite_copies, why_unanswered, why_wrong
@@ -66,9 +66,7 @@ def _has_a_quorum(past: Past, call: Call) -> bool:
 progress = requests_answered(PROGRESS_DEADLINE, able=_has_a_quorum, explain=why_unanswered)
 
 
-def messages_per_request(trace: Trace) -> float:
+def messages_per_request(trace: Trace) -> MessageCount:
     """Return the number of messages between nodes for each reply to a user."""
-    message_count = sum(
-        event.node in trace.nodes and event.peer in trace.nodes for event in trace.select("send")
-    )
-    return message_count / max(1, sum(1 for _ in trace.select("ok")))
+    messages = [message for message in Past.of(trace).sent() if message.receiver in trace.nodes]
+    return MessageCount(messages, per=max(1, sum(1 for _ in trace.select("ok"))))

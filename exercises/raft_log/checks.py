@@ -20,6 +20,7 @@ from labkit.authoring import (
     Exercise,
     Fields,
     Measure,
+    MessageCount,
     Part,
     Past,
     Range,
@@ -472,7 +473,7 @@ def adversary(s: Scenario) -> None:
     recover(load)
 
 
-def messages_per_command(trace: Trace) -> float:
+def messages_per_command(trace: Trace) -> MessageCount | float:
     """Return the messages that the busiest server sends, per command and follower.
 
     Messages are counted from the first proposal until the last command is applied.
@@ -482,15 +483,17 @@ def messages_per_command(trace: Trace) -> float:
     if not past.calls or not applying_steps:
         return math.inf
 
-    senders = [
-        message.sender
+    messages = [
+        message
         for message in past.sent(since=past.calls[0].time)
         if message.time <= applying_steps[-1].time and message.receiver in past.nodes
     ]
-    message_count = max(senders.count(server) for server in past.nodes)
+    senders = [message.sender for message in messages]
+    busiest = max(past.nodes, key=senders.count)
+    from_busiest = [message for message in messages if message.sender == busiest]
     command_count = max(len(step.after["applied"]) for step in applying_steps)
     follower_count = len(past.nodes) - 1
-    return message_count / command_count / follower_count
+    return MessageCount(from_busiest, per=command_count * follower_count)
 
 
 ATTRIBUTES = {"role": str, "term": int, "log": list, "commit_index": int, "applied": list}

@@ -24,6 +24,7 @@ from labkit.authoring import (
     Envelope,
     Exercise,
     Measure,
+    MessageCount,
     MessageLoss,
     NodeLoss,
     Part,
@@ -580,7 +581,7 @@ def adversary(s: Scenario) -> None:
     users.finish()
 
 
-def messages_per_request(trace: Trace) -> float:
+def messages_per_request(trace: Trace) -> MessageCount | float:
     """Return the messages between nodes, Raft's included, per request in the steady state."""
     past = Past.of(trace)
     calls = [call for call in past.calls if call.node != SPARE]
@@ -595,11 +596,12 @@ def messages_per_request(trace: Trace) -> float:
         steady_reply_times = [time for time in reply_times[WARM_UP:] if time <= calls[-1].time]
         reply_times = steady_reply_times or reply_times
 
-    message_count = sum(
-        message.receiver in ROLES and message.time <= reply_times[-1]
+    messages = [
+        message
         for message in past.sent(since=start)
-    )
-    return message_count / len(reply_times)
+        if message.receiver in ROLES and message.time <= reply_times[-1]
+    ]
+    return MessageCount(messages, per=len(reply_times))
 
 
 def messages_per_metered_request(past: Past, calls: list[Call]) -> float:

@@ -17,7 +17,18 @@ from functools import partial
 from itertools import combinations
 
 from labkit import Trace
-from labkit.authoring import Call, Envelope, Evidence, Fields, Past, Rule, Step, Violation, cite
+from labkit.authoring import (
+    Call,
+    Envelope,
+    Evidence,
+    Fields,
+    MessageCount,
+    Past,
+    Rule,
+    Step,
+    Violation,
+    cite,
+)
 from labkit.view.director import join_names
 
 from .diagnose import (
@@ -659,15 +670,20 @@ def _check_disk_size_after_faults(past: Past) -> Violation | None:
     return _check_disk_size(past)
 
 
+def _commits(past: Past) -> list[Call]:
+    return [call for call in past.calls if call.reply and call.reply["committed"]]
+
+
 def _per_commit(past: Past, count: int) -> float:
-    commits = [call for call in past.calls if call.reply and call.reply["committed"]]
+    commits = _commits(past)
     return count / len(commits) if commits else math.inf
 
 
-def messages_per_commit(trace: Trace) -> float:
+def messages_per_commit(trace: Trace) -> MessageCount:
     """Return the number of messages between nodes for each committed transfer."""
     past = Past.of(trace)
-    return _per_commit(past, sum(message.receiver in past.nodes for message in past.sent()))
+    messages = [message for message in past.sent() if message.receiver in past.nodes]
+    return MessageCount(messages, per=len(_commits(past)))
 
 
 def requests_per_commit(trace: Trace) -> float:

@@ -15,7 +15,7 @@ from labkit.authoring.common_rules import (
     traffic_limit,
 )
 from labkit.authoring.exercise import Exercise
-from labkit.authoring.measure import Measure
+from labkit.authoring.measure import Measure, MessageCount
 from labkit.authoring.model_checked import (
     ModelSetting,
     WrongAnswer,
@@ -91,6 +91,7 @@ __all__ = [
     "Highlight",
     "Loss",
     "Measure",
+    "MessageCount",
     "MessageLoss",
     "ModelCheckedPart",
     "ModelSetting",

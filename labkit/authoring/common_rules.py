@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from typing import Any
 
+from labkit.authoring.measure import describe_receivers
 from labkit.check import (
     Call,
     Cause,
@@ -181,7 +182,8 @@ def cite_traffic(messages: Iterable[Envelope], *, by_size: bool = False) -> list
             share = f"has {example.size:,} bytes. All {len(group):,} like it total {cost:,}"
         else:
             example = group[-1]
-            share = f"is the last of {cost:,} like it"
+            receivers = describe_receivers(Counter(message.receiver for message in group))
+            share = f"is the last of {cost:,} like it ({receivers})"
         evidence.append(
             cite(example, f"{kind} from {example.sender} to {example.receiver} {share}")
         )

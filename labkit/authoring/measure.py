@@ -3,13 +3,43 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from statistics import fmean
+from typing import NamedTuple
 
-from labkit.engine.trace.descriptions import count_of
+from labkit.check.runs.steps import Envelope
+from labkit.engine.trace.descriptions import count_of, join_names
 from labkit.engine.trace.trace import Trace
 from labkit.errors import LabkitError
+
+# The feedback has to fit on a few lines, so it sums up the rarer kinds and receivers.
+_MAX_NAMED_KINDS = 5
+_MAX_NAMED_RECEIVERS = 3
+
+
+class MessageCount(NamedTuple):
+    """A metric that counts messages. If it misses its target, the feedback says what they were.
+
+    Attributes:
+        messages: The messages that count.
+        per: What their number is divided by, such as the number of requests. With 0, the measured
+            event never happened.
+    """
+
+    messages: Sequence[Envelope]
+    per: float = 1
+
+    def __float__(self) -> float:
+        return len(self.messages) / self.per if self.per else math.inf
+
+
+class Measurement(NamedTuple):
+    """The value of a metric in one run, and how much of it each kind and receiver accounts for."""
+
+    value: float
+    traffic: Mapping[tuple[str, str], float]
 
 
 @dataclass(frozen=True)
@@ -23,7 +53,7 @@ class Measure:
         name: What is measured, as shown in the feedback.
         unit: The unit shown in the feedback.
         of: Computes the metric from a trace. It returns `math.inf` if the measured event never
-            happened.
+            happened, and a `MessageCount` if the metric counts messages.
         full: A mean up to this earns all points.
         none: A mean of this or more earns nothing.
         statement: Sentences for the lab's text that say what counts, and under what load, so that
@@ -35,7 +65,7 @@ class Measure:
 
     name: str
     unit: str
-    of: Callable[[Trace], float]
+    of: Callable[[Trace], float | MessageCount]
     _: KW_ONLY
     full: float
     none: float
@@ -55,9 +85,17 @@ class Measure:
 
     def format(self, value: float) -> str:
         """Return a value to three digits, with its unit."""
-        rounded = float(f"{value:.3g}")  # so that it is shown as 1530, not as 1.53e+03
         space = "" if self.unit == "%" else " "
-        return f"{rounded:g}{space}{self.unit}"
+        return f"{_three_digits(value)}{space}{self.unit}"
+
+    def take(self, trace: Trace) -> Measurement:
+        """Measure one run."""
+        result = self.of(trace)
+        traffic = {}
+        if isinstance(result, MessageCount) and result.per:
+            counts = Counter((message.kind, message.receiver) for message in result.messages)
+            traffic = {route: count / result.per for route, count in counts.items()}
+        return Measurement(float(result), traffic)
 
     def share(self, values: Sequence[float]) -> float:
         """Return the share of the points, from 0 to 1, that the mean of these values earns."""
@@ -79,3 +117,42 @@ class Measure:
             )
         runs = count_of(len(values), "run")
         return f"{self.name}: {self.format(mean)} on average over {runs}; {self.targets}"
+
+    def feedback(self, measurements: Sequence[Measurement]) -> str:
+        """Return the `sentence`, and after a missed target also the messages that were counted."""
+        values = [measurement.value for measurement in measurements]
+        means: dict[str, dict[str, float]] = defaultdict(lambda: defaultdict(float))
+        for measurement in measurements:
+            for (kind, receiver), amount in measurement.traffic.items():
+                means[kind][receiver] += amount / len(measurements)
+        if not means or not self.full < fmean(values) < math.inf:
+            return self.sentence(values)
+
+        kinds = {
+            f"`{kind}` ({describe_receivers(receivers)})": sum(receivers.values())
+            for kind, receivers in means.items()
+        }
+        breakdown = _largest(kinds, _MAX_NAMED_KINDS, "others")
+        return f"{self.sentence(values)}. The average consists of {breakdown}"
+
+
+def describe_receivers(amounts: Mapping[str, float]) -> str:
+    """Say how many messages each receiver got, as in "12 to n1 and 3 to n2"."""
+    if len(amounts) == 1:
+        return f"all to {next(iter(amounts))}"
+    receivers = {f"to {node}": amount for node, amount in amounts.items()}
+    return _largest(receivers, _MAX_NAMED_RECEIVERS, "to others")
+
+
+def _largest(amounts: Mapping[str, float], most: int, label_of_rest: str) -> str:
+    """List the largest amounts with their labels, and then the sum of the rest."""
+    labels = sorted(amounts, key=lambda label: (-amounts[label], label))
+    items = [f"{_three_digits(amounts[label])} {label}" for label in labels[:most]]
+    if rest := sum(amounts[label] for label in labels[most:]):
+        items.append(f"{_three_digits(rest)} {label_of_rest}")
+    return join_names(items)
+
+
+def _three_digits(value: float) -> str:
+    rounded = float(f"{value:.3g}")  # so that it is shown as 1530, not as 1.53e+03
+    return f"{rounded:g}"

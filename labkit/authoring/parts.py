@@ -19,7 +19,7 @@ from labkit.authoring.failures import (
     length,
     part_counterexample,
 )
-from labkit.authoring.measure import Measure
+from labkit.authoring.measure import Measure, Measurement
 from labkit.authoring.result import PartResult
 from labkit.authoring.survived import Survived
 from labkit.check import Rule, Violation, no_errors
@@ -228,10 +228,10 @@ class Part:
         """Return the part's runs of a program, each with its measurement and its faults."""
         return Task(self.experiment(build), observe=self._observe)
 
-    def _observe(self, run: Run) -> tuple[float | None, Survived]:
+    def _observe(self, run: Run) -> tuple[Measurement | None, Survived]:
         if run.violation is not None or run.undecided:
             return None, Survived()
-        measurement = None if self.measure is None else self.measure.of(run.trace)
+        measurement = None if self.measure is None else self.measure.take(run.trace)
         return measurement, Survived.of(run.trace)
 
     def _reports(
@@ -247,7 +247,7 @@ class Part:
         """Run the seeds until enough runs have failed, and shrink the shortest failure."""
         failing_runs: list[Run] = []
         undecided_reasons: list[str] = []
-        measurements: list[float] = []
+        measurements: list[Measurement] = []
         survived = Survived()
         runs_tried = 0
         with closing(self._reports(judge, seeds)) as reports:
@@ -275,8 +275,8 @@ class Part:
         if self.measure is None:
             message = self.passing_message(runs_tried)
         else:
-            message = self.measure.sentence(measurements)
-        points = self.earns(measurements)
+            message = self.measure.feedback(measurements)
+        points = self.earns([measurement.value for measurement in measurements])
         return _part_result(self, points, message, runs=runs_tried, survived=survived)
 
     def judge_further(self, judge: Judge, seeds: Sequence[int], standard: PartResult) -> PartResult:

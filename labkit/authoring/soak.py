@@ -101,7 +101,7 @@ def simulate(
                 if problem := _problem_with(run, model):
                     failures[run.plan.seed] = problem
                 elif part.measure is not None:
-                    measurements[run.plan.seed] = part.measure.of(run.trace)
+                    measurements[run.plan.seed] = float(part.measure.of(run.trace))
                 if coverage is not None:
                     coverage.merge(Coverage.of(run))
                 del remaining_seeds[0]

@@ -6,10 +6,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from labkit import Cluster, Node
+from labkit import Cluster, Message, Node
 from labkit.authoring.exercise import Exercise
-from labkit.authoring.measure import Measure
+from labkit.authoring.measure import Measure, MessageCount
 from labkit.authoring.parts import Part
+from labkit.check import Past
 
 
 class Chatty(Node):
@@ -24,9 +25,9 @@ def notes(trace):
     return sum(1 for _ in trace.select("note"))
 
 
-def evaluate(program):
-    measure = Measure("remarks", "notes", notes, full=4, none=16)
-    part = Part("few", "Few remarks", 10, lambda s: s.wait(0.1), (), size=1, measure=measure)
+def evaluate(program, metric=notes, size=1):
+    measure = Measure("remarks", "notes", metric, full=4, none=16)
+    part = Part("few", "Few remarks", 10, lambda s: s.wait(0.1), (), size=size, measure=measure)
     return Exercise("Notes", ("Chatty",), (part,)).evaluate(
         lambda **o: Cluster(program, **o), range(3)
     )
@@ -49,6 +50,42 @@ def test_twice_the_target_earns_partial_points_with_an_explanation():
     assert outcome.score == 5 and not outcome.parts[0].passed
     assert "8 notes" in outcome.parts[0].message and "none from 16" in outcome.parts[0].message
     assert "◐" in outcome._repr_mimebundle_()["text/html"]
+
+
+class Ping(Message):
+    pass
+
+
+class Hello(Message):
+    pass
+
+
+class Pinger(Node):
+    async def start(self):
+        if self.id == "n1":
+            self.send("n2", Hello())
+            self.broadcast(Ping())
+            for _ in range(4):
+                self.send("n6", Ping())
+        while True:
+            await self.receive()
+
+
+@pytest.mark.parametrize(
+    ("per", "ending"),
+    [
+        (
+            2,
+            "The average consists of 4.5 `Ping` (2.5 to n6, 0.5 to n2, 0.5 to n3 and 1 to others) "
+            "and 0.5 `Hello` (all to n2)",
+        ),
+        (2.5, "none from 16 notes"),
+        (0, "never occurred in 3 of 3 runs"),
+    ],
+)
+def test_only_a_missed_target_lists_its_messages_by_kind_and_receiver(per, ending):
+    outcome = evaluate(Pinger, lambda trace: MessageCount(Past.of(trace).sent(), per), size=6)
+    assert outcome.parts[0].message.endswith(ending)
 
 
 def test_an_event_that_never_occurs_earns_no_points():
