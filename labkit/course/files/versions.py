@@ -25,7 +25,17 @@ from labkit.course.files.dependencies import with_imported
 # Versions are compared to notice accidents, not attacks, and they are shown to students.
 _DIGEST_LENGTH = 8
 # Files in the folder of a lab or a unit that only explain it.
-_PROSE_PATTERNS = ("*.ipynb", "*.md", "*.png", "*.jpg", "*.gif", "*.svg", "*.pdf", "sealed.json")
+_PROSE_PATTERNS = (
+    "*.ipynb",
+    "*.md",
+    "*.png",
+    "*.jpg",
+    "*.gif",
+    "*.svg",
+    "*.pdf",
+    "sealed.json",
+    "starter.txt",
+)
 _DOCUMENTED_NODES = (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
 
 

@@ -20,6 +20,7 @@ from labkit.course.program.kernel import (
 )
 from labkit.course.program.prerequisites import advice_to_pass, is_available, labs_used_by
 from labkit.course.program.skipped_cells import advice_for_names
+from labkit.course.program.unrun_edits import find_hidden_answer
 from labkit.engine.data.tracebacks import compile_cell
 from labkit.node import Node, as_node, undefined_node
 
@@ -77,6 +78,8 @@ def executed_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -
     if advice := advice_for_names(undefined_names, notebook):
         raise CourseError(advice)
     if problem := find_outdated_class(selected_statements, definitions):
+        raise CourseError(problem)
+    if problem := find_hidden_answer(lab, names, selected_statements, notebook):
         raise CourseError(problem)
     if program.objections:
         raise CourseError(program.objections[0])

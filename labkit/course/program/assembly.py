@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import ast
 import json
+import math
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -26,11 +27,10 @@ from labkit.course.program.definitions import (
     statements,
 )
 from labkit.course.program.given import given_messages, given_source
+from labkit.course.program.starter import Starter, count_gaps
 from labkit.tracing import GIVEN_LABEL
 
 FUTURE_IMPORT = "from __future__ import annotations"
-# Matches a gap in a lab's stub that the learner has not filled: in a function, a list or a string.
-PLACEHOLDER = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")
 
 _Definition = FunctionOrClass | ast.Assign
 
@@ -96,8 +96,9 @@ def assemble(
     extended_messages = given_code.review_messages()
     ignored = set(given_code.ignored)
     ignored.update(_imports_that_hide_own_debug(notebook))
-    if saved:
-        ignored.update(_leftover_stubs(notebook))
+    starter = Starter.of(lab)
+    if saved:  # In a history, a later starter may mean that the learner has undone their edits.
+        ignored.update(_leftover_stubs(notebook, starter))
 
     definitions = Definitions(notebook, ignored, known=names_in_given)
     selected = definitions.select([*names, *extended_messages])
@@ -107,15 +108,17 @@ def assemble(
         program.cells.append((cell.label, source_to_run(cell, set(kept_statements), notebook)))
     program.missing = [name for name in names if not definitions.positions_of(name)]
 
-    if saved and (notes := list(_unused_candidates(notebook, selected, names, names_in_given))):
+    if not saved:
+        return program, definitions
+    if notes := list(_unused_candidates(notebook, selected, names, names_in_given, starter)):
         program.notes += notes
         program.ambiguous = True
         used_names = {name for statement in selected for name in statement.reads} - names_in_given
-        program.compile_errors = _compile_errors(notebook, used_names.union(names))
+        program.compile_errors = _compile_errors(notebook, used_names.union(names), starter)
     return program, definitions
 
 
-def _compile_errors(notebook: Sequence[Cell], names: set[str]) -> list[str]:
+def _compile_errors(notebook: Sequence[Cell], names: set[str], starter: Starter) -> list[str]:
     """Describe each cell that is the last to define one of these names, and does not compile."""
     errors: list[str] = []
     remaining_names = set(names)
@@ -123,7 +126,8 @@ def _compile_errors(notebook: Sequence[Cell], names: set[str]) -> list[str]:
         defined_names = {name for name in remaining_names if cell.defines(name)}
         if cell.error and defined_names:
             errors.insert(0, f"{cell.label} does not compile: {cell.error}")
-        if not PLACEHOLDER.search(cell.source):  # A copy of the stub replaces nothing.
+        # A copy of the stub or of the starter replaces nothing.
+        if not count_gaps(cell.source) and not starter.untouched_in(cell):
             remaining_names -= defined_names
     return errors
 
@@ -241,17 +245,19 @@ class _GivenCodeFilter:
         return {statement for statement in self._statements if statement.binds & names}
 
 
-def _leftover_stubs(notebook: Sequence[Cell]) -> Iterator[Statement]:
+def _leftover_stubs(notebook: Sequence[Cell], starter: Starter) -> Iterator[Statement]:
     """Yield the definitions that have more untouched gaps than an earlier one of the same name.
 
-    Such a definition is not the learner's latest work but, for example, a backup of the stub.
+    Such a definition is not the learner's latest work but, for example, a backup of the stub. An
+    untouched starter has none of their work, so it gives way even to a half-written answer.
     """
-    fewest_gaps: dict[str, int] = {}
+    fewest_gaps: dict[str, float] = {}
     for cell in notebook:
+        untouched = starter.untouched_in(cell)
         for statement in cell.statements:
             if not statement.replaces:
                 continue
-            gap_count = len(PLACEHOLDER.findall(statement.text))
+            gap_count = math.inf if statement in untouched else count_gaps(statement.text)
             redefined_names = statement.binds - statement.eager
             if any(gap_count > fewest_gaps.get(name, gap_count) for name in redefined_names):
                 yield statement
@@ -279,7 +285,11 @@ def _imports_that_hide_own_debug(notebook: Sequence[Cell]) -> list[Statement]:
 
 
 def _unused_candidates(
-    notebook: Sequence[Cell], selected: list[Statement], names: Sequence[str], given: set[str]
+    notebook: Sequence[Cell],
+    selected: list[Statement],
+    names: Sequence[str],
+    given: set[str],
+    starter: Starter,
 ) -> Iterator[str]:
     """Yield a note for each cell that seems to hold a part of the answer but was not used."""
     relevant_names = set(names)
@@ -296,7 +306,7 @@ def _unused_candidates(
             yield f"{cell.label} does not compile and was not used: {cell.error}"
         for statement in cell.statements:
             is_unused = isinstance(statement.code, _Definition) and statement not in selected
-            if not is_unused or PLACEHOLDER.search(statement.text):
+            if not is_unused or count_gaps(statement.text) or statement in starter:
                 continue
             for name in statement.binds & chosen_definitions.keys():
                 if statement.tree != chosen_definitions[name].tree:

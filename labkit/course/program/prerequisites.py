@@ -22,10 +22,11 @@ from labkit.catalog import CourseError, Lab, cells, current_course, reference_mo
 from labkit.catalog.course import PASSED
 from labkit.course.files import sealed
 from labkit.course.files.work import write_atomically
-from labkit.course.program.assembly import PLACEHOLDER, read_notebook, saved_program
-from labkit.course.program.definitions import Definitions, Statement, statements
+from labkit.course.program.assembly import read_notebook, saved_program
+from labkit.course.program.definitions import Definitions, Import, Statement, statements
 from labkit.course.program.given import given_messages, given_names, given_source
 from labkit.course.program.kernel import executed_cells, is_notebook
+from labkit.course.program.starter import Starter, count_gaps
 from labkit.run_times import INPUT_HISTORY
 
 
@@ -144,13 +145,18 @@ def _code_to_continue(lab: Lab, name: str, use_reference: bool) -> tuple[str, st
 
 
 def _saved_draft(lab: Lab, name: str) -> str:
-    """Return the code of `name` in a lab's saved notebook, or "" if it is missing or has gaps."""
+    """Return the code of `name` in a lab's saved notebook, or "" if it is missing or unwritten."""
     try:
         program = saved_program(lab, [name], read_notebook(lab.notebook.read_bytes()))
     except (OSError, CourseError):
         return ""
     source = "\n\n".join(program.own)
-    return "" if program.missing or PLACEHOLDER.search(source) else source
+    starter = Starter.of(lab)
+    is_untouched = all(
+        statement in starter or isinstance(statement.code, Import)
+        for statement in statements(source)
+    )
+    return "" if program.missing or count_gaps(source) or is_untouched else source
 
 
 def _advice_to_write(lab: Lab, name: str) -> str:

@@ -11,11 +11,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from labkit.catalog import CourseError, cells
+from labkit.catalog import CourseError, Lab, cells
 from labkit.course.files import sealed
-from labkit.course.program.assembly import read_notebook
+from labkit.course.program.assembly import assemble, read_notebook
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement
 from labkit.course.program.kernel import executed_cells
+from labkit.course.program.starter import Starter
 from labkit.run_times import run_times
 
 
@@ -70,6 +71,46 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file
             return (
                 f"You have edited `{name}` since its cell last ran, as {label}. This result is for "
                 "the old code. Run that cell, then this one again."
+            )
+    return ""
+
+
+def find_hidden_answer(
+    lab: Lab, names: Sequence[str], selected: Sequence[Statement], notebook: Mapping[str, Any]
+) -> str:
+    """Detect that the kernel has a lab's starter where the grader would take the learner's code.
+
+    The history alone cannot tell whether the learner has run a copy of the starter, or has undone
+    their edits. Only in the first case does the saved file have both versions.
+
+    Args:
+        lab: The lab.
+        names: The names that its answer defines.
+        selected: The executed statements that are about to be judged.
+        notebook: The notebook's globals.
+
+    Returns:
+        A message for the learner, or "" if no starter hides their code.
+    """
+    starter = Starter.of(lab)
+    latest = {name: statement for statement in selected for name in sorted(statement.binds)}
+    untouched = {name: statement for name, statement in latest.items() if statement in starter}
+    if not untouched or sealed.solved() or was_renamed(notebook):
+        return ""
+    try:
+        saved_cells = code_cells(reported_notebook_path(notebook) or lab.notebook)
+    except (OSError, CourseError):
+        return ""
+
+    _, graded = assemble(lab, names, saved_cells, saved=True)
+    saved_trees = {statement.tree for statement in graded.cell_of}
+    for name, statement in untouched.items():
+        graded_version = graded.last(name)
+        if statement.tree in saved_trees and graded_version and graded_version not in starter:
+            return (
+                f"The untouched starter of {name} ran last, but the grader would use the other "
+                f"{name} in your notebook. Delete the one that you do not want, save the notebook, "
+                "and run the cell of the remaining one."
             )
     return ""
 

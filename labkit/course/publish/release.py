@@ -1,8 +1,8 @@
 """Generates what learners get from the solved notebooks in `solutions/`.
 
-A lab yields its notebook and `given.py`, the code of its given cells. A unit yields its notebook
-and `sealed.json`: the explanations, hints and code that learners see only after trying for
-themselves.
+A lab yields its notebook and `given.py`, the code of its given cells, and `starter.txt` if it has a
+starter. A unit yields its notebook and `sealed.json`: the explanations, hints and code that
+learners see only after trying for themselves.
 """
 
 import ast
@@ -31,6 +31,7 @@ from labkit.course.notebook.steps import find_step
 from labkit.course.program.definitions import Cell, Definitions
 from labkit.course.program.imports import GRADED_MODULES, imported_modules
 from labkit.course.program.prerequisites import labs_used_by
+from labkit.course.program.starter import STARTER_FILE
 from labkit.course.publish.diagrams import add_diagrams
 from labkit.course.publish.lab_mistakes import invariant_problems
 from labkit.course.publish.markers import refuse_ignored_markers
@@ -161,13 +162,21 @@ def _lab_files(lab: Lab, solved: Any) -> dict[Path, str]:
     notebook.metadata["labkit"]["points"] = {
         part.name: part.points for part in load(lab.name).parts
     }
-    return {**_given_file(lab), lab.notebook: _serialize(notebook)}
+    return {**_given_file(lab), **_starter_file(lab, solved), lab.notebook: _serialize(notebook)}
 
 
 def _given_file(lab: Lab) -> dict[Path, str]:
     given, _ = cells.read_sources(lab.solved)
     header = f'"""The given cells of {lab.notebook.name}. `labkit release` generates this file."""'
     return {lab.folder / "given.py": f"{header}\n\n{given}\n"}
+
+
+def _starter_file(lab: Lab, solved: Any) -> dict[Path, str]:
+    if not any(cells.BUG in cell.source for cell in solved.cells if cell.cell_type == "code"):
+        return {}
+    _, starter = cells.sources(cells.for_students(solved, lab.solved))
+    header = f"# The starter of {lab.notebook.name}. `labkit release` generates this file."
+    return {lab.folder / STARTER_FILE: f"{header}\n\n{starter}\n"}
 
 
 def _unit_files(unit: Unit, solved: Any, *, redraw: bool) -> dict[Path, str]:

@@ -90,7 +90,12 @@ def _files_to_copy(root: Path, course_file: str) -> generated.Files:
 def _code_files(root: Path) -> list[Path]:
     """List the authors' files of all units and labs, so that dropped ones can be put back too."""
     paths = [*source_files(root / "exercises"), *source_files(root / "notebooks" / "support")]
-    generated_patterns = ("*.ipynb", "exercises/*/given.py", "support/*/sealed.json")
+    generated_patterns = (
+        "*.ipynb",
+        "exercises/*/given.py",
+        "exercises/*/starter.txt",
+        "support/*/sealed.json",
+    )
     paths = [path for path in paths if not any(map(path.match, generated_patterns))]
     return [path for path in paths if not path.is_relative_to(root / "exercises" / PASSED)]
 

@@ -11,7 +11,7 @@ from difflib import unified_diff
 from itertools import count
 from typing import NamedTuple
 
-from labkit.catalog.cells import is_diagram
+from labkit.catalog.cells import COMMENT, is_diagram
 from labkit.course.updates.lines import merge_code, merge_lines
 from labkit.course.updates.notebooks import Cell, Notebook, align, defined_names, is_task, text_of
 
@@ -121,6 +121,11 @@ class _Merger:
             kept["attachments"] = _merge_images(original, students, courses)
         if is_course_unchanged or text_of(students) == text_of(courses):
             return [kept]
+
+        # A starter that replaces a stub is a program of its own. Its lines would not fit the
+        # student's design, even in the gaps that they have not filled yet.
+        if is_task(courses) and text_of(courses).count(COMMENT) < text_of(original).count(COMMENT):
+            return [kept, self._note(f"{_BOTH_CHANGED}\n\n{_quoted(courses)}")]
 
         merged_text = self._merge_text(original, students, courses)
         if merged_text is not None:

@@ -1,6 +1,6 @@
 """Tells a notebook with an answer from a copy of the one that was handed out.
 
-It compares only text, so that an answer with a syntax error is still an answer.
+It finds definitions in the text, so that an answer with a syntax error is still an answer.
 """
 
 import re
@@ -9,7 +9,8 @@ from typing import Any
 
 from labkit.catalog import Course, Unit, cells
 from labkit.course.files import sealed
-from labkit.course.program.assembly import PLACEHOLDER
+from labkit.course.program.definitions import Cell
+from labkit.course.program.starter import Starter, count_gaps
 
 _DEFINED_NAME = re.compile(r"^(?:class |def |async def |(?=\w+ *[:=]))(\w+)", re.MULTILINE)
 
@@ -47,13 +48,19 @@ class BlankAssignment:
 
 
 def _fills(code: str, stub: str) -> bool:
-    # The stub of an earlier release also differs from this one, but it has all of its gaps.
-    if 0 < len(PLACEHOLDER.findall(stub)) <= len(PLACEHOLDER.findall(code)):
+    # The stub of an earlier release also differs from this one, but it has all of its gaps. If this
+    # one is a starter, which has no gaps, any gap comes from an earlier release.
+    if count_gaps(code) >= max(count_gaps(stub), 1):
         return False
     names = set(_DEFINED_NAME.findall(code))
     # A stub that is nothing but a gap does not say what is to be defined.
     wanted_names = set(_DEFINED_NAME.findall(stub)) or names
-    return bool(names & wanted_names)
+    if names.isdisjoint(wanted_names):
+        return False
+    # The cell may differ only in its comments, or in an experiment below the definitions. A second
+    # definition of a name, however, may be an answer above the starter.
+    definition_count = sum(name in wanted_names for name in _DEFINED_NAME.findall(code))
+    return definition_count > len(Starter(stub).untouched_in(Cell.parse("", code)))
 
 
 def _without_spaces(code: str) -> str:

@@ -108,6 +108,14 @@ def test_a_conflict_leaves_the_answer_runnable_and_adds_a_note(answer, stub, mer
     assert merged == [TEXT, GIVEN, answer, NOTE]
 
 
+def test_a_starter_is_shown_beside_a_half_written_answer_and_not_mixed_into_it(editor) -> None:
+    starter = STUB + STOP.replace(GAP, "        self.naive = True")
+    students = editor(notebook(task=SOLVED + STOP))
+    merged = merge_notebook(notebook(task=STUB + STOP), students, notebook(task=starter))
+    answer, note = texts_of(merged.notebook)
+    assert answer == SOLVED + STOP and starter in note
+
+
 def test_a_note_shows_what_the_course_has_changed() -> None:
     original, students, courses = (notebook(given=f"LIMIT = {limit}") for limit in (1, 2, 3))
     merged = merge_notebook(original, students, courses)

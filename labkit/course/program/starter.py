@@ -1,0 +1,63 @@
+"""Tells the code that a lab hands out in its solution cells from the learner's own work.
+
+A stub shows by its gaps that it is unwritten. A starter is a naive program without gaps, so only a
+comparison can show that. The learner's notebook cannot serve for the comparison, because they edit
+it, and therefore a release keeps the starter in a file of its own.
+"""
+
+from __future__ import annotations
+
+import re
+
+from labkit.catalog import Lab, cells
+from labkit.course.program.definitions import Cell, Import, Statement
+
+STARTER_FILE = "starter.txt"  # not a module, because it runs only after the given code
+# Matches a gap that the learner has not filled: in a function, a list or a string.
+_GAP = re.compile(rf"{cells.COMMENT}\s*({cells.RAISE}|\]|\"\"\")")
+
+
+def count_gaps(source: str) -> int:
+    """Return how many of a stub's gaps are still unfilled in some code."""
+    return len(_GAP.findall(source))
+
+
+class Starter:
+    """The definitions in some handed-out code.
+
+    A statement is `in` the starter if it differs from one of them only in layout and comments.
+    """
+
+    def __init__(self, source: str):
+        definitions = _definitions(Cell.parse("the starter", source))
+        self._names = set(definitions)
+        self._trees = {statement.tree for statement in definitions.values()}
+
+    @classmethod
+    def of(cls, lab: Lab) -> Starter:
+        """Return a lab's starter as it was released. It is empty if the lab has none."""
+        file = lab.folder / STARTER_FILE
+        return cls(file.read_text("utf-8") if file.is_file() else "")
+
+    def __contains__(self, statement: Statement) -> bool:
+        return statement.tree in self._trees
+
+    def untouched_in(self, cell: Cell) -> set[Statement]:
+        """Return the starter's definitions in a cell, unless the learner has changed any of them.
+
+        A cell with a changed definition is an answer as a whole, including the constants and
+        helpers that the learner has had no reason to change.
+        """
+        versions = {
+            statement for name, statement in _definitions(cell).items() if name in self._names
+        }
+        return versions if all(statement in self for statement in versions) else set()
+
+
+def _definitions(cell: Cell) -> dict[str, Statement]:
+    """Return a cell's last definition of each name. An import is not a definition."""
+    definitions: dict[str, Statement] = {}
+    for statement in cell.statements:
+        if statement.replaces and not isinstance(statement.code, Import):
+            definitions |= dict.fromkeys(statement.binds, statement)
+    return definitions
