@@ -323,6 +323,20 @@ class Course:
         """Return the course with only the units and labs of a plan, in the plan's weeks."""
         return replace(self, units=plan.units, labs=plan.labs, plans=())
 
+    def entries_after(self, entry: Unit | Lab, plan: CoursePlan | None) -> tuple[Unit | Lab, ...]:
+        """Return what is left of a plan after a unit or lab. The plan None is the whole course.
+
+        An elective is a detour from the last planned entry before it, so the plan resumes there.
+        """
+        order = (self.following(plan) if plan else self).working_order
+        # A plan has its own copy of each entry, with another week.
+        packages = [planned.package for planned in order]
+        entries_so_far = self.working_order[: self.working_order.index(entry) + 1]
+        for earlier in reversed(entries_so_far):
+            if earlier.package in packages:
+                return order[packages.index(earlier.package) + 1 :]
+        return order
+
     def prerequisites(self, lab: Lab) -> tuple[Lab, ...]:
         """Return the labs that `lab` builds on, directly or indirectly, in course order."""
         needed_names = set(lab.builds_on)

@@ -45,8 +45,8 @@ NOTE_ON_GRADED_UNITS = (
     "points, and writes the file to hand in."
 )
 NOTE_ON_PLANS = (
-    "The links at the end of a notebook follow the whole course, including electives that your "
-    "plan does not need. So return here for your next step."
+    "The links at the end of a notebook follow the plan “{title}”, which is not the one that you "
+    "have chosen. So return here for your next step."
 )
 
 
@@ -208,7 +208,9 @@ def course_map(
     if plan:
         totals = f"{plan.title}: {totals}"
     future_entries = [entry for entry in course.entries if entry not in notebooks]
-    notes = _notes(list(status_of.values()), future_entries, plan)
+    notes = _notes(list(status_of.values()), future_entries)
+    if course.default_plan and plan != course.default_plan:
+        notes += " " + NOTE_ON_PLANS.format(title=course.default_plan.title)
     weeks = [week for week in weeks_of(followed_course) if set(week.entries) & set(planned_entries)]
     electives = [status for status in status_of.values() if status not in statuses]
     cards = _cards(list(status_of.values()))
@@ -240,9 +242,7 @@ def course_map(
     return Card(str(html), "\n".join([headline, totals, *rows, notes]))
 
 
-def _notes(
-    statuses: Sequence[EntryProgress], future_entries: Sequence[Unit | Lab], plan: CoursePlan | None
-) -> str:
+def _notes(statuses: Sequence[EntryProgress], future_entries: Sequence[Unit | Lab]) -> str:
     """Explain what the map has, and nothing that it lacks."""
     notes = []
     if not all(status.is_lab for status in statuses):
@@ -253,8 +253,6 @@ def _notes(
         notes.append(_note_on_future(future_entries))
     if any(status.grading for status in statuses):
         notes.append(NOTE_ON_GRADED_UNITS)
-    if plan:
-        notes.append(NOTE_ON_PLANS)
     return " ".join(notes)
 
 
@@ -280,13 +278,7 @@ def _part_of(card: MapCard) -> str:
 def link_after(lab: Lab) -> tuple[str, str] | None:
     """Return the label and the address of what follows a lab, if it has been handed out."""
     course = current_course()
-    plan = plans.chosen_plan(course)
-    if plan and any(planned_lab.name == lab.name for planned_lab in plan.labs):
-        course = course.following(plan)
-
-    entries = course.working_order
-    position = entries.index(course.lab(lab.name))
-    for entry in entries[position + 1 :]:
+    for entry in course.entries_after(course.lab(lab.name), plans.chosen_plan(course)):
         if notebook := _read(entry.notebook):
             status = EntryProgress(entry=entry, title=_title(entry, notebook), counts={})
             return status.label, _url(entry, Path.cwd())

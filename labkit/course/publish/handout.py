@@ -302,7 +302,8 @@ def _files_of(course: Course, owner: Unit | Lab, week: int | None, worked_answer
     paths = public_files(owner)
     if isinstance(owner, Unit) and (owner.released or worked_answers) and owner.answers.is_file():
         paths.append(owner.answers)
-    if course.root == PACKAGED and week is None:  # the whole course in a wheel is released already
+    # The whole course in a wheel is released already, with links that follow its default plan.
+    if course.root == PACKAGED and week is None and course.plans:
         name = owner.notebook.relative_to(course.root).as_posix()
         generated = {name: owner.notebook.read_bytes()}
     else:

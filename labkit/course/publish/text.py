@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from labkit.authoring import Exercise
@@ -140,26 +140,48 @@ class CourseText:
 
     def _next(self, owner: Unit | Lab) -> str:
         """Return a list of what follows, up to the next unit, and the start page."""
-        order = self._course.working_order
-        items = []
-        for entry in order[order.index(owner) + 1 :]:
-            items.append(self._announcement(entry, owner))
-            if isinstance(entry, Unit) or entry.unit is None:
-                break
-
+        items = [self._announcement(entry, owner) for entry in self._successors(owner)]
         start_page = _address(self._course.root / START, owner.solved.parent)
         items.append(f"[Start page]({start_page}): the course map and your progress.")
         return "\n".join(f"- {item}" for item in items)
+
+    def _successors(self, owner: Unit | Lab) -> list[Unit | Lab]:
+        """Return what follows in the default plan, and the electives that branch off here."""
+        course = self._course
+        planned = _up_to_next_unit(course.entries_after(owner, course.default_plan))
+        in_whole_course = _up_to_next_unit(course.entries_after(owner, plan=None))
+        electives = [entry for entry in in_whole_course if self._is_elective(entry)]
+        return electives + planned if self._is_elective(owner) else planned + electives
+
+    def _is_elective(self, entry: Unit | Lab) -> bool:
+        plan = self._course.default_plan
+        if plan is None:
+            return False
+        return all(entry.package != other.package for other in self._course.following(plan).entries)
 
     def _announcement(self, entry: Unit | Lab, owner: Unit | Lab) -> str:
         title = _title(entry.solved)
         link = f"[{title}]({_address(entry.solved, owner.solved.parent)})"
         if not title.endswith((".", "?", "!")):
             link += "."
-        when = f" (week {entry.week})" if entry.week != owner.week else ""
+        remark = ""
+        if self._is_elective(entry):
+            remark = " (elective)"
+        elif entry.week != owner.week and not self._course.plans:  # Each plan has its own weeks.
+            remark = f" (week {entry.week})"
         if isinstance(entry, Lab):
-            return f"Lab{when}: {link}"
-        return f"Unit {entry.number}{when}: {link} {entry.question}".rstrip()
+            return f"Lab{remark}: {link}"
+        return f"Unit {entry.number}{remark}: {link} {entry.question}".rstrip()
+
+
+def _up_to_next_unit(entries: Iterable[Unit | Lab]) -> list[Unit | Lab]:
+    """Return the first entries, up to a unit or to a lab that belongs to no unit."""
+    successors = []
+    for entry in entries:
+        successors.append(entry)
+        if isinstance(entry, Unit) or entry.unit is None:
+            break
+    return successors
 
 
 def is_due(entry: Unit | Lab, week: int | None) -> bool:

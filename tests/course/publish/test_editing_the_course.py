@@ -157,6 +157,21 @@ def test_next_follows_the_weeks_when_a_lab_is_postponed(course: Course) -> None:
     assert text.of_cell("{{next}}", course.unit("clocks")).startswith("- Lab (week 2):")
 
 
+def test_next_follows_the_default_plan_marks_electives_and_names_no_week(course: Course) -> None:
+    weeks = [{"units": ["intro"]}, {"units": ["shards"], "labs": ["third"]}, {"units": ["votes"]}]
+    plan = {"name": "short", "title": "Short", "weeks": weeks}
+    write_toml(course.root, read_toml(course.root) | {"plans": [plan]})
+    course = use_course(course.root)
+    expected_labels = {
+        course.unit("intro"): ["- Unit 5", "- Lab (elective)", "- Unit 2 (elective)"],
+        course.unit("clocks"): ["- Unit 5"],
+        course.unit("shards"): ["- Lab", "- Unit 3", "- Unit 6 (elective)"],
+    }
+    for unit, labels in expected_labels.items():
+        *items, _start_page = CourseText(course).of_cell("{{next}}", unit).splitlines()
+        assert [item.partition(":")[0] for item in items] == labels
+
+
 def test_the_start_page_of_a_handout_does_not_claim_that_nothing_is_done(released: Path) -> None:
     start_page = (released / "out/notebooks/00-start.ipynb").read_text("utf-8")
     assert "Run this cell to see your latest progress." in start_page
