@@ -7,6 +7,7 @@ from labkit.authoring import Attempt
 from tests.harness.challenges import find_challenge, finder
 from tests.harness.suites import COURSE
 from tests.harness.units import judge, rejection, rematch, solved, violations
+from notebooks.support.remote_calls import diagrams
 
 GIVES_UP = """
 class RetryingClient(RetryingClient):
@@ -100,3 +101,32 @@ def test_a_wrong_move_on_the_first_order_is_explained(goal, verb, options, reaso
 
 def test_a_stopped_attack_is_told_what_happened_instead():
     assert "Order 1 reached your shop again" in rematch("remote-calls", "once").reason
+
+
+WAITER = """
+class Waiter(Waiter):
+    @on(Buy)
+    async def buy(self, msg, sender):
+        self.guests += 1
+        number = self.guests
+        reply = await self.call("bar", Brew(drink=msg.drink), timeout=1)
+        return Bill(number=number, euros=reply.euros)
+"""
+
+
+@pytest.mark.parametrize(
+    ("correct", "wrong", "verdict"),
+    [
+        ("number=number", "number=self.guests", "was guest 1, but got the bill with the number 2"),
+        ("reply.euros", "3", "the bar's price"),
+        ("return Bill", "Bill", "got no Bill"),
+    ],
+)
+@pytest.mark.usefixtures("slow")
+def test_a_wrong_bill_is_explained(correct, wrong, verdict):
+    assert verdict in rejection("remote-calls", "bills", WAITER.replace(correct, wrong))
+
+
+def test_the_drawn_waiter_notes_the_price_of_the_coffee_for_the_tea():
+    notes = [note.data for note in diagrams.run_overlap().select("note")]
+    assert notes[-2:] == ["“tea costs 2”", "“tea costs 3”"]

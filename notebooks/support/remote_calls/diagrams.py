@@ -9,6 +9,8 @@ LATENCY = 0.02
 EXECUTION_TIME = 0.03
 TIMEOUT = 0.1
 LANES = {"client": "client", "server": "server"}
+PRICES = {"coffee": 3, "tea": 2}
+BREWING_SECONDS = {"coffee": 0.4, "tea": 0.1}
 
 
 class Request(Message):
@@ -105,3 +107,66 @@ def retry() -> None:
     rows = [server_row, halfway[1]]
     axes.plot(times, rows, color="#5d6570", linewidth=0.9, marker="x", markevery=[1])
     axes.annotate("Reply 1 is lost", halfway, xytext=(7, 0), textcoords="offset points", fontsize=9)
+
+
+class Buy(Message):
+    drink: str
+
+
+class Brew(Message):
+    drink: str
+
+
+class Ready(Message):
+    euros: int
+
+
+class Bar(Node):
+    @on(Brew)
+    async def brew(self, msg: Brew, sender: str) -> Ready:
+        await self.sleep(BREWING_SECONDS[msg.drink])
+        return Ready(euros=PRICES[msg.drink])
+
+
+class ForgetfulWaiter(Node):
+    @on(Buy)
+    async def buy(self, msg: Buy, sender: str) -> None:
+        self.drink = msg.drink
+        self.note(f'self.drink = "{self.drink}"')
+        reply = await self.call("bar", Brew(drink=self.drink), timeout=1)
+        self.note(f"“{self.drink} costs {reply.euros}”")
+
+
+def run_overlap() -> Trace:
+    """Return a run in which Bob's tea is ordered and made while Ann's coffee is brewing."""
+    cluster = Cluster(nodes={"waiter": ForgetfulWaiter, "bar": Bar}, seed=1, latency=2 * LATENCY)
+    cluster.run(0.09)
+    cluster.client("ann").invoke("waiter", Buy(drink="coffee"))
+    cluster.run(0.16)
+    cluster.client("bob").invoke("waiter", Buy(drink="tea"))
+    cluster.run(0.45)
+    return cluster.trace
+
+
+def _name_with_content(send: Event) -> str:
+    content = send.data.euros if isinstance(send.data, Ready) else send.data.drink
+    return f"{message_name(send)} {content}"
+
+
+def overlap() -> None:
+    """Draw two calls of one handler, of which the second runs while the first waits."""
+    use_style()
+    trace = run_overlap()
+    notes = list(trace.select("note"))
+    anns_start, bobs_start, bobs_end, anns_end = (note.time for note in notes)
+    anns_messages = [Buy(drink="coffee"), Brew(drink="coffee"), Ready(euros=PRICES["coffee"])]
+    event_diagram(
+        trace,
+        name=_name_with_content,
+        arrow=lambda send: "strong" if send.data in anns_messages else "plain",
+        lanes={"ann": "Ann", "bob": "Bob", "waiter": "waiter", "bar": "bar"},
+        notes=[(note.node, note.time, note.data) for note in notes],
+        phases={"the call of buy for Ann waits": (anns_start, anns_end)},
+        spans=[("waiter", bobs_start, bobs_end, "the call for Bob waits")],
+        height=4.0,
+    )

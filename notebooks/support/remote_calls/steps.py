@@ -1,6 +1,6 @@
 """Checks for the tasks of the unit "Remote procedure calls".
 
-The tasks: deduplication, and finding a bug in retries.
+The tasks: deduplication, finding a bug in retries, and a handler whose calls overlap.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from typing import Any
 from labkit import Trace
 from labkit.authoring import (
     Adversary,
+    Envelope,
     Part,
     Past,
     Repair,
@@ -35,6 +36,8 @@ ORDERS = 100  # the number of coffees that Ann orders
 ATTACK_SECONDS = 1.5  # Without faults, she needs about twice as long for them.
 CALM_SECONDS = 5.0  # enough for all of them at the highest latency
 ATTACKS = 20  # as many as take about half a second
+# The guests, in the order in which they arrive. Bob's tea is ready before Ann's coffee.
+DRINKS = {"ann": "coffee", "bob": "tea"}
 
 
 def year(s: Scenario) -> None:
@@ -227,6 +230,62 @@ def report_bill(trace: Trace) -> str:
     )
 
 
+def two_guests(s: Scenario) -> None:
+    """Let Bob order while the waiter waits for Ann's coffee."""
+    orders = {}
+    for guest, drink in DRINKS.items():
+        orders[guest] = s.invoke(guest, "waiter", "Buy", drink=drink, timeout=2.0)
+        s.wait(0.1)
+    s.wait(2.0)
+    for guest, order in orders.items():
+        is_billed = type(order.reply).__name__ == "Bill"
+        assert is_billed, f"{guest.title()} got no Bill as a reply. Return one from `buy`"
+
+
+correct_bills = Rule("Correct bills", "A bill has its guest's number, and the bar's price.")
+
+
+@correct_bills.on_send("Bill")
+def _mixed_up_bill(past: Past, bill: Envelope) -> Violation | None:
+    if bill.receiver not in DRINKS:
+        return None  # The scenario reports the guest who gets no bill.
+    guest = bill.receiver.title()
+    evidence = [cite(bill, f"the waiter sends {guest} the bill")]
+
+    number = list(DRINKS).index(bill.receiver) + 1
+    if bill["number"] != number:
+        evidence.append(past.cite("waiter", "guests", "the waiter last changes self.guests"))
+        return Violation(
+            f"{guest} was guest {number}, but got the bill with the number {bill['number']}",
+            ["waiter"],
+            hint="All calls of `buy` share the attributes, but each has its own local variables",
+            evidence=evidence,
+        )
+
+    drink = DRINKS[bill.receiver]
+    price = past.state["bar"]["prices"][drink]
+    if bill["euros"] != price:
+        return Violation(
+            f"{guest}'s bill says {bill['euros']} euros, but the bar's price of {drink} is {price}",
+            ["waiter"],
+            hint="`await self.call(...)` returns the bar's reply, which has the field `euros`",
+            evidence=evidence,
+        )
+    return None
+
+
+def report_overlap(trace: Trace) -> str:
+    return "Bob ordered before Ann's coffee was ready, and each of them got the right bill."
+
+
+BILLS = Part(
+    "bills",
+    "Each guest gets the right bill",
+    points=1,
+    scenario=two_guests,
+    rules=(correct_bills,),
+    roles={"waiter": "Waiter", "bar": "Bar"},
+)
 RETRY = Part(
     "retry",
     "Ann retries until the coffee arrives",
@@ -263,4 +322,5 @@ STEPS = (
             outcome=describe_bill,
         ),
     ),
+    StepCheck("bills", ("Waiter",), BILLS, report_overlap, shrinking=0),
 )
