@@ -166,7 +166,7 @@ def overlap() -> None:
         arrow=lambda send: "strong" if send.data in anns_messages else "plain",
         lanes={"ann": "Ann", "bob": "Bob", "waiter": "waiter", "bar": "bar"},
         notes=[(note.node, note.time, note.data) for note in notes],
-        phases={"the call of buy for Ann waits": (anns_start, anns_end)},
-        spans=[("waiter", bobs_start, bobs_end, "the call for Bob waits")],
+        phases={"Bob's call starts, waits and ends": (bobs_start, bobs_end)},
+        spans=[("waiter", anns_start, anns_end, "Ann's call waits")],
         height=4.0,
     )
