@@ -158,9 +158,13 @@ def test_next_follows_the_weeks_when_a_lab_is_postponed(course: Course) -> None:
 
 
 def test_next_follows_the_default_plan_marks_electives_and_names_no_week(course: Course) -> None:
-    weeks = [{"units": ["intro"]}, {"units": ["shards"], "labs": ["third"]}, {"units": ["votes"]}]
-    plan = {"name": "short", "title": "Short", "weeks": weeks}
-    write_toml(course.root, read_toml(course.root) | {"plans": [plan]})
+    with course.file.open("a") as file:
+        file.write("""
+            [[plans]]
+            name = "short"
+            title = "Short"
+            weeks = [{units = ["intro", "shards"], labs = ["third"]}, {units = ["votes"]}]
+        """)
     course = use_course(course.root)
     expected_labels = {
         course.unit("intro"): ["- Unit 5", "- Lab (elective)", "- Unit 2 (elective)"],
