@@ -63,6 +63,14 @@ class Statement:
     @cached_property
     def tree(self) -> str:
         """A text that is equal for statements that differ only in layout and comments."""
+        return self._dump(with_docstrings=True)
+
+    @cached_property
+    def tree_without_docstrings(self) -> str:
+        """Like `tree`, but also equal for statements that differ in their docstrings."""
+        return self._dump(with_docstrings=False)
+
+    def _dump(self, *, with_docstrings: bool) -> str:
         # `ast.dump` is recursive, and overflows the stack on a few hundred `elif`s.
         words = []
         pending: list[object] = [self.code]
@@ -72,8 +80,9 @@ class Statement:
                 words.append(type(item).__name__)
                 pending += [value for _, value in ast.iter_fields(item)]
             elif isinstance(item, list):
-                words.append(f"[{len(item)}]")
-                pending += item
+                children = [child for child in item if with_docstrings or not _is_docstring(child)]
+                words.append(f"[{len(children)}]")
+                pending += children
             else:
                 words.append(repr(item))
         return " ".join(words)
@@ -226,6 +235,13 @@ def _parse_statements(text: str) -> list[ast.stmt]:
             module = ast.Module([node], [])
             compile(module, "cell", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, dont_inherit=True)
     return nodes
+
+
+def _is_docstring(node: object) -> bool:
+    match node:
+        case ast.Expr(value=ast.Constant(value=str())):
+            return True
+    return False
 
 
 def _first_line(node: ast.stmt) -> int:

@@ -25,13 +25,14 @@ def count_gaps(source: str) -> int:
 class Starter:
     """The definitions in some handed-out code.
 
-    A statement is `in` the starter if it differs from one of them only in layout and comments.
+    A statement is `in` the starter if it differs from one of them only in layout, comments and
+    docstrings. A copy from before the course reworded those is therefore still recognized.
     """
 
     def __init__(self, source: str):
         definitions = _definitions(Cell.parse("the starter", source))
         self._names = set(definitions)
-        self._trees = {statement.tree for statement in definitions.values()}
+        self._trees = {statement.tree_without_docstrings for statement in definitions.values()}
 
     @classmethod
     def of(cls, lab: Lab) -> Starter:
@@ -40,7 +41,7 @@ class Starter:
         return cls(file.read_text("utf-8") if file.is_file() else "")
 
     def __contains__(self, statement: Statement) -> bool:
-        return statement.tree in self._trees
+        return statement.tree_without_docstrings in self._trees
 
     def untouched_in(self, cell: Cell) -> set[Statement]:
         """Return the starter's definitions in a cell, unless the learner has changed any of them.

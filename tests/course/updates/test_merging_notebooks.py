@@ -158,6 +158,7 @@ def test_every_stock_notebook_keeps_its_answers_when_every_cell_changes(editor) 
         return result
 
     def answer(text: str) -> str:
+        text = text.replace("  # Stage", "  # My stage")  # A starter has no gaps.
         return text.replace(cells.COMMENT, "# mine").replace(cells.RAISE, "return 1")
 
     def correct(text: str) -> str:

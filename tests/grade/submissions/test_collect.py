@@ -115,8 +115,8 @@ def test_the_students_last_notebook_for_the_lab_counts(case: str, tmp_path: Path
 def test_a_notebook_without_an_answer_never_displaces_one(answer, other, tmp_path: Path) -> None:
     blank = current_course().lab("rpc").notebook.read_bytes()
     with_experiment = blank.replace(b'"check(', b'"x = check(')
-    of_earlier_release = blank.replace(b"(Node):", b"(Node):  # reworded since")
-    begun = blank.replace(b"raise NotImplementedError", b"return (", 1)
+    of_earlier_release = blank.replace(b"Called at boot", b"Runs at boot")
+    begun = blank.replace(b"return self.store", b"return (self.store", 1)
     assert len({blank, with_experiment, of_earlier_release, begun}) == 4
     for unanswered in (blank, with_experiment, of_earlier_release, b"{"):
         (found,) = collected(tmp_path, {answer: begun, other: unanswered})
