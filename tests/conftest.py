@@ -4,6 +4,7 @@ settings of hypothesis.
 The browser and the server last for the session. Each process of xdist has its own.
 """
 
+import logging
 import os
 import shutil
 import signal
@@ -76,6 +77,16 @@ def _stock_course_afterwards() -> Iterator[None]:
     """Restore the stock course, which `--course` and `use_course` change for the process."""
     yield
     use_course(STOCK_COURSE)
+
+
+@pytest.fixture(autouse=True)
+def _logging_afterwards() -> Iterator[None]:
+    """Fail the test that leaves logging off, instead of a later one that reads the log."""
+    yield
+    if not logging.root.isEnabledFor(logging.WARNING):
+        logging.disable(logging.NOTSET)
+        logging.root.setLevel(logging.WARNING)
+        pytest.fail("this test has left logging disabled")
 
 
 @pytest.fixture(autouse=True)

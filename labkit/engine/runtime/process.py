@@ -39,7 +39,7 @@ from labkit.engine.runtime.loop import Handle, VirtualLoop
 from labkit.engine.runtime.tasks import Tasks
 from labkit.engine.runtime.timers import Timer
 from labkit.engine.runtime.world import NodeProgram, World
-from labkit.engine.stdlib.quiet import silently
+from labkit.engine.stdlib.quiet import without_crashed_nodes
 from labkit.engine.stdlib.virtual_random import MakeRandom, RandomStreams
 from labkit.errors import BudgetExceeded, HandlerError, NodeDown, RemoteError
 from labkit.message import Error, Message
@@ -415,7 +415,7 @@ class Process:
         `Uncatchable` exception would need a trace function, and the debugger has its own.
         """
         self.unwinding = ExitStack()
-        self.unwinding.enter_context(silently())
+        self.unwinding.enter_context(without_crashed_nodes())
         self.error = MidStepCrash(f"{self.id} crashed here")
         raise self.error
 

@@ -11,12 +11,13 @@ import io
 import logging
 import sys
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, redirect_stderr, redirect_stdout
+from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import Any, TextIO
 
 from labkit.engine.stdlib import debuggers
+from labkit.engine.stdlib.callers import calling_process, for_nodes
 from labkit.engine.stdlib.interception import Function, Functions
 from labkit.engine.stdlib.patches import Patch, Patches
 
@@ -116,16 +117,12 @@ def quietly(seed: int = 0) -> Iterator[None]:
         _thread.quiet_seeds.pop()
 
 
-@contextmanager
-def silently() -> Iterator[None]:
-    """Discard what is printed or logged, even within `aloud`, and tell nobody."""
-    disabled_level = logging.root.manager.disable
-    logging.disable()
-    try:
-        with _streams(io.StringIO(), io.StringIO()):
-            yield
-    finally:
-        logging.disable(disabled_level)
+def without_crashed_nodes() -> AbstractContextManager[None]:
+    """Discard what a crashed node prints or logs, even within `aloud`, and tell nobody.
+
+    All other output passes. So nothing is lost if this context ends late or out of order.
+    """
+    return _crash_filters.applied()
 
 
 @contextmanager
@@ -154,19 +151,40 @@ def ignore_breakpoints_for_good() -> None:
 # --- Streams
 
 
+@dataclass(eq=False)
+class _Redirection:
+    """The standard output and standard error to restore when a redirection ends."""
+
+    outer_streams: tuple[TextIO, TextIO]
+
+
+_redirections: list[_Redirection] = []  # those of all threads, oldest first
+_redirections_lock = threading.RLock()
+
+
 @contextmanager
 def _streams(stdout: Any, stderr: Any) -> Iterator[None]:
-    outer_stderr = sys.stderr
     had_handlers = bool(logging.root.handlers)
+    with _redirections_lock:
+        redirection = _Redirection(outer_streams=(sys.stdout, sys.stderr))
+        _redirections.append(redirection)
     try:
-        with redirect_stdout(stdout), redirect_stderr(stderr):
-            yield
+        sys.stdout = stdout
+        sys.stderr = stderr
+        yield
     finally:
+        with _redirections_lock:
+            sys.stdout, sys.stderr = redirection.outer_streams
+            # Another thread's redirection may outlast this one, and must not bring its sink back.
+            for later in _redirections[_redirections.index(redirection) + 1 :]:
+                later.outer_streams = redirection.outer_streams
+            _redirections.remove(redirection)
+
         # The first `logging.warning(...)` creates a handler for the `sys.stderr` of that moment.
         if not had_handlers:
             for handler in logging.root.handlers:
                 if type(handler) is logging.StreamHandler:
-                    handler.setStream(outer_stderr)
+                    handler.setStream(sys.stderr)
 
 
 class _Sink(io.TextIOBase):
@@ -182,6 +200,28 @@ class _Sink(io.TextIOBase):
         if sys._getframe(1).f_globals.get("__name__") != _CLUSTER_MODULE:
             notice(Muted(output=True, seed=self._seed))
         return len(text)
+
+
+def _crashed_caller() -> Any:
+    """Return the process whose code has led to this call, if it has crashed, or else None."""
+    process = calling_process()
+    return None if process is None or process.alive else process
+
+
+class _CrashFilter:
+    """Passes on all text, except that of a node which has crashed."""
+
+    def __init__(self, stream: TextIO):
+        self._stream = stream
+
+    def write(self, text: str) -> int:
+        return len(text) if _crashed_caller() else self._stream.write(text)
+
+    def writelines(self, lines: Iterable[str]) -> None:
+        self.write("".join(lines))
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._stream, name)
 
 
 @dataclass
@@ -261,3 +301,11 @@ _no_breakpoints = Patches(
     lambda: [Patch(owner, name, _note_breakpoint) for owner, name in _entries_to_debuggers()]
 )
 _logs_to_stderr = Patches(Functions({"logging.Logger.callHandlers": _redirecting}).patches)
+_log_filter = Functions({"logging.Logger.handle": for_nodes(lambda *_: None, _crashed_caller)})
+_crash_filters = Patches(
+    lambda: [
+        Patch(sys, "stdout", _CrashFilter(sys.stdout)),
+        Patch(sys, "stderr", _CrashFilter(sys.stderr)),
+        *_log_filter.patches(),
+    ]
+)

@@ -2,15 +2,18 @@
 
 import asyncio
 import gc
+import io
 import logging
 import sys
+import threading
 import weakref
-from contextlib import nullcontext, suppress
+from contextlib import ExitStack, nullcontext, redirect_stdout, suppress
 
 import pytest
 
 from labkit import Cluster, Fault, Message, Node
 from labkit.engine.runtime.watchdog import watchdog
+from labkit.engine.stdlib.quiet import quietly
 from tests.tracing.recording import code_of, record_run
 
 CRASH_AT_A_SEND = Fault(0.5, "crash", "n1", when=("send", "n1", 1))
@@ -112,6 +115,60 @@ def test_catching_a_crash_within_a_step_has_no_effect(capsys, caplog):
     print("afterwards")
     logging.error("afterwards")
     assert [event.kind for event in cluster.trace][-3:] == ["send", "crash", "drop"]
+    assert capsys.readouterr().out.split() == caplog.messages == ["afterwards"]
+
+
+def crash_within(context):
+    """Run a node that crashes in the middle of a step, within a context manager."""
+
+    class Sender(Node):
+        async def start(self):
+            await self.sleep(1)
+            with context:
+                self.send("n1", Ask())
+
+    Cluster(Sender, size=1, faults=[CRASH_AT_A_SEND]).run(2)
+
+
+def test_a_crash_within_a_nodes_own_redirection_leaves_the_output_on(capsys):
+    crash_within(redirect_stdout(io.StringIO()))
+    print("afterwards")
+    assert capsys.readouterr().out == "afterwards\n"
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize("surroundings", [nullcontext, quietly])
+def test_overlapping_crashes_in_two_threads_leave_the_output_on(
+    surroundings, capsys, caplog, monkeypatch
+):
+    monkeypatch.setattr(watchdog, "watch", lambda loop: None)  # It can watch only one thread.
+
+    class Crash(threading.Thread):
+        is_unwinding = False
+        may_finish = False
+
+        def run(self):
+            with surroundings():
+                cleanup = ExitStack()
+                cleanup.callback(self.linger)
+                crash_within(cleanup)
+
+        def linger(self):
+            self.is_unwinding = True
+            while not self.may_finish:  # A node may not wait for a `threading.Event`.
+                pass
+
+    crashes = [Crash(), Crash()]
+    for crash in crashes:
+        crash.start()
+        while crash.is_alive() and not crash.is_unwinding:
+            crash.join(0.001)
+    for crash in crashes:  # The first to begin is also the first to end.
+        crash.may_finish = True
+        crash.join()
+
+    print("afterwards")
+    logging.error("afterwards")
     assert capsys.readouterr().out.split() == caplog.messages == ["afterwards"]
 
 
