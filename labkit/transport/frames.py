@@ -7,23 +7,28 @@ reply, message]`:
 - `id` is the sender's number for this message.
 - `call` is its number for a call that awaits an answer, or nil.
 - `reply` is the number of the call that this message answers, or nil.
-- `message` is a map with the name of its class under "$".
+- `message` is a map with the name of its class under "$". If the class's declaration could not
+  restore its values, such as a tuple in a field of type `Any`, it is `[name, fields]` instead, with
+  the fields in the form of `storage_codec`.
 
-Nothing in a frame can run code: it is decoded to the message classes that the program declares, or
-refused.
+Nothing in a frame can run code: it is decoded to the classes that the program declares, or refused.
 """
 
 from __future__ import annotations
 
 import struct
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import partial
 from typing import Any, Union
 
 import msgspec
 
 from labkit.engine.data.part_messages import kind_for
+from labkit.engine.data.sending import as_declared, survives_encoding
 from labkit.errors import LabkitError
 from labkit.message import Message
+from labkit.transport import storage_codec
 
 VERSION = 1
 MAX_FRAME = 16 << 20  # the most bytes in one packet; `send` limits a message to less
@@ -166,7 +171,10 @@ class Codec:
 
     def encode(self, id: int, call: int | None, reply: int | None, message: Message) -> bytes:
         """Return a packet as a frame. `Node.send` has checked that the message can be encoded."""
-        return framed(_encode((id, call, reply, message)))
+        if survives_encoding(message):
+            return framed(_encode((id, call, reply, message)))
+        fields = storage_codec.pack(msgspec.structs.asdict(message))
+        return framed(_encode((id, call, reply, [_tag(type(message)), fields])))
 
     def decode(self, body: bytes) -> Packet:
         """Return the packet in a frame.
@@ -182,7 +190,7 @@ class Codec:
 
     def _make_decoder(self) -> Any:
         """Return a function that decodes packets with messages of the known classes in one pass."""
-        kinds = tuple(self._classes_by_tag.values())
+        kinds = tuple(filter(_has_decoder, self._classes_by_tag.values()))
         union = Union[kinds] if kinds else msgspec.UnsetType  # noqa: UP007
         return msgspec.msgpack.Decoder(tuple[int, int | None, int | None, union]).decode  # type: ignore[valid-type]
 
@@ -193,9 +201,13 @@ class Codec:
             data = msgspec.msgpack.decode(raw)
         except Exception as error:
             raise FrameError(f"received a frame that is not a valid packet: {error}") from None
-        tag = data.get("$") if isinstance(data, dict) else None
-        if not isinstance(tag, str):
-            raise FrameError("received a packet without a message")
+        match data:
+            case {"$": str(tag)}:
+                packed_fields = None
+            case [str(tag), list(packed_fields)]:
+                pass
+            case _:
+                raise FrameError("received a packet without a message")
 
         kind = self._classes_by_tag.get(tag) or self._find_message_class(tag)
         if kind is None:
@@ -203,7 +215,11 @@ class Codec:
                 id, f"unknown message type {tag!r:.100}: no such Message is declared here"
             )
         try:
-            message = msgspec.msgpack.decode(raw, type=kind)
+            if packed_fields is None:
+                message = msgspec.msgpack.decode(raw, type=kind)
+            else:
+                fields = storage_codec.unpack(packed_fields, partial(self._find_class, kind))
+                message = as_declared(kind, fields)
         except Exception as error:
             raise Unreadable(
                 id, f"the message does not match this node's declaration of {tag}: {error}"
@@ -213,6 +229,21 @@ class Codec:
             self._classes_by_tag[tag] = kind
             self._decode_known_packet = self._make_decoder()
         return id, call, reply, message
+
+    def _find_class(self, carrier: type[Message], module: str, name: str) -> Any:
+        """Find the class of a value in a message. A stranger must not choose one of a library."""
+        own_modules = [carrier.__module__, *self.modules]
+        if module in own_modules:
+            own_modules.insert(0, module)
+        for own_module in own_modules:  # The sender may know the program under another name.
+            with suppress(LabkitError):
+                kind = storage_codec.declared_class(own_module, name)
+                if kind.__qualname__ == name:
+                    return kind
+
+        if kind := self._find_message_class(name):
+            return kind
+        raise LabkitError(f"the program neither declares nor imports the class {name!r:.100}")
 
     def _find_message_class(self, tag: str) -> type[Message] | None:
         """Find a message class by its name, which may include a part, as in "raft.Vote"."""
@@ -231,6 +262,14 @@ class Codec:
 def modules_of(program: type) -> list[str]:
     """Return the modules of a node class and of its base classes, nearest first."""
     return [base.__module__ for base in program.__mro__]
+
+
+def _has_decoder(kind: type[Message]) -> bool:
+    try:
+        msgspec.msgpack.Decoder(kind)
+    except TypeError:  # It declares an enum of booleans, for example.
+        return False
+    return True
 
 
 def _tag(kind: type[Message]) -> str:

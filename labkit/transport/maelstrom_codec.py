@@ -20,6 +20,7 @@ from typing import Any
 import msgspec
 
 from labkit.engine.data.handlers import handled
+from labkit.engine.data.sending import survives_encoding
 from labkit.errors import MessageError
 from labkit.message import Message
 from labkit.node import Node
@@ -47,9 +48,16 @@ class BodyCodec:
         """Return the body of a message.
 
         Raises:
-            MessageError: The message has a field with a name that the protocol reserves.
+            MessageError: The message has a field with a name that the protocol reserves, or a
+                value whose type the receiver could not restore.
         """
         kind = type(message)
+        if not survives_encoding(message):
+            raise MessageError(
+                f"{message!r:.200} would arrive changed, because Maelstrom's JSON does not record "
+                "types. Declare each field's exact type (for example list[tuple[int, str]]), and "
+                "give an enum only integers or only strings as values"
+            )
         wire_names = self._wire_names(kind)
         body = {"type": snake(kind.__name__)}
         try:

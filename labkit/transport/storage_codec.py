@@ -1,6 +1,7 @@
 """Converts the values on a node's disk to MessagePack's types and back, preserving their types.
 
-A scalar stays as it is. Any other value becomes an array whose first element names its type.
+A scalar stays as it is. Any other value becomes an array whose first element names its type. A
+connection uses this form too, for a message whose class does not declare the types of its values.
 """
 
 from __future__ import annotations
@@ -8,6 +9,8 @@ from __future__ import annotations
 import enum
 import sys
 from collections import deque
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from labkit.engine.data import records
@@ -49,39 +52,45 @@ def pack(value: Any) -> Any:
     return [kind.__name__, *(pack(item) for item in value)]
 
 
-def unpack(data: Any) -> Any:
+def unpack(data: Any, find_class: Callable[[str, str], Any] | None = None) -> Any:
     """Reverse `pack`.
+
+    Args:
+        data: The packed value.
+        find_class: Returns a class, given its module and name. The default is `declared_class`.
 
     Raises:
         LabkitError: The value's class is no longer declared, or has changed.
     """
     if type(data) is not list:
         return data
+    find_class = find_class or declared_class
+    unpack_part = partial(unpack, find_class=find_class)
     tag, *rest = data
     if tag in _CONTAINERS:
-        return _CONTAINERS[tag](unpack(item) for item in rest)
+        return _CONTAINERS[tag](unpack_part(item) for item in rest)
     if tag == "dict":
-        parts = [unpack(part) for part in rest]
+        parts = [unpack_part(part) for part in rest]
         return dict(zip(parts[::2], parts[1::2], strict=True))
     if tag == "deque":
         items, max_length = rest
-        return deque(unpack(items), max_length)
+        return deque(unpack_part(items), max_length)
     if tag == "int":
         return int(rest[0])
     if tag in records.TEXT_TYPES_BY_NAME:
         return records.from_text(tag, rest[0])
 
     module, name, content = rest
-    kind = _find_class(module, name)
+    kind = find_class(module, name)
     try:
         if tag == "enum":
             return kind[content]
         if tag == "flag":
             return kind(content)
-        return records.build(kind, {field: unpack(value) for field, value in content.items()})
+        return records.build(kind, {field: unpack_part(value) for field, value in content.items()})
     except (KeyError, TypeError, ValueError) as error:
         raise LabkitError(
-            f"the disk holds a {name} that does not match its current declaration in {module}: "
+            f"the data holds a {name} that does not match its current declaration in {module}: "
             f"{error}"
         ) from None
 
@@ -89,13 +98,14 @@ def unpack(data: Any) -> Any:
 def _module_and_name(kind: type) -> tuple[str, str]:
     if "<locals>" in kind.__qualname__:
         raise LabkitError(
-            f"{kind.__name__} is declared inside a function: a class stored on disk must be "
-            "importable by name"
+            f"{kind.__name__} is declared inside a function: a class that is stored or sent must "
+            "be importable by name"
         )
     return kind.__module__, kind.__qualname__
 
 
-def _find_class(module: str, name: str) -> Any:
+def declared_class(module: str, name: str) -> Any:
+    """Return an enum or a record class of a loaded module, or raise LabkitError."""
     value: Any = sys.modules.get(module)
     for attribute in name.split("."):
         value = getattr(value, attribute, None)
@@ -104,6 +114,6 @@ def _find_class(module: str, name: str) -> Any:
     )
     if not is_data_class:
         raise LabkitError(
-            f"the disk holds a {name}, which {module} does not declare at its top level"
+            f"the data holds a {name}, which {module} does not declare at its top level"
         )
     return value

@@ -10,10 +10,11 @@ from typing import Any
 
 import msgspec
 import pytest
-from hypothesis import HealthCheck, Phase, example, given, settings
+from hypothesis import HealthCheck, Phase, assume, example, given, settings
 from hypothesis import strategies as st
 
 from labkit import Cluster, Trace
+from labkit.engine.data.sending import by_value
 from labkit.engine.data.values import copy, plain
 from labkit.explore.scenarios.requests import request
 from labkit.grade.judging.remote_cluster import builder
@@ -101,6 +102,7 @@ def notebook(source: str) -> Iterator[dict[str, Any]]:
 
 def run_couriers(build: Callable[..., Cluster], **options: Any) -> Cluster:
     cluster = build(size=2, seed=1, **options)
+    cluster.link(bandwidth=1e6)  # The times in the trace then depend on the sizes of messages.
     cluster.run(10.0)
     cluster.restart("n1")
     return cluster
@@ -157,6 +159,17 @@ def test_simulated_and_real_disks_return_the_data_that_was_stored(expression: st
     assert plain(stored) == plain(value)
     assert stored == value or "Waiter" in expression  # A waiter equals only itself.
     assert names["describe"](from_file) == names["describe"](stored)
+
+
+@pytest.mark.usefixtures("slow")
+@settings(derandomize=True)
+@given(data)
+def test_an_untyped_field_delivers_what_a_disk_would_return(expression: str):
+    # A message has no larger integers, and a set of waiters does not equal its copy.
+    assume(not any(part in expression for part in (str(2**64), str(2**100), "Waiter")))
+    with notebook(PRELUDE) as names:
+        message = eval(f"Entry({expression})", names)
+        assert names["describe"](by_value(message)) == names["describe"](copy(message))
 
 
 def test_a_lone_surrogate_reaches_the_referee_as_a_question_mark(sandbox: Sandbox):

@@ -168,7 +168,7 @@ def _containers(inner: Sources) -> Sources:
 
 
 data = st.recursive(keys | _unfit_for_keys, _containers, max_leaves=4)
-# Most deep values are mixtures that no field can declare, so shallow and uniform ones are added.
+# Most deep values are mixtures that only `Any` can declare, so shallow and uniform ones are added.
 _leaves = keys | _unfit_for_keys | _exotic
 values = st.one_of(
     _leaves,

@@ -87,9 +87,9 @@ def test_a_class_that_cannot_be_found_again_is_refused_when_it_is_written():
 
 
 def test_the_error_for_a_missing_class_names_it():
-    with pytest.raises(LabkitError, match="the disk holds a Gone"):
+    with pytest.raises(LabkitError, match="the data holds a Gone"):
         unpack(["message", __name__, "Gone", {}])
-    with pytest.raises(LabkitError, match="the disk holds a Entry that does not match"):
+    with pytest.raises(LabkitError, match="the data holds a Entry that does not match"):
         unpack(["message", __name__, "Entry", {"term": 1, "extra": 2}])
 
 

@@ -1,7 +1,7 @@
 """Passing messages by value: what `send` accepts, and what the receiver gets.
 
-A message is encoded, and decoded as its class declares. The simulated network, a sandboxed node and
-a lab's given node all receive messages from this module, so they all observe the same values.
+A message is copied as its class declares (`declarations`). The simulated network, a sandboxed node
+and a lab's given node all receive messages from this module, so they all observe the same values.
 """
 
 from __future__ import annotations
@@ -13,8 +13,9 @@ from typing import Any
 
 import msgspec
 
-from labkit.engine.data import records, values
-from labkit.errors import MessageError
+from labkit.engine.data import declarations, records, values
+from labkit.engine.data.snapshots import is_same
+from labkit.errors import LabkitError, MessageError
 from labkit.message import MAX_INT, MIN_INT, Message, StandIn, not_a_message
 
 MAX_MESSAGE_BYTES = 16_000_000  # the largest size of an encoded message
@@ -23,6 +24,7 @@ _MAX_UNCHECKED_LENGTH = 65_535
 
 _SCALARS = (int, float, str, bytes, bool, type(None))
 _encode = msgspec.msgpack.Encoder().encode
+_encode_any_data = msgspec.msgpack.Encoder(enc_hook=values.plain).encode
 
 
 def by_value(message: Any) -> Any:
@@ -42,7 +44,32 @@ def another(message: Any) -> Any:
     if is_flat[kind](message):
         return message
     decode = _decoders[kind]
-    return values.copy(message) if decode is None else decode(_encode(message))
+    return _copiers[kind](message) if decode is None else decode(_encode(message))
+
+
+def size(message: Any) -> int:
+    """Return the number of bytes that a message takes on a simulated link.
+
+    Raises:
+        OverflowError: It contains an integer of more than 64 bits.
+    """
+    return len(_encode_any_data(message))
+
+
+def survives_encoding(message: Message) -> bool:
+    """Return whether decoding a valid message as its class restores all its values and types.
+
+    It does not restore a tuple in a field of type `Any`, for example.
+    """
+    kind = type(message)
+    if is_flat[kind](message) or _decoders[kind] is not None:
+        return True
+    try:
+        decoded = msgspec.msgpack.decode(_encode(message), type=kind)
+    except (TypeError, msgspec.MsgspecError):
+        return False
+    # A member of an `IntEnum` equals its number, but prints differently. `is_same` is much slower.
+    return (decoded == message and repr(decoded) == repr(message)) or is_same(decoded, message)
 
 
 def as_declared(kind: type[Message], fields: dict[str, Any]) -> Any:
@@ -55,9 +82,11 @@ def as_declared(kind: type[Message], fields: dict[str, Any]) -> Any:
     """
     declared_fields = {name: fields[name] for name in kind.__struct_fields__ if name in fields}
     try:
-        return another(kind(**declared_fields))
-    except (MessageError, OverflowError, TypeError, msgspec.DecodeError) as error:
+        message = another(kind(**declared_fields))
+        size(message)  # This refuses an integer that is too large.
+    except (LabkitError, OverflowError, TypeError, msgspec.DecodeError) as error:
         raise msgspec.ValidationError(str(error)) from None
+    return message
 
 
 class _FlatnessTests(dict[type, Callable[[Any], bool]]):
@@ -72,7 +101,14 @@ class _FlatnessTests(dict[type, Callable[[Any], bool]]):
             raise not_a_message(kind)
         try:
             hints = typing.get_type_hints(kind)
-            _decoders[kind] = None if issubclass(kind, StandIn) else _decoder(kind)
+            if issubclass(kind, StandIn):  # No code is generated from a submission's field names.
+                _decoders[kind] = None
+                _copiers[kind] = values.copy
+            elif declarations.is_loose(kind):
+                _decoders[kind] = None
+                _copiers[kind] = declarations.copier(kind)
+            else:
+                _decoders[kind] = declarations.decoder(kind)
         except (NameError, TypeError) as error:
             raise MessageError(
                 f"the declaration of {kind.__name__} cannot be used: {error}"
@@ -83,32 +119,9 @@ class _FlatnessTests(dict[type, Callable[[Any], bool]]):
 
 
 is_flat = _FlatnessTests()
-# Maps a message class to its decoder, or a `StandIn` to None. `is_flat` fills it.
+# `is_flat` fills these two. A class with a loose type has a copier, and None as its decoder.
 _decoders: dict[type, Callable[[bytes], Any] | None] = {}
-
-
-def _decoder(kind: type[Message]) -> Callable[[bytes], Any]:
-    decode = msgspec.msgpack.Decoder(kind).decode
-    if not _declares_set(kind):
-        return decode
-    # The order of a decoded set depends on how often it has been encoded. That of a copy does not.
-    return lambda encoded: values.copy(decode(encoded))
-
-
-def _declares_set(kind: type[Message]) -> bool:
-    """Return whether the type of a field contains a set, at any depth."""
-    unvisited: list[Any] = [msgspec.inspect.type_info(kind)]
-    visited: dict[int, Any] = {}  # by `id`, because a type may contain itself
-    while unvisited:
-        part = unvisited.pop()
-        if isinstance(part, msgspec.inspect.SetType | msgspec.inspect.FrozenSetType):
-            return True
-        if isinstance(part, tuple):
-            unvisited += part
-        elif isinstance(part, msgspec.Struct) and id(part) not in visited:
-            visited[id(part)] = part
-            unvisited += msgspec.structs.astuple(part)
-    return False
+_copiers: dict[type, declarations.Copier] = {}
 
 
 def _compile_flatness_test(kind: type[Message], hints: dict[str, Any]) -> Callable[[Any], bool]:
@@ -166,14 +179,18 @@ def _allowed_scalars(hint: Any) -> tuple[type, ...]:
 
 
 def _validated_copy(message: Message) -> Any:
-    """Encode and decode a message. Raise MessageError unless the copy equals the original."""
+    """Copy a message. Raise MessageError unless the copy equals the original."""
     kind = type(message)
     decode = _decoders[kind]
-    if decode is None:
-        return values.copy(message)
+    if decode is None and isinstance(message, StandIn):
+        return _copiers[kind](message)
     try:
-        encoded = _encode(message)
-        copy = decode(encoded)
+        if decode is None:
+            copy = _copiers[kind](message)
+            encoded = _encode_any_data(copy)
+        else:
+            encoded = _encode(message)
+            copy = decode(encoded)
         changed_field = None if copy == message else _changed_field(message, copy)
     except Exception as error:
         raise MessageError(_explain_unsendable(message, error)) from None
@@ -188,8 +205,8 @@ def _validated_copy(message: Message) -> Any:
         received = getattr(copy, changed_field)
         raise MessageError(
             f"{kind.__name__}.{changed_field} would arrive changed: sent {sent!r}, received "
-            f"{received!r}. Declare the field's exact type (for example list[tuple[int, str]]), or "
-            "send plain lists and dicts"
+            f"{received!r}. Convert the value to the type that the field declares, or declare the "
+            "type that the value has"
         )
     return copy
 
@@ -223,7 +240,9 @@ def _explain_unsendable(message: Message, error: Exception) -> str:
     for field in kind.__struct_fields__:
         value = getattr(message, field)
         try:
-            encoded = _encode(value)
+            size(values.copy(value, where=field))
+        except LabkitError as cause:
+            return f"{kind.__name__}.{field} cannot be sent: {cause}"
         except Exception as cause:
             return (
                 f"{kind.__name__}.{field} cannot be sent: {cause} (the field holds a "
@@ -231,7 +250,7 @@ def _explain_unsendable(message: Message, error: Exception) -> str:
                 "bits, strings, lists, tuples, dicts, sets, enums, dataclasses or messages"
             )
         try:
-            msgspec.msgpack.decode(encoded, type=hints[field])
+            declarations.copier(hints[field])(value)
         except Exception as cause:
             advice = ""
             if isinstance(value, dict) and type(value) is not dict:

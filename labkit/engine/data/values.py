@@ -262,9 +262,9 @@ def copy(value: Any, where: str = "the value") -> Any:
     except _NotData:
         path, culprit = next(_find_non_data(value, where))
     raise LabkitError(
-        f"{path} is a {type(culprit).__name__}; only data can be stored: Python's own numbers "
-        "and strings, lists, tuples, dicts, sets, enums, dataclasses and messages. Convert it to "
-        "one of these"
+        f"{path} is a {type(culprit).__name__}; only data can be stored or sent: Python's own "
+        "numbers and strings, lists, tuples, dicts, sets, enums, dataclasses and messages. Convert "
+        "it to one of these"
     )
 
 

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from labkit.engine.data import sending
 from labkit.engine.data.envelope import Envelope
 from labkit.engine.data.kinds import HEALED_SETTINGS, LINK_SCOPE, LINK_SETTINGS
 from labkit.engine.data.values import is_number, messages_in, plain
@@ -33,8 +34,6 @@ _REORDER_SPREAD = 4
 # Corrupting a field at random may give a value that its declared type does not allow. After this
 # many failed attempts, the message is dropped as if its checksum had not matched.
 _CORRUPTION_ATTEMPTS = 8
-
-_encode = msgspec.msgpack.Encoder().encode
 
 
 def without_scope(options: dict[str, Any]) -> dict[str, Any]:
@@ -189,7 +188,7 @@ class Link:
             if self.queue is not None and len(queued_start_times) >= self.queue:
                 return None
             queued_start_times.append(start_time)
-        self._wire_free_at = start_time + len(_encode(message)) / bandwidth
+        self._wire_free_at = start_time + sending.size(message) / bandwidth
         return self._wire_free_at - now
 
 
@@ -426,7 +425,7 @@ def _alter_undetectably(message: Any, rng: random.Random) -> Any:
     for _ in range(_CORRUPTION_ATTEMPTS):
         try:
             altered_message = alter(message, rng)
-            msgspec.msgpack.decode(_encode(altered_message), type=type(message))
+            sending.as_declared(type(message), msgspec.structs.asdict(altered_message))
         except (TypeError, ValueError, msgspec.MsgspecError):
             continue  # The declared type does not allow the new value.
         if altered_message != message:

@@ -27,10 +27,12 @@ import msgspec
 from labkit.display import Displayable, renderer
 from labkit.engine.data.changes import Form, is_lossy, list_types_in, read
 from labkit.engine.data.kinds import KINDS_WITH_MESSAGE, SENDING_KINDS, EventKind
+from labkit.engine.data.sending import survives_encoding
 from labkit.engine.data.values import plain
 from labkit.engine.trace.causes import Causes
 from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState, Event
 from labkit.errors import LabkitError, writable_suffix
+from labkit.message import Message
 
 PICTURE_FORMATS = {".html": "a page that plays the run", ".svg": "a still picture"}
 _DATA_FORMATS = {".json": "the events as JSON lines", ".jsonl": "the same"}
@@ -568,7 +570,8 @@ class Trace(Displayable):
             for index in range(_DATA_OFFSET, len(values), WIDTH):
                 kind = values[index - _DATA_OFFSET + _KIND_OFFSET]
                 data = values[index]
-                if is_lossy(data["disk"] if kind == "damage" else data):
+                is_lossy_message = isinstance(data, Message) and not survives_encoding(data)
+                if is_lossy_message or is_lossy(data["disk"] if kind == "damage" else data):
                     chunk.lossy_data[index] = data
             chunk.offset = self._archive.seek(0, os.SEEK_END)
             chunk.length = len(encoded)

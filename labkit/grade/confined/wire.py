@@ -397,10 +397,10 @@ def _pack_uncommon(value: Any) -> Any:
     kind: type = type(value)
     if isinstance(value, enum.Enum):
         member = records.member_name(value)
-        # A member is found by its name. Its value need not be data, and only flags and the enums
-        # in messages need theirs.
-        scalar = pack(value.value) if type(value.value) in _SCALARS else None
-        return {"#": "enum", "c": list(class_info(kind)), "m": member, "v": scalar}
+        # A member is found by its name. Its value need not be data, and matters only to flags, to
+        # declared enums and to the size of a message.
+        content = value.value if type(value.value) in values.SCALARS else plain(value.value)
+        return {"#": "enum", "c": list(class_info(kind)), "m": member, "v": pack(content)}
     if kind is collections.deque:
         return {"#": "deque", "maxlen": value.maxlen, "v": _pack_items(value)}
     if kind is set or kind is frozenset:

@@ -1,7 +1,9 @@
 """Messages are values: they are copied when sent, and refused if they cannot be encoded."""
 
+import enum
 import math
 from collections import Counter
+from dataclasses import dataclass
 from typing import Any
 
 import pytest
@@ -9,7 +11,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from labkit import Cluster, Message, MessageError, Node, on
-from labkit.engine.data.sending import by_value
+from labkit.engine.data.sending import as_declared, by_value
+from labkit.engine.data.values import plain
+from labkit.engine.trace import trace as traces
+from labkit.grade.confined import wire
+from labkit.transport.frames import Codec, Unreadable
+from labkit.transport.maelstrom_codec import BodyCodec
 
 
 class Entry(Message):
@@ -33,6 +40,91 @@ class Flat(Message):
     share: float = 0.0
 
 
+class Vote(enum.Enum):
+    YES = True
+    UNKNOWN = None
+    SPLIT = (1, 2)
+
+
+class Level(enum.IntEnum):
+    LOW = 1
+
+
+@dataclass(frozen=True)
+class Slot:
+    content: Any
+
+
+class Loose(Message):
+    log: list = []
+    store: dict = {}
+    vote: Vote | None = None
+    pair: tuple[int, Any] = (0, None)
+    slots: dict[int, Slot] = {}
+    inner: "Loose | None" = None
+
+
+LOOSE_MESSAGES = [
+    Free(value=Level.LOW),
+    Free(value=[(1, 2), {3}, Slot((4,)), Entry(1, "a"), Vote.SPLIT]),
+    Loose(log=[(1, "a")], pair=(1, (2,)), slots={1: Slot({2})}, vote=Vote.YES),
+    Loose(inner=Loose(store={("c1", 1): Entry(1, "a"), Slot(1): {2}}, vote=Vote.UNKNOWN)),
+]
+
+
+@pytest.mark.parametrize("message", LOOSE_MESSAGES)
+def test_undeclared_types_survive_a_slow_link_and_a_fork(message):
+    class Echo(Node):
+        @on(Free, Loose)
+        def echo(self, msg, sender):
+            return msg
+
+    cluster = Cluster(Echo, size=1)
+    client = cluster.client("c1")
+    cluster.link("n1", "c1", bandwidth=10_000)
+    assert repr(client.call("n1", message)) == repr(message)
+    assert cluster.fork().trace.digest() == cluster.trace.digest()
+
+
+@pytest.mark.parametrize("message", LOOSE_MESSAGES)
+def test_undeclared_types_survive_the_archive_of_a_trace(message, monkeypatch):
+    monkeypatch.setattr(traces, "TAIL_CHUNKS", 1)
+    trace = traces.Trace()
+    trace.record((0.0, "send", "n1", "n2", 1, 1.0, message))
+    trace.record((0.0, "note", "n1", None, None, None, "") * 2 * traces.CHUNK_EVENTS)
+    traces.compact(trace)
+    assert repr(trace[0].data) == repr(message)
+
+
+@pytest.mark.parametrize("message", LOOSE_MESSAGES)
+def test_undeclared_types_survive_tcp_and_are_refused_under_maelstrom(message):
+    codec = Codec([Free, Loose])
+    *_, received = codec.decode(codec.encode(1, None, None, message)[4:])
+    assert repr(received) == repr(message)
+    with pytest.raises(MessageError, match="JSON does not record types"):
+        BodyCodec(Node).encode(message)
+
+
+def test_a_frame_cannot_name_a_class_that_the_program_does_not_know():
+    codec = Codec([Free])
+    with pytest.raises(Unreadable, match="neither declares nor imports the class 'ExitCode'"):
+        codec.decode(codec.encode(1, None, None, Free(pytest.ExitCode.OK))[4:])
+
+
+def test_the_referees_mirrors_become_the_declared_classes():
+    fields = {"inner": Loose(slots={1: Slot((2, 3))}, vote=Vote.SPLIT)}
+    mirrored_fields = wire.unpack(wire.pack(fields), wire.Mirrors())
+    assert as_declared(Loose, mirrored_fields) == Loose(**fields)
+
+
+def test_receivers_share_nothing_in_an_untyped_field():
+    log = [Free(value=[1])]
+    plain(log)  # This caches a copy of the entry.
+    first, second = (by_value(Loose(log=log)) for _ in range(2))
+    first.log[0].value.append(2)
+    assert second.log == log == [Free(value=[1])]
+
+
 def test_a_flat_message_is_not_copied_and_a_nested_one_is():
     flat = Flat(n=1, text="x")
     assert by_value(flat) is flat
@@ -53,11 +145,16 @@ def test_a_message_is_immutable():
     [
         (Free(value=object()), "Free.value cannot be sent"),
         (Free(value=lambda: 1), "Free.value cannot be sent"),
-        (
-            Free(value=[(1, 2)]),
-            r"Free.value would arrive changed: sent \[\(1, 2\)\], received \[\[1, 2\]\]",
-        ),
-        (Free(value=Entry(1, "a")), "Free.value would arrive changed"),
+        (Free(value=[(1, object())]), r"Free.value cannot be sent: value\[0\]\[1\] is a object"),
+        (Free(value=(2**64,)), "Free.value cannot be sent"),
+        (Free(many={"a": (1, 2)}), "Free.many would arrive changed"),
+        (Loose(log=(1, 2)), r"Loose.log would arrive changed: sent \(1, 2\), received \[1, 2\]"),
+        (Loose(store=[]), "Loose.store does not match its declared type"),
+        (Loose(vote=True), "Loose.vote does not match its declared type"),
+        (Loose(pair=(1, 2, 3)), "Loose.pair does not match its declared type"),
+        (Loose(pair=("one", 2)), "Loose.pair does not match its declared type"),
+        (Loose(inner=Free()), "Loose.inner does not match its declared type"),
+        (Loose(inner=Loose(log=1)), "Loose.inner does not match its declared type"),
         (Flat(n="one"), "Flat.n does not match its declared type"),
         (Flat(n=True), "Flat.n does not match its declared type"),
         (Append(entries=[1]), "Append.entries does not match its declared type"),

@@ -1,0 +1,266 @@
+"""Copies a value as its declared type.
+
+Most types are *exact*: they say enough for msgspec to encode a value and decode it again, which
+validates and copies it at great speed. A type is *loose* if it contains `Any`, a bare container
+such as `list`, or an enum that msgspec cannot decode. Decoding would turn a tuple in such a place
+into a list. So this module follows a loose type itself, and leaves its exact parts to msgspec.
+"""
+
+from __future__ import annotations
+
+import enum
+import types
+import typing
+from collections.abc import Callable
+from functools import partial
+from typing import Any, NoReturn
+
+import msgspec
+
+from labkit.engine.data import records, values
+from labkit.engine.data.values import SCALARS
+
+Copier = Callable[[Any], Any]
+
+_CONTAINERS = (list, tuple, dict, set, frozenset)
+_UNIONS = (typing.Union, types.UnionType)
+_encode = msgspec.msgpack.Encoder().encode
+
+
+def is_loose(hint: Any) -> bool:
+    """Return whether decoding can fail to restore a value of this type."""
+    unvisited = [hint]
+    visited = []  # A type may contain itself.
+    while unvisited:
+        part = unvisited.pop()
+        if _is_any(part) or _is_bare(part) or _is_undecodable_enum(part):
+            return True
+        if part not in visited:
+            visited.append(part)
+            unvisited += _field_hints(part).values()
+            if _class_of(part) in _CONTAINERS + _UNIONS:
+                unvisited += typing.get_args(part)
+    return False
+
+
+def decoder(hint: Any) -> Callable[[bytes], Any]:
+    """Return the function that decodes MessagePack as a type.
+
+    Raises:
+        TypeError: msgspec cannot decode this type.
+    """
+    decode = msgspec.msgpack.Decoder(hint).decode
+    if not _declares_set(hint):
+        return decode
+    # The order of a decoded set depends on how often it has been encoded. That of a copy does not.
+    return lambda encoded: values.copy(decode(encoded))
+
+
+def copier(hint: Any, enclosing: dict[Any, Copier] | None = None) -> Copier:
+    """Return the function that copies a value as a type.
+
+    Like a decoder, that function converts what it can, and raises an error for anything else.
+
+    Args:
+        hint: The type.
+        enclosing: The copiers of the records that contain this type, to which it may refer.
+
+    Raises:
+        TypeError: No message can declare this type.
+    """
+    enclosing = enclosing or {}
+    if not is_loose(hint):
+        return _converter(hint)
+    if _is_any(hint):
+        return _copy_anything
+    if _is_undecodable_enum(hint):
+        return partial(_member, hint)
+    if _class_of(hint) in _UNIONS:
+        return _union_copier(hint, enclosing)
+    if _field_hints(hint):
+        return enclosing.get(hint) or _record_copier(hint, enclosing)
+
+    kind = _class_of(hint)
+    convert = _converter(hint)
+    copy = _copy_anything if _is_bare(hint) else _container_copier(hint, enclosing)
+    return lambda value: copy(value) if isinstance(value, kind) else convert(value)
+
+
+def _converter(hint: Any) -> Copier:
+    """Return a copier that encodes and decodes. It also explains why a value does not fit."""
+    try:
+        decode = decoder(hint)
+    except TypeError:
+        if not is_loose(hint):
+            raise
+        return partial(_refuse, hint)
+    return lambda value: decode(_encode(value))
+
+
+def _refuse(hint: Any, value: Any) -> NoReturn:
+    name = hint.__name__ if isinstance(hint, type) else hint
+    raise msgspec.ValidationError(f"Expected `{name}`, got `{type(value).__name__}`")
+
+
+def _member(kind: type[enum.Enum], value: Any) -> enum.Enum:
+    is_such_an_enum = isinstance(value, enum.Enum) and _stands_for(type(value), kind)
+    if not is_such_an_enum or value.name not in kind.__members__:
+        _refuse(kind, value)
+    return kind[value.name]
+
+
+def _copy_anything(value: Any) -> Any:
+    kind = type(value)
+    if kind in SCALARS:
+        return value
+    if kind is list:
+        return [item if type(item) in SCALARS else _copy_anything(item) for item in value]
+    if kind is dict:
+        copy = {}
+        for key, item in value.items():
+            key_copy = key if type(key) in SCALARS else _copy_anything(key)
+            copy[key_copy] = item if type(item) in SCALARS else _copy_anything(item)
+        return copy
+    # The first copy may share messages with the cache of `values`. A copy of that shares nothing.
+    return values.copy(values.copy(value))
+
+
+def _container_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
+    kind = _class_of(hint)
+    arguments = typing.get_args(hint)
+    copiers = [copier(argument, enclosing) for argument in arguments if argument is not ...]
+    if kind is dict:
+        copy_key, copy_value = copiers
+        return lambda items: {copy_key(key): copy_value(value) for key, value in items.items()}
+    if kind is tuple and ... not in arguments:
+        return partial(_copy_fixed_tuple, copiers)
+
+    build = partial(values.build_set, kind) if kind in (set, frozenset) else kind
+    return lambda items: build(map(copiers[0], items))
+
+
+def _copy_fixed_tuple(copiers: list[Copier], items: tuple[Any, ...]) -> tuple[Any, ...]:
+    if len(items) != len(copiers):
+        raise msgspec.ValidationError(f"Expected {len(copiers)} items, got {len(items)}")
+    return tuple(copy(item) for copy, item in zip(copiers, items, strict=True))
+
+
+def _union_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
+    members = typing.get_args(hint)
+    if any(map(_is_any, members)):
+        return _copy_anything
+    copiers = {_class_of(member): copier(member, enclosing) for member in members}
+    convert = _converter(hint)
+
+    def copy_union(value: Any) -> Any:
+        for kind in type(value).__mro__:
+            if kind in copiers:
+                return copiers[kind](value)
+        for kind, copy in copiers.items():
+            if _stands_for(type(value), kind):
+                return copy(value)
+        return convert(value)
+
+    return copy_union
+
+
+def _record_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
+    """Generate the copier of a record class.
+
+    It runs for each entry of each log that is sent, so it is compiled to one expression without
+    loops. For a class with the field `term`, the copy is::
+
+        build(term=record.term if type(record.term) in ready_0 else copy_0(record.term))
+    """
+    kind = _class_of(hint)
+    is_struct = issubclass(kind, msgspec.Struct)
+    namespace: dict[str, Any] = {
+        "kind": kind,
+        "stands_for": _stands_for,
+        "convert": _converter(hint),
+        "build": kind if is_struct else lambda **fields: records.build(kind, fields),
+    }
+    field_hints = _field_hints(hint)
+    arguments = ", ".join(
+        f"{name}=record.{name} if type(record.{name}) in ready_{index} "
+        f"else copy_{index}(record.{name})"
+        for index, name in enumerate(field_hints)
+    )
+    fits = "type(record) is kind or stands_for(type(record), kind)"
+    source = f"lambda record: build({arguments}) if {fits} else convert(record)"
+    copy_record: Copier = eval(source, namespace)
+
+    for index, field_hint in enumerate(field_hints.values()):
+        namespace[f"ready_{index}"] = _ready_types(field_hint)
+        namespace[f"copy_{index}"] = copier(field_hint, enclosing | {hint: copy_record})
+    return copy_record
+
+
+def _ready_types(hint: Any) -> frozenset[type]:
+    """Return the types whose values need neither a check nor a copy in a field of this type."""
+    return SCALARS if _is_any(hint) else SCALARS & {_class_of(hint)}
+
+
+def _stands_for(kind: type, declared: Any) -> bool:
+    """Return whether a class has the name and fields of another, as the referee's mirrors do."""
+    if not isinstance(declared, type) or kind.__name__ != declared.__name__:
+        return False
+    return records.field_names(kind) == records.field_names(declared)
+
+
+# --- reading types
+
+
+def _class_of(hint: Any) -> Any:
+    return typing.get_origin(hint) or hint
+
+
+def _is_any(hint: Any) -> bool:
+    return hint is Any or hint is object
+
+
+def _is_bare(hint: Any) -> bool:
+    return _class_of(hint) in _CONTAINERS and not hasattr(hint, "__args__")
+
+
+def _is_undecodable_enum(hint: Any) -> bool:
+    if not isinstance(hint, enum.EnumType):
+        return False
+    members: list[enum.Enum] = list(hint.__members__.values())
+    return {type(member.value) for member in members} not in ({int}, {str})
+
+
+def _field_hints(hint: Any) -> dict[str, Any]:
+    """Return the types of a record's fields, or {} for any other type."""
+    kind = _class_of(hint)
+    names = records.field_names(kind) if isinstance(kind, type) else None
+    if not names:
+        return {}
+    hints = typing.get_type_hints(kind, include_extras=True)
+    arguments = dict(zip(getattr(kind, "__parameters__", ()), typing.get_args(hint), strict=False))
+    return {name: _with_arguments(hints.get(name, Any), arguments) for name in names}
+
+
+def _with_arguments(hint: Any, arguments: dict[Any, Any]) -> Any:
+    """Replace the type variables in the type of a generic record's field."""
+    if isinstance(hint, typing.TypeVar):
+        return arguments.get(hint, hint.__bound__ or Any)
+    if typing.get_args(hint) and hint.__parameters__:
+        return hint[tuple(_with_arguments(variable, arguments) for variable in hint.__parameters__)]
+    return hint
+
+
+def _declares_set(hint: Any) -> bool:
+    """Return whether a type contains a set, at any depth."""
+    unvisited: list[Any] = [msgspec.inspect.type_info(hint)]
+    visited: dict[int, Any] = {}  # by `id`, because a type may contain itself
+    while unvisited:
+        part = unvisited.pop()
+        if isinstance(part, msgspec.inspect.SetType | msgspec.inspect.FrozenSetType):
+            return True
+        if isinstance(part, tuple):
+            unvisited += part
+        elif isinstance(part, msgspec.Struct) and id(part) not in visited:
+            visited[id(part)] = part
+            unvisited += msgspec.structs.astuple(part)
+    return False
