@@ -196,7 +196,7 @@ def _record_copier(hint: Any, enclosing: dict[Any, Copier]) -> Copier:
     return copy_record
 
 
-def _ready_types(hint: Any) -> frozenset[type]:
+def _ready_types(hint: Any) -> frozenset[object]:
     """Return the types whose values need neither a check nor a copy in a field of this type."""
     return SCALARS if _is_any(hint) else SCALARS & {_class_of(hint)}
 

@@ -51,7 +51,7 @@ def size(message: Any) -> int:
     """Return the number of bytes that a message takes on a simulated link.
 
     Raises:
-        OverflowError: It contains an integer of more than 64 bits.
+        OverflowError: The message contains an integer of more than 64 bits.
     """
     return len(_encode_any_data(message))
 
