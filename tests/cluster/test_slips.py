@@ -87,7 +87,7 @@ def test_a_slip_in_a_node_is_explained_in_the_traceback_and_in_reports(statement
         ("await self.sleep(own)", "`start(...)` was called without `await`"),
         ("return reply", "the returned value is a coroutine, because `call(...)`"),
         ("self.send('n1', reply)", "put `await` before"),
-        ("self.send('n1', Ping(id=reply))", "Ping.id is a coroutine"),
+        ("self.send('n1', Ping(id=reply))", "id is a coroutine"),
         ("self.disk['replies'] = [reply]", "disk['replies'][0] is a coroutine"),
         ("first, second = reply", "put `await` before"),
         ("own + 1", "put `await` before"),

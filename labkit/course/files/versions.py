@@ -27,7 +27,7 @@ from labkit.course.files.openings import OPENING_FILE
 _DIGEST_LENGTH = 8
 # Files in the folder of a lab or a unit that only explain it.
 _PICTURE_PATTERNS = ("*.png", "*.jpg", "*.gif", "*.svg", OPENING_FILE)
-_PROSE_PATTERNS = ("*.ipynb", "*.md", "*.pdf", "sealed.json", *_PICTURE_PATTERNS)
+_PROSE_PATTERNS = ("*.ipynb", "*.md", "*.pdf", "sealed.json", "starter.txt", *_PICTURE_PATTERNS)
 _DOCUMENTED_NODES = (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
 
 
