@@ -56,6 +56,8 @@ REPLY_TIMEOUT = PROGRESS + 0.5
 NO_TIMEOUT = 60.0
 # Seconds by which a copy of a request is delayed, to catch a server that forgets idle clients.
 LATE_COPY_DELAY = 60.0
+# Seconds by which a request is delayed, so that its retry and several later requests arrive first.
+OVERTAKEN_DELAY = 2.0
 # Seconds within which the server must reach the write or send at which it is to crash, and the
 # slightly longer time after which it is restarted.
 CRASH_WINDOW = 0.2
@@ -383,6 +385,32 @@ def _invoke_random(s: Scenario, client: str, keys: str, value: str) -> Operation
     return s.invoke(s.idle_client(), client, kind, key=key, timeout=NO_TIMEOUT, **fields)
 
 
+def _overtake_request(s: Scenario, key: str) -> None:
+    """Delay a write, while later writes through the same client complete, and then read the key.
+
+    This catches a client that reports the write as done too early, and a store that executes the
+    delayed copy after it has forgotten the retry's reply.
+    """
+
+    def is_request(message: Envelope) -> bool:
+        return message.sender == "client1" and message.contains("slow ")
+
+    def put(*values: str) -> None:
+        for value in values:
+            s.call("kim", "client1", "Put", key=key, value=value, timeout=REPLY_TIMEOUT)
+
+    slow_put = s.invoke("max", "client1", "Put", key=key, value="slow ", timeout=NO_TIMEOUT)
+    s.wait_until(s.sends(where=is_request), OVERTAKEN_DELAY, may_time_out="a client may be slow")
+    for request in s.in_flight(where=is_request):
+        s.delay(request, OVERTAKEN_DELAY)
+    put("one ", "two ")
+    s.wait(OVERTAKEN_DELAY / 2)
+    put("three ", "four ")
+    s.wait(OVERTAKEN_DELAY)
+    _wait_for_replies(s, [slow_put])
+    s.call("kim", "client1", "Get", key=key, timeout=REPLY_TIMEOUT)
+
+
 def long_run(s: Scenario) -> None:
     """Users make hundreds of requests, four at a time.
 
@@ -393,6 +421,8 @@ def long_run(s: Scenario) -> None:
     keys = "wxyz"
     disturb_links = partial(s.cluster.link, duplicate=0.1, reorder=0.1, clients=False)
 
+    if s.draw(has_overtaken_request=(False, True)):
+        _overtake_request(s, keys[0])
     disturb_links()
     for round_number in range(rounds):
         operations = [

@@ -187,7 +187,10 @@ def _why_id_is_shared(past: Past, earlier: Envelope, later: Envelope) -> Cause:
 
     fact = f"{later.sender} already used the number {later['number']} for an earlier request"
     if restart := _restart_between(past, later.sender, earlier.seq, later.seq):
-        hint = f"{fact}, before it restarted. Numbers must stay unique across a crash"
+        hint = (
+            f"{fact}, before it restarted. Numbers must stay unique across a crash. Did the disk "
+            "know of this number before that request was sent, and does `start` load it?"
+        )
         return Cause("number-not-durable", hint, evidence + restart)
     hint = f"{fact}. The server can tell requests apart only by client and number"
     return Cause("number-reused", hint, evidence)
@@ -300,7 +303,8 @@ def _why_lost_in_crash(past: Past, arrival: Step, end_seq: float) -> Cause | Non
         if arrival.interrupted or any(step.written for step in steps):
             hint = (
                 f"The server restarted after receiving {request}, and a value is missing. "
-                "Is the whole store saved in one write before the reply, and loaded in `start`?"
+                "Is the whole store saved in one write, after `apply` and before the reply? Is it "
+                "loaded in `start`?"
             )
         else:
             hint = (
@@ -570,4 +574,8 @@ def _why_done_is_stuck(past: Past, client: str) -> Cause | None:
         cite(arrival_steps[oldest], f"{client} receives the Reply to Request {oldest}"),
         cite(last, f"{client} sends Request {last['number']} with done={last['done']}"),
     ]
+    first_with_done = next(request for request in requests if request["done"] == done)
+    if done and (restart := _restart_between(past, client, first_with_done.seq, last.seq)):
+        hint += ". It has restarted since. Will it ever retry a request from before the restart?"
+        evidence += restart
     return Cause("done-stuck", hint, evidence)

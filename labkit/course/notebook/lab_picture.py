@@ -4,7 +4,9 @@ import json
 
 from labkit.catalog import CourseError, current_course
 from labkit.course.files.openings import OPENING_FILE
+from labkit.course.program import skipped_cells
 from labkit.display import Card
+from labkit.view.kernel import shell
 
 
 def finished_system(name: str) -> Card:
@@ -16,6 +18,7 @@ def finished_system(name: str) -> Card:
     Raises:
         LabkitError: There is no such lab, or it has no picture.
     """
+    skipped_cells.explain_errors(shell())  # The next cell is folded too, and easy to miss.
     file = current_course().lab(name).folder / OPENING_FILE
     try:
         picture = json.loads(file.read_bytes())

@@ -72,7 +72,8 @@ def executed_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -
 
     exempt_names = undefined_names.union(program.missing)
     if problem := find_failed_cell([*names, *dependencies], executed, notebook, exempt_names):
-        raise CourseError(problem)
+        # The cell may have failed only because a folded cell above it was skipped.
+        raise CourseError(f"{problem} {advice_for_names(undefined_names, notebook)}".rstrip())
     if program.missing:
         raise CourseError(_explain_missing_name(program, notebook))
     if advice := advice_for_names(undefined_names, notebook):
