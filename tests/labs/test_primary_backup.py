@@ -5,8 +5,11 @@ from dataclasses import replace
 
 import pytest
 
+from labkit.authoring import key_value
 from labkit.check import Past
+from tests.harness.audit import sampled
 from tests.harness.suites import lab_suite
+from exercises.primary_backup.checks import REPLY_TIMEOUT, Script
 
 PRIMARY_BACKUP = lab_suite("primary-backup")
 
@@ -65,3 +68,24 @@ def test_a_stall_cites_the_state_transfer_from_another_view_and_blames_no_lost_m
     own_view, senders_view = re.findall(r"in view (\d+)", changes[0])
     assert "Copy" in changes[0] and own_view != senders_view
     assert "lost" not in violation.hint
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(("user_count", "outage"), [(4, 5.0), (10, 0.0)])
+@pytest.mark.parametrize("name", sampled(PRIMARY_BACKUP.correct, always={"reference"}))
+def test_a_correct_program_clears_a_backlog_beyond_the_judged_load(name, user_count, outage):
+    def script(s):
+        primary, backup = Script(s).wait_for_members()
+        for user in key_value.USER_NAMES[:user_count]:
+            s.spawn(key_value.client(s, user, s.nodes("Clerk"), pause=0.1))
+        s.wait(1.0)
+        if outage:
+            s.cluster.link(primary, backup, cut=True)
+            s.wait(outage)
+            s.repair()
+        s.wait(REPLY_TIMEOUT + 1.0)
+
+    part = replace(PRIMARY_BACKUP.part("dies"), scenario=script)
+    run = part.run(PRIMARY_BACKUP.build(PRIMARY_BACKUP.correct[name]), 0)
+    assert run.violation is None
+    assert not run.undecided

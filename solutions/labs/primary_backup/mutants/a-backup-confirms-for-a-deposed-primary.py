@@ -1,4 +1,4 @@
-# loses.apart = ["Linearizability", "old-view-confirmed"]
+# loses.deposed = ["Linearizability", "old-view-confirmed"]
 class ViewService(Node):
     """Decides which server is the primary and which is the backup."""
 
