@@ -91,7 +91,7 @@ BURST_PROBABILITY = 0.1
 WIDE_LOAD = key_value.WideLoad(users=Range(2, len(USERS)))
 ADDED_CLERKS = Range(0, 10)  # in a wide run. Its users go from clerk to clerk
 WIDE_ATTACK = 1.0  # seconds
-LOST_REPLIES_TIME = 0.15  # seconds before a wide run's failover, in which most users make a request
+LOST_REPLIES_TIME = 0.15  # seconds before a failover, in which most users make a request
 
 
 def _primary(s: Scenario) -> str | None:
@@ -343,22 +343,20 @@ class Script:
             return self.s.join(users, timeout, may_time_out=reason)
         return self.s.join(users, timeout + VIEW_TIMEOUT, expecting="every request is answered")
 
-    def finish(self) -> None:
-        """Write a value that is too large for the view service, lose two servers, and read back.
-
-        The first server to be lost is the primary. The second is either its successor, or the new
-        backup before it has the data.
-        """
-        s = self.s
-        s.repair()
-        self.put_large_value()
-
+    def lose_two_servers(self) -> None:
+        """Lose the primary, and then its successor, or the new backup before it has the data."""
         self.lose(self.wait_for_members()[PRIMARY])
         if self._second_loss == BACKUP:
             self.lose(self.wait_for_members(acknowledged=False)[BACKUP])
         else:
             self.lose(self.wait_for_members()[PRIMARY])
-        s.wait(0.3)
+
+    def finish(self) -> None:
+        """Write a large value, lose two servers, and read back."""
+        self.s.repair()
+        self.put_large_value()
+        self.lose_two_servers()
+        self.s.wait(0.3)
         self.read_back("wxyz")
 
 
@@ -432,16 +430,24 @@ def one_failover(s: Scenario) -> None:
 
 
 def _append(s: Scenario, user: str, clerk: str, value: str) -> Activity:
-    """Append to the key x, and wait for the reply even through a failover."""
-    yield s.invoke(user, clerk, "Append", key="x", value=value, timeout=2 * REPLY_TIMEOUT)
+    """Append to the key x, and wait for the reply even through two failovers."""
+    yield s.invoke(user, clerk, "Append", key="x", value=value, timeout=3 * REPLY_TIMEOUT)
 
 
 def two_failovers(s: Scenario) -> None:
-    """One user writes, and two servers die. The last server has joined after the writes."""
+    """Two servers die after some writes. One write loses its reply, and is retried only then."""
     script = Script(s)
     script.wait_for_members()
-    script.put("client1", "milk")
-    script.finish()
+    script.put_large_value()
+    script.put("client2", "milk")
+
+    s.cluster.link(script.wait_for_members()[PRIMARY], "client2", one_way=True, cut=True)
+    script.users += s.spawn(_append(s, "bob", "client2", " eggs"))
+    s.wait(LOST_REPLIES_TIME)
+    s.isolate("client2")
+    script.lose_two_servers()
+    s.repair()
+    script.read_back("xz", burst=False)
 
 
 def deposed_primary(s: Scenario) -> None:
@@ -744,6 +750,14 @@ STORE_RULES = (no_data_in_views, *VIEW_RULES, linearizability, progress, few_loo
 exercise = Exercise(
     title="A store that survives its server",
     nodes=("ViewService", "Server", "Clerk"),
+    stages={
+        "a primary without the data": ("views",),
+        "a write that only the primary has": ("forward",),
+        "a backup that joins late": ("transfer",),
+        "a primary that has been replaced": ("deposed",),
+        "requests that overtake each other": ("order", "dies", "apart"),
+        "a server that restarts empty": ("restarts",),
+    },
     parts=(
         Part(
             "views",

@@ -415,7 +415,26 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
     if cause is not None:
         return cause
     handover = cite_handover(past, reply.sender, before=reply.seq)
-    return Cause(anomaly.kind, evidence=[_cite_reply(anomaly.call, reply), *handover])
+    evidence = [_cite_reply(anomaly.call, reply), *handover]
+    if other_reply := _reply_in_other_order(past, reply):
+        hint = (
+            f"{other_reply.sender} answered {other_reply['answer']!r}, but {reply.sender} answered "
+            f"{reply['answer']!r}. Does the backup execute the requests in the primary's order?"
+        )
+        return Cause("other-order", hint, evidence)
+    return Cause(anomaly.kind, evidence=evidence)
+
+
+def _reply_in_other_order(past: Past, reply: Envelope) -> Envelope | None:
+    """Find another server's reply with the same words in another order. A word is one write."""
+    words = str(reply["answer"]).split()
+    for other_reply in past.sent(kind="Reply"):
+        if other_reply.sender == reply.sender or not is_server(other_reply.sender):
+            continue
+        other_words = str(other_reply["answer"]).split()
+        if other_words != words and sorted(other_words) == sorted(words):
+            return other_reply
+    return None
 
 
 def _why_repeated(past: Past, write: Call, reply: Envelope) -> Cause | None:
@@ -426,8 +445,8 @@ def _why_repeated(past: Past, write: Call, reply: Envelope) -> Cause | None:
         return None
     earlier_receipts = [
         step
-        for step in arrivals(past, write, transfer.message.sender)
-        if step.seq < transfer.message.seq
+        for step in past.steps(transfer.message.sender, write.time)
+        if step.seq < transfer.message.seq and step.message and step.message.contains(write.request)
     ]
     repetitions = [
         step

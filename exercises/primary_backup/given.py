@@ -1,7 +1,8 @@
 """The given cells of primary-backup.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages and the class Member. Click here to read them.
 from labkit import Cluster, Message, Node, on
-from labkit.course import check, debug, earlier, why
+from labkit.course import earlier
 
 Store, Client, Get, Put, Append, Request, Reply = earlier(
     "rpc", "Store", "Client", "Get", "Put", "Append", "Request", "Reply"

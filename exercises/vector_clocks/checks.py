@@ -293,6 +293,12 @@ part = partial(Part, size=4, latency=LATENCY)
 exercise = Exercise(
     title="Vector clocks and causal broadcast",
     nodes=("Member",),
+    stages={
+        "a clock that stands still": ("stamps",),
+        "messages that are concurrent": ("compare",),
+        "an answer before its question": ("causes", "once"),
+        "a member that restarts": ("restart",),
+    },
     parts=(
         part(
             "stamps",

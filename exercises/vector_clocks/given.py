@@ -1,5 +1,6 @@
 """The given cells of vector-clocks.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages and the class Chatter. Click here to read them.
 from labkit import Cluster, Message, Node, on
 
 
