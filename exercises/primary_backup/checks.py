@@ -91,7 +91,7 @@ BURST_PROBABILITY = 0.1
 WIDE_LOAD = key_value.WideLoad(users=Range(2, len(USERS)))
 ADDED_CLERKS = Range(0, 10)  # in a wide run. Its users go from clerk to clerk
 WIDE_ATTACK = 1.0  # seconds
-LOST_REPLIES_TIME = 0.15  # seconds before a failover, in which most users make a request
+LOST_REPLIES_TIME = 0.15  # seconds of lost replies, in which most senders make an attempt
 
 
 def _primary(s: Scenario) -> str | None:
@@ -441,6 +441,10 @@ def two_failovers(s: Scenario) -> None:
     script.put_large_value()
     script.put("client2", "milk")
 
+    # The idle server learns of the view again. It must not send its empty store to the backup.
+    s.restart(*s.others(*script.wait_for_members(), among=SERVERS))
+    s.wait(3 * PING_INTERVAL)
+
     s.cluster.link(script.wait_for_members()[PRIMARY], "client2", one_way=True, cut=True)
     script.users += s.spawn(_append(s, "bob", "client2", " eggs"))
     s.wait(LOST_REPLIES_TIME)
@@ -543,7 +547,16 @@ def restarts(s: Scenario) -> None:
     s.repair()
     _slow_transfer(s, script)
     _replay_old_messages(s, script, in_next_view=s.draw(in_next_view=(True, False)))
+    _outdate_primary(s, script)
     script.finish()
+
+
+def _outdate_primary(s: Scenario, script: Script) -> None:
+    """Cut the primary off until it has missed a write. As a backup, it then needs a new copy."""
+    primary, backup = script.wait_for_members()
+    s.isolate(primary)
+    script.wait_for_takeover(backup)
+    s.call("zoe", "client1", "Append", key="w", value="missed ", timeout=REPLY_TIMEOUT)
 
 
 def _late_first_view(s: Scenario) -> None:
@@ -598,6 +611,11 @@ def _slow_transfer(s: Scenario, script: Script) -> None:
         s.cluster.link(primary, other, cut=True)
     s.restart(backup)
     if not script.wait_for_view(timeout=0.7):
+        # The data arrives, but the first acknowledgements are lost.
+        s.cluster.heal()
+        for other in s.others(primary, among=SERVERS):
+            s.cluster.link(other, primary, one_way=True, cut=True)
+        s.wait(LOST_REPLIES_TIME)
         s.cluster.heal()
     s.restart(script.wait_for_members()[PRIMARY])
     s.cluster.heal()
