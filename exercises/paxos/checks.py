@@ -1,7 +1,7 @@
 """Checks for the Paxos lab (Lamport 2001, sections 2 and 3).
 
-The learner first writes schedules that make three broken variants choose two values, and then
-implements a log whose slots are chosen one by one.
+The learner implements a log whose slots are chosen one by one, and then writes schedules that make
+three broken variants choose two values.
 
 In a schedule, each proposer sends to all acceptors at once, and a message that is not listed stays
 in flight. Replies arrive immediately, which loses no generality: a late reply has the same effect
@@ -569,6 +569,66 @@ def late_accept(clients: Clients, slot: int) -> None:
     deliver(s, first, "Accept", to=[shared_acceptor])
 
 
+def _draw_servers(s: Scenario) -> list[str]:
+    """Return the servers in a random order. Each comes first in some run, so none is spared."""
+    first = s.draw(first_proposer=s.nodes())
+    return [first, *s.others(first)]
+
+
+def _lose_proposers(s: Scenario, *proposers: str) -> None:
+    """Crash these servers for good, so that they need not retry, and stop holding new messages."""
+    s.lost.update(proposers)
+    s.crash(*proposers)
+    s.cluster.link(latency=None)
+
+
+def unfinished_proposals(s: Scenario) -> None:
+    """Two proposers crash, and leave different values at two acceptors. A third takes over.
+
+    Each has seen the Prepare of the one before, so no acceptor has to refuse anything.
+    """
+    clients = Clients(s)
+    first, second, third, old_witness, new_witness = _draw_servers(s)
+    s.cluster.link(latency=HOLD_LATENCY, clients=False)
+    clients.ask(1, first)
+    deliver(s, first, "Prepare", to=[second, old_witness])
+    deliver(s, first, "Accept", to=[old_witness])
+    clients.ask(1, second)
+    deliver(s, second, "Prepare", to=[third, new_witness])
+    deliver(s, second, "Accept", to=[new_witness])
+    _lose_proposers(s, first, second)
+
+    slow_witness = old_witness if s.draw(is_old_value_last=(False, True)) else new_witness
+    s.cluster.link(slow_witness, third, latency=REQUEST_LATENCY)
+    # A proposer that keeps its promises must also keep what they report about other slots.
+    clients.decide(2, third)
+    clients.decide(1, third)
+
+
+def late_requests(s: Scenario, *, restart: bool) -> None:
+    """A proposer's requests reach acceptors that have promised or accepted a higher number.
+
+    Args:
+        s: The scenario.
+        restart: Whether these acceptors restart before the requests arrive.
+    """
+    clients = Clients(s)
+    first, second, shared_acceptor, second_ally, uninvited = _draw_servers(s)
+    s.cluster.link(latency=HOLD_LATENCY, clients=False)
+    clients.ask(1, first)
+    deliver(s, first, "Prepare", to=[second, shared_acceptor])
+    clients.ask(1, second)
+    deliver(s, second, "Prepare", to=[shared_acceptor, second_ally])
+    deliver(s, second, "Accept", to=[uninvited])
+    if restart:
+        s.restart(shared_acceptor, second_ally, uninvited)
+
+    deliver(s, first, "Prepare", to=[second_ally])
+    deliver(s, first, "Accept", to=[shared_acceptor, second_ally, uninvited])
+    _lose_proposers(s, first, second)
+    clients.decide(1, shared_acceptor)
+
+
 def alone(s: Scenario) -> None:
     """A single server decides and restarts."""
     clients = Clients(s)
@@ -734,6 +794,21 @@ def log(s: Scenario) -> None:
         s.wait(0.1)
 
 
+def old_slots(s: Scenario) -> None:
+    """A second proposer takes over a long log, so its promises are full of slots to forget."""
+    clients = Clients(s, padding=LARGE_VALUE)
+    lose_two(s)
+    first, second = s.others(*s.lost)[:2]
+    # Each request raises the limit on storage. Two for each slot leave room for the copies in the
+    # promises, so that only a failure to delete them counts.
+    for slot in range(1, 13):
+        clients.decide(slot, first, first)
+    for slot in (13, 14):
+        clients.decide(slot, second)
+        clients.forget(slot)
+        s.wait(0.1)
+
+
 def _compete_for_slots(clients: Clients, live_slots: list[int]) -> Activity:
     """Keep proposing for the newest slots, adding new slots and forgetting old ones."""
     s = clients.s
@@ -831,14 +906,37 @@ exercise = Exercise(
     title="Paxos",
     nodes=("Paxos", "schedules"),
     parts=(
-        *(
-            ModelCheckedPart(name, title, points, partial(chooses_two, name), {"n1": "schedules"})
-            for name, title, points in PUZZLES
+        Part(
+            "adopt",
+            "A proposer adopts the value that may have been chosen",
+            points=1,
+            scenario=unfinished_proposals,
+            rules=RULES,
+            roles=FIVE_SERVERS,
+            runs=10,
+        ),
+        Part(
+            "promise",
+            "An acceptor keeps its promises",
+            points=0.5,
+            scenario=partial(late_requests, restart=False),
+            rules=RULES,
+            roles=FIVE_SERVERS,
+            runs=5,
+        ),
+        Part(
+            "restart",
+            "Promises and accepted proposals survive a restart",
+            points=0.5,
+            scenario=partial(late_requests, restart=True),
+            rules=RULES,
+            roles=FIVE_SERVERS,
+            runs=5,
         ),
         Part(
             "alone",
             "A single server makes a durable decision",
-            points=1,
+            points=0.5,
             scenario=alone,
             rules=RULES,
             roles={"n1": "Paxos"},
@@ -847,7 +945,7 @@ exercise = Exercise(
         Part(
             "one",
             "Proposers compete, and all clients are told the same value",
-            points=2,
+            points=1.25,
             scenario=competition,
             rules=RULES,
             roles=FIVE_SERVERS,
@@ -856,7 +954,7 @@ exercise = Exercise(
         Part(
             "majority",
             "A majority decides, and a minority waits",
-            points=2,
+            points=1.25,
             scenario=majorities,
             rules=RULES,
             size=(5, 4, 5),
@@ -864,13 +962,27 @@ exercise = Exercise(
         ),
         Part(
             "log",
-            "A long log needs few messages, and old slots are deleted",
-            points=2,
+            "A long log needs few messages",
+            points=1,
             scenario=log,
             rules=RULES,
             roles=FIVE_SERVERS,
             measure=COST,
-            pays_for=(forgetting, COST_AFTER_FAULTS),
+            pays_for=(COST_AFTER_FAULTS,),
+        ),
+        Part(
+            "forget",
+            "Old slots are deleted",
+            points=1,
+            scenario=old_slots,
+            rules=RULES,
+            roles=FIVE_SERVERS,
+            runs=5,
+            pays_for=(forgetting,),
+        ),
+        *(
+            ModelCheckedPart(name, title, points, partial(chooses_two, name), {"n1": "schedules"})
+            for name, title, points in PUZZLES
         ),
         Adversary(
             points=4,
@@ -881,4 +993,13 @@ exercise = Exercise(
             strict_runs=14,
         ),
     ),
+    stages={
+        "a proposer that crashes": ("adopt",),
+        "a proposal that arrives late": ("promise",),
+        "an acceptor that restarts": ("restart", "alone"),
+        "proposers that compete": ("one", "majority"),
+        "too many messages": ("log",),
+        "a log that grows forever": ("forget",),
+        "a rule that is missing": ("crash", "first", "uninvited"),
+    },
 )

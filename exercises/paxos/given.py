@@ -1,9 +1,9 @@
 """The given cells of paxos.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages. Click here to read them.
 from typing import Any
 
 from labkit import Cluster, Message, Node, on
-from labkit.course import check, debug, why
 
 
 class Propose(Message):  # a client proposes a value for a slot, and asks which value was chosen

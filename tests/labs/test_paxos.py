@@ -86,7 +86,7 @@ def test_no_schedule_breaks_correct_paxos():
     ],
 )
 def test_malformed_schedule_is_rejected_with_a_reason(answer, expected):
-    part = exercise.parts[0].judge(
+    part = exercise.part("crash").judge(
         exercise.judge(builder({"schedules": answer}.get, "schedules")), [0]
     )
     assert not part.passed and expected in part.message

@@ -1,3 +1,7 @@
+# loses.adopt = "Progress"
+# loses.promise = "Progress"
+# loses.restart = "Progress"
+# loses.forget = "Progress"
 # loses.one = ["Progress", "no-retry"]
 # loses.majority = ["Progress", "no-retry"]
 # loses.log = ["Progress", "no-retry"]
