@@ -49,6 +49,7 @@ NONEMPTY_WRITE_PROBABILITY = 0.85
 # reply after a few attempts. The long stall also lets a backoff without a cap outgrow the deadline.
 SHORT_STALL = 4.0
 LONG_STALL = (16.0, 24.0)
+SLOW_LATENCY = (0.03, 0.04)  # seconds; a server behind such a link is the last to reply
 SCRIPTED_LOAD = key_value.Load(key_value.USER_NAMES[:3], keys="x", max_pause=0.1, write_percent=40)
 WIDE_LOAD = key_value.WideLoad()
 WIDE_ATTACK = 1.0  # seconds
@@ -163,9 +164,32 @@ def outages(
     _wait_or_heal(s, partial(s.join, users))
 
 
+def _miss_a_write(s: Scenario, lagging_server: str, current_server: str, third: str) -> None:
+    """Let a server miss a second client's write, and read from it and one other server.
+
+    Each of the two is once the first to reply. Then duplicates of an older write arrive.
+    """
+    finish(s, write(s, "client3"))
+    echoes = _write_with_echoes(s, "client3", "x")
+    for slow_server in (current_server, lagging_server):
+        s.isolate(lagging_server)
+        finish(s, write(s, "client1"))
+        s.wait(0.1)  # for the partition to discard the update
+        s.isolate(third)
+        s.cluster.link("client2", slow_server, latency=SLOW_LATENCY)
+        finish(s, read(s, "client2"))
+        s.cluster.link("client2", slow_server, latency=None)
+
+    s.cluster.heal()
+    for echo in echoes:
+        s.deliver(echo)
+    finish(s, read(s, "client2"))
+
+
 @scenario_with_final_reads
 def one_dies(s: Scenario) -> None:
-    """One client writes, and another reads. A server dies for good."""
+    """Clients write and read, one at a time. A server misses a write, and later one dies."""
+    _miss_a_write(s, *s.others(among=SERVERS))
     for number in range(8):
         finish(s, write(s, "client1"))
         if number == 2:
@@ -381,7 +405,7 @@ def new_disk(s: Scenario) -> None:
     s.crash("client1")  # otherwise its retries could repair the server
     s.wait(0.1)
     s.restart(lagging_server)
-    s.cluster.link("client2", lagging_server, latency=(0.03, 0.04))
+    s.cluster.link("client2", lagging_server, latency=SLOW_LATENCY)
     for key in "xyxyxy":
         finish(s, read(s, "client2", key))
     s.wait(1.0)  # the time that the rule allows for a repair
@@ -397,15 +421,12 @@ def everyday(s: Scenario) -> None:
     outages(s, users, seconds=4.0, downtime=(1.0, 2.0))
 
 
-def _write_with_echoes(s: Scenario, keys: Sequence[str]) -> list[Envelope]:
-    """Write these keys, and return duplicates of the updates, which are held back."""
-    echoes = []
-    for key in keys:
-        client = s.random.choice(CLIENTS)
-        operation = write(s, client, key)
-        _wait_for_second_phase(s, client)
-        echoes += [s.duplicate(update, FOREVER) for update in _updates_in_flight(s, client)]
-        finish(s, operation)
+def _write_with_echoes(s: Scenario, client: str, key: str) -> list[Envelope]:
+    """Write this key, and return duplicates of the updates, which are held back."""
+    operation = write(s, client, key)
+    _wait_for_second_phase(s, client)
+    echoes = [s.duplicate(update, FOREVER) for update in _updates_in_flight(s, client)]
+    finish(s, operation)
     return list(filter(None, echoes))
 
 
@@ -430,7 +451,9 @@ def wide_run(s: Scenario) -> None:
     """
     load = WIDE_LOAD.draw(s)
     echoed_keys = s.random.sample(load.keys, min(ECHOED_WRITES, len(load.keys)))
-    echoes = _write_with_echoes(s, echoed_keys)
+    echoes = []
+    for key in echoed_keys:
+        echoes += _write_with_echoes(s, s.random.choice(CLIENTS), key)
     finish(s, *(write(s, s.random.choice(CLIENTS), key) for key in load.keys))
     _attack(s, WIDE_ATTACK, load)
     for echo in echoes:
@@ -474,7 +497,7 @@ exercise = Exercise(
     (
         Part(
             "gone",
-            "Every request is answered although one server fails",
+            "A read returns the latest write although one server misses it or fails",
             1,
             one_dies,
             RULES,
@@ -507,14 +530,6 @@ exercise = Exercise(
             roles=ROLES,
         ),
         Part(
-            "repair",
-            "Reads repair a server that has missed a write",
-            0.75,
-            new_disk,
-            (read_repair, progress),
-            roles=ROLES,
-        ),
-        Part(
             "cheap",
             "A read takes one round trip if a majority agrees",
             0.75,
@@ -523,6 +538,22 @@ exercise = Exercise(
             roles=ROLES,
             measure=COST,
         ),
+        Part(
+            "repair",
+            "Reads repair a server that has missed a write",
+            0.75,
+            new_disk,
+            (read_repair, progress),
+            roles=ROLES,
+        ),
         Adversary(2.5, MODEL, adversary, RULES, runs=182, strict_runs=14),
     ),
+    stages={
+        "a server that misses a write": ("gone",),
+        "a server that restarts": ("last",),
+        "two writes at once": ("writers",),
+        "a writer that crashes": ("back",),
+        "too many messages": ("cheap",),
+        "a server that stays behind": ("repair",),
+    },
 )

@@ -71,7 +71,7 @@ def tag(flight):
 
 
 def caption_wish(step):
-    return "Ann wants eggs in slot 2." if step.message["value"] == "eggs" else None
+    return "Ann wants eggs in slot 2." if step.sent[0].message["value"] == "eggs" else None
 
 
 def caption_request(step):
