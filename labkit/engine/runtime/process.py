@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from labkit.engine.data import handlers, part_messages
 from labkit.engine.data.advice import advice_for
 from labkit.engine.data.changes import Watcher
+from labkit.engine.data.coroutines import not_awaited
 from labkit.engine.data.tracebacks import (
     ErrorDetails,
     definition_of,
@@ -39,7 +40,7 @@ from labkit.engine.runtime.loop import Handle, VirtualLoop
 from labkit.engine.runtime.tasks import Tasks
 from labkit.engine.runtime.timers import Timer
 from labkit.engine.runtime.world import NodeProgram, World
-from labkit.engine.stdlib.quiet import silently
+from labkit.engine.stdlib.quiet import without_crashed_nodes
 from labkit.engine.stdlib.virtual_random import MakeRandom, RandomStreams
 from labkit.errors import BudgetExceeded, HandlerError, NodeDown, RemoteError
 from labkit.message import Error, Message
@@ -415,7 +416,7 @@ class Process:
         `Uncatchable` exception would need a trace function, and the debugger has its own.
         """
         self.unwinding = ExitStack()
-        self.unwinding.enter_context(silently())
+        self.unwinding.enter_context(without_crashed_nodes())
         self.error = MidStepCrash(f"{self.id} crashed here")
         raise self.error
 
@@ -507,6 +508,8 @@ class Process:
 
     def _reply(self, result: Any, sender: str | None, call: int | None) -> None:
         """Send a handler's result to the sender, or address the reply that it deferred."""
+        if type(result) is CoroutineType:
+            raise HandlerError(not_awaited(result, "the returned value"))
         if sender is None:
             raise HandlerError(
                 f"start() and timer methods must not return a value, but one returned {result!r}; "
