@@ -5,9 +5,9 @@ from itertools import permutations
 import pytest
 
 from labkit import Cluster
-from notebooks.support.broadcast.steps import all_deliver
 from tests.harness.plays import NEXT, play
 from tests.harness.units import judge, passes, rejection, rematch, solved, violations
+from notebooks.support.broadcast.steps import all_deliver
 
 RELAY = """
 class Reliable(Reliable):
