@@ -626,7 +626,9 @@ def late_requests(s: Scenario, *, restart: bool) -> None:
     deliver(s, first, "Prepare", to=[second_ally])
     deliver(s, first, "Accept", to=[shared_acceptor, second_ally, uninvited])
     _lose_proposers(s, first, second)
-    clients.decide(1, shared_acceptor)
+    # The lowest number so far needs no promises, so one slot may not expose a skipped phase 1.
+    for slot in (1, 2):
+        clients.decide(slot, shared_acceptor)
 
 
 def alone(s: Scenario) -> None:
