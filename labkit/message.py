@@ -7,6 +7,7 @@ sender. `send` rejects a message that cannot be encoded, and names the field.
 from __future__ import annotations
 
 import typing
+from types import CoroutineType
 
 import msgspec
 
@@ -21,10 +22,10 @@ MAX_INT = 2**64 - 1
 class Message(msgspec.Struct, frozen=True, gc=False, tag_field="$", tag=True):
     """A message. Subclass it, and declare the fields with their types.
 
-    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums and
-    other messages, nested to any depth. Declare them exactly (`list[Entry]`, `tuple[int, str]`, not
-    a bare `list` that holds tuples), because the receiver gets the declared type. Messages are
-    immutable and compare by value.
+    Fields may be numbers, strings, bytes, booleans, None, lists, tuples, dicts, sets, enums,
+    dataclasses and other messages, nested to any depth. `send` checks each value against its
+    declared type, such as `list[Entry]`. Where the type leaves it open, as `Any` and a bare `list`
+    do, a value arrives with the types that it had. Messages are immutable and compare by value.
 
     Example:
         >>> from labkit import Message
@@ -103,6 +104,11 @@ class StandIn(Message):
 
 def not_a_message(kind: type) -> MessageError:
     """Return the error for an attempt to send a value of the class `kind`."""
+    if kind is CoroutineType:
+        return MessageError(
+            "only a Message can be sent, not a coroutine: to get its result, put `await` before "
+            "the call that creates it"
+        )
     if issubclass(kind, type):
         return MessageError(
             "only a Message can be sent, not a class: add parentheses to create one, as in Ping()"
