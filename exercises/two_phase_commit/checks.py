@@ -7,6 +7,7 @@ The lab covers logging, recovery and cooperative termination (Bernstein, Hadzila
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import permutations
 from typing import Any
 
 from labkit.authoring import (
@@ -49,6 +50,8 @@ LONG_OUTAGE = 70.0
 # The longest pause before a transfer in a wide run. At the low end, dozens are undecided at once.
 MAX_PAUSE = Range(0.03, 0.4)
 WIDE_ATTACK = 0.8  # seconds
+# The share of a wide run's transfers that have two payers. More would leave few without a conflict.
+SHARED_PAYMENT_PROBABILITY = 0.3
 
 MODEL = SystemModel(
     clusters=(ROLES,),
@@ -66,7 +69,10 @@ MODEL = SystemModel(
     leader=lambda s: COORDINATOR,
     assumptions=Assumptions(
         network="Messages between clients and the coordinator, however, are never lost or delayed.",
-        workload="New transfers keep arriving, however many are pending.",
+        workload=(
+            "A transfer involves two or three banks, and may change several accounts at one bank. "
+            "New transfers keep arriving, however many are pending."
+        ),
         requirements=(
             "A transfer must commit if there is enough money and its accounts have been quiet for "
             f"{QUIET_PERIOD:g} s. Quiet means that there has been no fault, and no other transfer "
@@ -103,11 +109,17 @@ class Clients:
         return sorted(banks, key=lambda bank: -self.balance(bank, owner))
 
     def send(
-        self, payer: str = "", banks: Sequence[str] = (), amount: int = 0, payee: str = ""
+        self,
+        payer: str = "",
+        banks: Sequence[str] = (),
+        amount: int = 0,
+        payee: str = "",
+        second_payer: str = "",
     ) -> Any:
         """Request a transfer from an account at the first bank to accounts at the others.
 
         By default, a random payer moves a small amount from the bank where they have the most.
+        A `second_payer` contributes 1 of the amount, from an account at the same bank.
         """
         payer = payer or self.rng.choice(OWNERS)
         source, *targets = banks or self.richest_first(payer, BANKS)
@@ -115,7 +127,9 @@ class Clients:
         while True:
             first_share = self.rng.randint(1, amount - 1)
             shares = [amount] if len(targets) == 1 else [first_share, amount - first_share]
-            changes = {source: {payer: -amount}}
+            debits = {payer: 1 - amount, second_payer: -1} if second_payer else {payer: -amount}
+            # Sorted by owner, so that the larger debit is not always the first.
+            changes = {source: dict(sorted(debits.items()))}
             for bank, share in zip(targets, shares, strict=True):
                 changes[bank] = {payee or self.rng.choice(OWNERS): share}
             if changes not in self.requested:
@@ -140,7 +154,7 @@ class Clients:
             expecting="each request is answered or given up by its client",
         )
 
-    def work(self, max_pause: float) -> list[Activity]:
+    def work(self, max_pause: float, has_shared_payments: bool = False) -> list[Activity]:
         """Start making transfers, with a random pause before each."""
 
         def transfers() -> Activity:
@@ -152,8 +166,11 @@ class Clients:
                 balance = self.balance(banks[0], payer)
                 # 0 asks `send` for a small amount. The other amounts test the balance check.
                 amounts = [0, 0, 0, 0, balance * 2 // 3, balance, balance + 1]
+                second_payer = ""
+                if has_shared_payments and rng.random() < SHARED_PAYMENT_PROBABILITY:
+                    second_payer = rng.choice([owner for owner in OWNERS if owner != payer])
                 if self.s.cluster.up(COORDINATOR):
-                    self.send(payer, banks, rng.choice(amounts))
+                    self.send(payer, banks, rng.choice(amounts), second_payer=second_payer)
 
         return self.s.spawn(transfers())
 
@@ -218,25 +235,44 @@ def quiet(s: Scenario) -> None:
     clients.finish(activities)
 
 
-def shared_payments(clients: Clients) -> None:
+def shared_payments(s: Scenario) -> None:
     """Two owners pay from the same bank in one transfer, and at first one of them cannot.
 
-    The bank must check every account, and must keep none locked after it has refused.
+    The bank must check every account, and must keep none locked after it has refused. Then such
+    transfers meet a rival, which needs the money in only one of the two accounts.
     """
-    s = clients.s
-    source, target, _ = s.others(COORDINATOR)
+    clients = Clients(s)
+    source, target, rival_target = s.others(COORDINATOR)
     for amounts in ((1, UNAFFORDABLE_AMOUNT), (UNAFFORDABLE_AMOUNT, 1), (1, 2)):
         s.wait(QUIET_PERIOD + 0.1)
         debits = {"ann": -amounts[0], "bob": -amounts[1]}
         clients.wait(clients.request({source: debits, target: {"eve": sum(amounts)}}))
-    clients.resolve()
+
+    for payer, partner in permutations(("ann", "bob")):
+        # Either the earlier or the later of the two transfers has a second payer.
+        for earlier_partner, later_partner in ((partner, ""), ("", partner)):
+            s.wait(QUIET_PERIOD + 0.1)
+            amount = clients.balance(source, payer) * 2 // 3  # covered once, but not twice
+            earlier = clients.send(payer, [source, target], amount, second_payer=earlier_partner)
+            clients.wait_for_send("Prepare")
+            later = clients.send(payer, [source, rival_target], amount, second_payer=later_partner)
+            clients.wait(earlier, later)
+    clients.finish()
+
+
+def bank_down(s: Scenario) -> None:
+    """One bank is down from the start, so it never votes. The others must remain usable."""
+    clients = Clients(s)
+    source, target, absent_bank = s.others(COORDINATOR)
+    s.lost.add(absent_bank)
+    s.crash(absent_bank)
+    clients.wait(clients.send(banks=[source, absent_bank]))
+    clients.wait(clients.send(banks=[absent_bank, source, target]))
+    clients.final_transfers()
 
 
 def silent(s: Scenario) -> None:
-    """One bank is unreachable for longer than the reply deadline, and then another one briefly.
-
-    Afterwards, some transfers involve two accounts at one bank.
-    """
+    """One bank is unreachable for longer than the reply deadline, and then another one briefly."""
     clients = Clients(s)
     activities = clients.work(max_pause=0.3)
     first, second, _ = s.others(COORDINATOR)
@@ -246,7 +282,13 @@ def silent(s: Scenario) -> None:
     s.isolate(second)
     s.wait(0.3)
     clients.finish(activities)
-    shared_payments(clients)
+
+    # Whatever the timing above, one bank misses a decision after it has voted.
+    operation = clients.send()
+    if decision := clients.wait_for_send("Decision"):
+        s.drop(decision)
+    clients.wait(operation)
+    clients.resolve()
 
 
 def slow_prepares(clients: Clients, restart: bool = False) -> None:
@@ -426,7 +468,7 @@ def adversary(s: Scenario) -> None:
     clients = Clients(s)
     max_pause = s.draw(max_pause=MAX_PAUSE) if is_wide(s) else s.random.choice([0.1, 0.25, 0.4])
     for model in attack_models(s, MODEL):
-        activities = clients.work(max_pause)
+        activities = clients.work(max_pause, has_shared_payments=is_wide(s))
         s.attack(model, seconds=WIDE_ATTACK if is_wide(s) else s.random.choice([0.8, 1.6]))
         clients.finish(activities)
     s.restart(*s.running())  # exposes a commit that is not on the disk
@@ -487,13 +529,29 @@ exercise = Exercise(
         Part(
             "quiet",
             "A transfer commits at all banks, or at none",
-            2,
+            1,
             quiet,
             RULES,
             roles=ROLES,
             measure=MESSAGES,
         ),
-        Part("silent", "A bank is unreachable", 1.5, silent, RULES, roles=ROLES),
+        Part(
+            "accounts",
+            "A transfer changes several accounts at one bank",
+            0.5,
+            shared_payments,
+            RULES,
+            roles=ROLES,
+        ),
+        Part("down", "A bank is down, and never votes", 1, bank_down, RULES, roles=ROLES),
+        Part(
+            "silent",
+            "A bank is unreachable for a while, and misses a decision",
+            1,
+            silent,
+            RULES,
+            roles=ROLES,
+        ),
         Part(
             "lost",
             "Messages are lost, duplicated and reordered",
