@@ -45,6 +45,9 @@ REPLY_DEADLINE = 3.0  # seconds in which an order is answered while one server i
 # The deadline after any faults have ended. Retries can sustain an overload for several seconds.
 RECOVERY_DEADLINE = 15.0
 OVERLOAD_DEADLINE = 1.0  # seconds that a client waits in an overload
+# The deadline when several balancers overload the servers. It leaves time for several retries, so
+# that only a balancer that does not recover misses it.
+STORM_DEADLINE = 45.0
 MAX_FAULT_SECONDS = 3.0
 SERVER_FAULTS = ("crash", "slow", "full")
 SLOW_SERVER_DELAY = 0.4  # seconds; an order usually takes 0.1 s
@@ -110,9 +113,9 @@ MODEL = SystemModel(
     assumptions=Assumptions(
         cluster="The servers may differ in speed.",
         workload=(
-            "In some parts, more orders arrive than the servers can handle. An operator may remove "
-            "servers and add them again at any time and in any order, but at least three always "
-            "remain."
+            "While no server is faulty, up to three times as many orders may arrive as the servers "
+            "can handle, with or without their clients' names. An operator may remove servers and "
+            "add them again at any time and in any order, but at least three always remain."
         ),
         requirements=(
             "A balancer must not reject an order while some healthy server has fewer than "
@@ -155,6 +158,12 @@ def drain(s: Scenario, seconds: float) -> None:
     run_load(s, seconds, rate=0.0)
 
 
+def slow_down_two_servers(s: Scenario) -> None:
+    """Make two servers take three times as long for each order."""
+    for server in s.random.sample(s.nodes("Server"), 2):
+        tell(s, server, "Pace", times=3.0)
+
+
 def quiet(s: Scenario) -> None:
     """Four equal servers are busy 60% of the time."""
     run_load(s, 6.0, rate=24.0)
@@ -166,10 +175,18 @@ def unequal(s: Scenario) -> None:
 
     Together, the servers are busy two thirds of the time.
     """
-    for server in s.random.sample(s.nodes("Server"), 2):
-        tell(s, server, "Pace", times=3.0)
+    slow_down_two_servers(s)
     run_load(s, 15.0, rate=18.0)
     drain(s, 20.0)
+
+
+def one_fault(s: Scenario) -> None:
+    """One server has a fault, under a load that the others can carry."""
+    run_load(s, 0.5, rate=24.0)
+    server = s.random.choice(s.nodes("Server"))
+    s.spawn(temporary_fault(s, server, s.draw(fault=SERVER_FAULTS), MAX_FAULT_SECONDS))
+    s.wait(MAX_FAULT_SECONDS)
+    drain(s, REPLY_DEADLINE + 0.1)
 
 
 def trouble(s: Scenario) -> None:
@@ -224,6 +241,19 @@ def rush(s: Scenario) -> None:
     drain(s, OVERLOAD_DEADLINE + 0.5)
 
 
+def shared_rush(s: Scenario) -> None:
+    """Several balancers overload the servers, so the queues are longer than any of them knows."""
+    clients, has_slow_servers = s.draw(
+        clients=("named", "one very busy", "anonymous"), has_slow_servers=(True, False)
+    )
+    if has_slow_servers:
+        slow_down_two_servers(s)
+    client_count = 0 if clients == "anonymous" else 30
+    star_share = 0.7 if clients == "one very busy" else 0.0
+    run_load(s, 5.0, rate=80.0, regulars=client_count, star=star_share)
+    drain(s, STORM_DEADLINE + 0.1)
+
+
 def operator(s: Scenario, changes: int) -> Activity:
     """Change the list of servers, while orders are open and servers are faulty."""
     rng = s.rng("operator")
@@ -259,8 +289,8 @@ TAIL = Measure(
     full=2,
     none=2.7,
     statement=(
-        "Four servers get 18 orders per second, which is two thirds of their capacity. Two of them "
-        "take three times as long as the others. An order that is rejected counts as "
+        "Four servers get 18 anonymous orders per second, which is two thirds of their capacity. "
+        "Two of them take three times as long as the others. An order that is rejected counts as "
         f"{rules.REFUSAL_LATENCY:g} s."
     ),
 )
@@ -271,9 +301,9 @@ LATE = Measure(
     full=44,
     none=60,
     statement=(
-        "Four servers get 80 orders per second, which is twice their capacity, for 5 s. For "
-        "another 5 s they get 20 per second. An order counts if it is rejected, or takes more than "
-        f"{OVERLOAD_DEADLINE:g} s."
+        "One balancer with four servers gets 80 anonymous orders per second, which is twice their "
+        "capacity, for 5 s. For another 5 s it gets 20 per second. An order counts if it is "
+        f"rejected, or takes more than {OVERLOAD_DEADLINE:g} s."
     ),
 )
 RETRIES_WHEN_QUIET = few_retries(1.1)
@@ -287,7 +317,7 @@ exercise = Exercise(
         part(
             "spread",
             "Every order is processed once, and equal servers get equal work",
-            1.5,
+            1,
             quiet,
             (answers, rules.spread, RETRIES_WHEN_QUIET, served(REPLY_DEADLINE)),
             pays_for=(RETRIES_WHEN_QUIET,),
@@ -295,15 +325,23 @@ exercise = Exercise(
         part(
             "tail",
             "Some servers are slower, but tail latency stays low",
-            1.5,
+            1,
             unequal,
             (answers, served(20.0)),
             measure=TAIL,
         ),
         part(
-            "trouble",
+            "retry",
             "A server crashes, slows down or fails every order, and no client notices",
-            1.5,
+            1,
+            one_fault,
+            (answers, served(REPLY_DEADLINE)),
+            runs=len(SERVER_FAULTS),
+        ),
+        part(
+            "trouble",
+            "A faulty server gets few orders, until it has recovered",
+            1,
             trouble,
             (answers, served(REPLY_DEADLINE), rules.ejection),
             runs=6,  # one for each ordered pair of faults
@@ -327,11 +365,20 @@ exercise = Exercise(
         part(
             "overload",
             "At twice the servers' capacity, as many orders as possible finish in time",
-            1.5,
+            1,
             rush,
             (answers, RETRIES_IN_A_RUSH),
             pays_for=(RETRIES_IN_A_RUSH,),
             measure=LATE,
+        ),
+        part(
+            "storm",
+            "Three balancers overload the same servers, and every order is still answered",
+            1,
+            shared_rush,
+            (answers, routing, served(STORM_DEADLINE)),
+            roles=roles(4, 3),
+            runs=6,  # one for each kind of clients, with and without slow servers
         ),
         Adversary(
             2.5,

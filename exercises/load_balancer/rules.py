@@ -27,6 +27,9 @@ ANSWERS = ("Done", "Failed", "Busy")
 FAULT_DESCRIPTIONS = {"crash": "is down", "slow": "is slow", "faulty": "fails every order"}
 
 MIN_CAPACITY = 3  # no order may be refused while a healthy server has fewer open orders than this
+# A home with this many open orders may count as full, whatever `room` allows. `room` grows with
+# the queues, so by itself it would force a balancer to fill two slow homes without limit.
+FULL_HOME = 5
 MAX_PILE = 10  # the open orders that a server may have while another one has none
 READMIT_TIME = 3.0  # seconds after its recovery from which a server must be treated as healthy
 READMIT_WINDOW = 2.0  # seconds from then on in which it must get orders
@@ -70,6 +73,7 @@ class Order:
         request: The message from the crowd to a balancer.
         attempts: The balancer's messages to servers.
         replies: For each server, the class of its last reply.
+        unreplied: For each server, how many attempts it has not replied to.
         answers: How many replies the balancer has sent to the crowd.
         open_at: The server whose reply the balancer is waiting for.
     """
@@ -77,6 +81,7 @@ class Order:
     request: Envelope
     attempts: list[Envelope] = field(default_factory=list)
     replies: dict[str, str] = field(default_factory=dict)
+    unreplied: Counter[str] = field(default_factory=Counter)
     answers: int = 0
     open_at: str | None = None
 
@@ -161,6 +166,7 @@ class Orders:
                 self.timed_out_at[order.open_at] = past.now
             self._set_open_at(order, message.receiver)
             order.attempts.append(message)
+            order.unreplied[message.receiver] += 1
             self.attempts += 1
         elif order := self.answered(message):
             self._set_open_at(order, None)
@@ -174,7 +180,9 @@ class Orders:
             self.announced[step.node].append(message["ids"])
         elif is_server(message.sender) and (order := self.of(message)):
             order.replies[message.sender] = message.kind
-            if order.open_at == message.sender:
+            order.unreplied[message.sender] -= 1
+            # A balancer that uses `call` never sees the late reply to an earlier attempt.
+            if order.open_at == message.sender and order.unreplied[message.sender] <= 0:
                 self._set_open_at(order, None)
 
     def _set_open_at(self, order: Order, server: str | None) -> None:
@@ -301,6 +309,10 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
         hint = "Send it to a server, and reply once that server has replied"
         return "it was not sent to any server", hint, "not-forwarded"
     if "Done" in order.replies.values():
+        if len(order.attempts) > 1 and order.open_at is not None:
+            fact = f"it was sent {len(order.attempts)} times, and a server has processed it"
+            hint = "Do the replies arrive only after the balancer has stopped waiting for them?"
+            return fact, hint, "retried-though-done"
         return "a server has processed it", "", "not-relayed"
     last_attempt = order.attempts[-1]
     if order.open_at is None:
@@ -532,7 +544,8 @@ def _check_route(past: Past, attempt: Envelope) -> Violation | None:
             hint = "Which server takes the order if a client's home is full?"
             evidence = _cite_attempts(past, server, count=3)
             return Violation(text, [balancer, server], hint, "full", evidence=evidence)
-        capacity = room(sum(open_before[other] for other in servers), len(servers))
+        listed_open = sum(open_before[other] for other in servers)
+        capacity = min(room(listed_open, len(servers)), FULL_HOME)
     usable_servers = [other for other in trusted_servers if open_before[other] < capacity]
     return _check_home(past, attempt, order, usable_servers)
 

@@ -23,22 +23,25 @@ class Balancer(Node):
 
     async def handle(self, msg, sender):
         tried = []
+        began = self.now
         while True:
             server = self.choose(msg, tried)
             if server is None:
                 self.send(sender, Busy(number=msg.number))
                 return
             tried = [server]
-            if await self.ask(server, msg):
+            # An order that has waited long suggests long queues, which a retry would lengthen.
+            timeout = min(1.1 + 2 * (self.now - began), 7.0)
+            if await self.ask(server, msg, timeout):
                 self.send(sender, Done(number=msg.number))
                 return
 
-    async def ask(self, server, msg):
+    async def ask(self, server, msg, timeout):
         self.open[server] += 1
         ahead = self.open[server]
         begin = self.now
         try:
-            reply = await self.call(server, msg, timeout=1.1)
+            reply = await self.call(server, msg, timeout=timeout)
             succeeded = isinstance(reply, Done)
         except TimeoutError:
             succeeded = False
@@ -61,18 +64,17 @@ class Balancer(Node):
         candidates = candidates or self.servers
         if msg.customer:
             limit = room(sum(self.open[id] for id in self.servers), len(self.servers))
-            free = [id for id in candidates if self.open[id] < limit]
-            return max(
-                free,
-                key=lambda id: hashlib.md5(f"{msg.customer} at {id}".encode()).digest(),
-                default=None,
-            )
+            free = [id for id in candidates if self.open[id] < min(limit, 5)]
+            if free:
+                return max(
+                    free, key=lambda id: hashlib.md5(f"{msg.customer} at {id}".encode()).digest()
+                )
         for id in candidates:
             if not self.open[id]:
                 # Otherwise a server that was slow once could never show that it has recovered.
                 self._pace[id] *= 0.98
         best = min(candidates, key=lambda id: (self.open[id] + 1) * self._pace[id])
-        if self.open[best] < 5 or tried:
+        if self.open[best] < 5 and not msg.customer:
             return best
         best = min(self.servers, key=self.open.get)
-        return None if self.open[best] >= 3 else best
+        return None if self.open[best] >= 3 and not tried else best
