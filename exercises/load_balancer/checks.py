@@ -376,7 +376,8 @@ exercise = Exercise(
             "Three balancers overload the same servers, and every order is still answered",
             1,
             shared_rush,
-            (answers, routing, served(STORM_DEADLINE)),
+            (answers, routing, RETRIES_IN_A_RUSH, served(STORM_DEADLINE)),
+            pays_for=(RETRIES_IN_A_RUSH,),
             roles=roles(4, 3),
             runs=6,  # one for each kind of clients, with and without slow servers
         ),

@@ -76,5 +76,5 @@ class Balancer(Node):
         best = min(candidates, key=lambda id: (self.open[id] + 1) * self._pace[id])
         if self.open[best] < 5 and not msg.customer:
             return best
-        best = min(self.servers, key=self.open.get)
+        best = min((id for id in self.servers if id not in tried), key=self.open.get)
         return None if self.open[best] >= 3 and not tried else best
