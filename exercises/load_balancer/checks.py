@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from functools import partial
 from itertools import cycle, permutations
-from typing import Any
+from typing import Any, Literal
 
 from labkit.authoring import (
     REPEATED_ATTACKS,
@@ -153,6 +153,13 @@ def run_load(
     s.wait(seconds)
 
 
+def run_overload(s: Scenario, clients: Literal["anonymous", "named", "one very busy"]) -> None:
+    """Run for five seconds with twice as many orders as four ordinary servers complete."""
+    client_count = 0 if clients == "anonymous" else 30
+    star_share = 0.7 if clients == "one very busy" else 0.0
+    run_load(s, 5.0, rate=80.0, regulars=client_count, star=star_share)
+
+
 def drain(s: Scenario, seconds: float) -> None:
     """Run without new orders."""
     run_load(s, seconds, rate=0.0)
@@ -229,14 +236,17 @@ def rush(s: Scenario) -> None:
 
     In half of the runs, each server has had a fault before, which must leave no trace.
     """
-    if s.draw(has_earlier_faults=(False, True)):
+    has_earlier_faults, clients = s.draw(
+        has_earlier_faults=(False, True), clients=("anonymous", "one very busy")
+    )
+    if has_earlier_faults:
         run_load(s, 0.5, rate=12.0)
         for server, kind in zip(s.others(among=s.nodes("Server")), cycle(SERVER_FAULTS)):
             s.spawn(temporary_fault(s, server, kind, seconds=1.5))
             s.wait(MAX_FAULT_SECONDS)
         drain(s, READMIT_TIME)
     run_load(s, 1.0, rate=20.0)
-    run_load(s, 5.0, rate=80.0)
+    run_overload(s, clients)
     run_load(s, 4.0, rate=20.0)
     drain(s, OVERLOAD_DEADLINE + 0.5)
 
@@ -248,9 +258,7 @@ def shared_rush(s: Scenario) -> None:
     )
     if has_slow_servers:
         slow_down_two_servers(s)
-    client_count = 0 if clients == "anonymous" else 30
-    star_share = 0.7 if clients == "one very busy" else 0.0
-    run_load(s, 5.0, rate=80.0, regulars=client_count, star=star_share)
+    run_overload(s, clients)
     drain(s, STORM_DEADLINE + 0.1)
 
 
@@ -301,8 +309,9 @@ LATE = Measure(
     full=44,
     none=60,
     statement=(
-        "One balancer with four servers gets 80 anonymous orders per second, which is twice their "
-        "capacity, for 5 s. For another 5 s it gets 20 per second. An order counts if it is "
+        "One balancer with four servers gets 80 orders per second, which is twice their capacity, "
+        "for 5 s. In half of the runs, these orders name their clients, and most come from one "
+        "client. For another 5 s, it gets 20 anonymous orders per second. An order counts if it is "
         f"rejected, or takes more than {OVERLOAD_DEADLINE:g} s."
     ),
 )
@@ -390,4 +399,12 @@ exercise = Exercise(
             strict_runs=21,
         ),
     ),
+    stages={
+        "one server does all the work": ("spread", "tail"),
+        "a server that fails": ("retry",),
+        "a black hole": ("trouble",),
+        "a basket on one server": ("sticky",),
+        "too many orders": ("overload",),
+        "a retry storm": ("storm",),
+    },
 )

@@ -1,5 +1,6 @@
 """The given cells of load-balancer.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages, the servers and the clients. Click here to read them.
 import math
 from collections import deque
 

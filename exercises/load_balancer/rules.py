@@ -322,6 +322,9 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
     fact = f"it was sent to {servers}, most recently at {last_attempt.time:.2f} s"
     if past.crashed.get(last_attempt.receiver, -1.0) >= last_attempt.time or last_attempt.dropped:
         fact += "; that server has crashed"
+    elif not past.faults and len(order.attempts) == 1:
+        hint = f"{last_attempt.receiver} has had no fault. Does it get more work than it can do?"
+        return fact, hint, "long-queue"
     if len(order.attempts) == 1:
         return fact, "It was never retried. How long do you wait for a reply?", "no-timeout"
     return fact, "", "retries-fail"
@@ -405,8 +408,8 @@ def few_retries(ratio: float) -> Rule:
                 hint = "Does the balancer wait for a timeout before it tries another server?"
             return Violation(text, [message.sender], hint, "broadcast", evidence=evidence)
         hint = (
-            "Each retry adds work for servers that may already have too much. What limits the "
-            "retries?"
+            "Each retry adds work for servers that may already have too much. Can an order get "
+            "through a server's queue before its timeout expires?"
         )
         return Violation(text, [message.sender], hint, "retry-storm", evidence=evidence)
 

@@ -593,4 +593,14 @@ exercise = Exercise(
             4, MODEL, adversary, (*RULES, rules.forgetting_after_faults), runs=420, strict_runs=21
         ),
     ),
+    stages={
+        "a bank that always says yes": ("quiet", "accounts"),
+        "a vote that never comes": ("down",),
+        "a decision that is lost": ("silent",),
+        "a message that arrives twice": ("lost",),
+        "a bank that crashes": ("banks",),
+        "a coordinator that crashes": ("coordinator",),
+        "a coordinator that stays down": ("alone",),
+        "a log that never shrinks": ("cost",),
+    },
 )

@@ -33,6 +33,14 @@ def test_two_random_choices_score_higher_than_round_robin_on_tail_latency():
     )
 
 
+def test_the_starter_is_told_about_its_queue_and_not_about_retries():
+    assert judged(BALANCER.stub, "tail").cause == ("Progress", "long-queue")
+
+
+def test_a_late_reply_to_an_earlier_call_does_not_make_a_refusal_needless():
+    assert judged(BALANCER.correct["correct/coroutine"], "storm", seeds=3).passed
+
+
 def test_an_exported_test_reproduces_the_violation():
     counterexample = judged(BALANCER.wrong("no-bound"), "sticky", shrinking=4_000).counterexample
     with pytest.raises(AssertionError) as raised:

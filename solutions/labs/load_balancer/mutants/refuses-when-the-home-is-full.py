@@ -19,7 +19,9 @@ class Balancer(Node):
         if not good:
             good = self.servers
         if msg.customer:
-            home = max(self.servers, key=lambda s: hashlib.sha256((s + msg.customer).encode()).hexdigest())
+            home = max(
+                self.servers, key=lambda s: hashlib.sha256((s + msg.customer).encode()).hexdigest()
+            )
             if home in good and self.open[home] < room(sum(self.open.values()), len(self.servers)):
                 return home
         return min(good, key=lambda s: self.open[s])
