@@ -113,9 +113,10 @@ MODEL = SystemModel(
     assumptions=Assumptions(
         cluster="The servers may differ in speed.",
         workload=(
-            "While no server is faulty, up to three times as many orders may arrive as the servers "
-            "can handle, with or without their clients' names. An operator may remove servers and "
-            "add them again at any time and in any order, but at least three always remain."
+            "While no server is faulty, up to three times as many orders as the servers can "
+            "handle may arrive for 5 s, with or without their clients' names. An operator may "
+            "remove servers and add them again at any time and in any order, but at least three "
+            "always remain."
         ),
         requirements=(
             "A balancer must not reject an order while some healthy server has fewer than "

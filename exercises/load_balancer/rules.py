@@ -309,10 +309,6 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
         hint = "Send it to a server, and reply once that server has replied"
         return "it was not sent to any server", hint, "not-forwarded"
     if "Done" in order.replies.values():
-        if len(order.attempts) > 1 and order.open_at is not None:
-            fact = f"it was sent {len(order.attempts)} times, and a server has processed it"
-            hint = "Do the replies arrive only after the balancer has stopped waiting for them?"
-            return fact, hint, "retried-though-done"
         return "a server has processed it", "", "not-relayed"
     last_attempt = order.attempts[-1]
     if order.open_at is None:

@@ -38,7 +38,10 @@ def test_the_starter_is_told_about_its_queue_and_not_about_retries():
 
 
 def test_a_late_reply_to_an_earlier_call_does_not_make_a_refusal_needless():
-    assert judged(BALANCER.correct["correct/coroutine"], "storm", seeds=3).passed
+    coroutine = BALANCER.correct["correct/coroutine"]
+    may_retry_at_the_same_server = coroutine.replace(" if id not in tried)", ")")
+    assert may_retry_at_the_same_server != coroutine
+    assert judged(may_retry_at_the_same_server, "storm", seeds=3).passed
 
 
 def test_an_exported_test_reproduces_the_violation():

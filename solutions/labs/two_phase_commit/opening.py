@@ -17,7 +17,7 @@ def replay(names):
     cluster.crash("rome")
     cluster.run(2 * LATENCY)
     cluster.restart("rome")
-    cluster.run(8.5 * LATENCY)
+    cluster.run(7.5 * LATENCY)  # Rome's acknowledgement is halfway.
 
     return Replay(
         cluster,
@@ -31,8 +31,8 @@ def replay(names):
             "invoke": "Ann pays Bob 200 euros. Both banks are asked to vote.",
             "crash": "Rome crashes, and misses the decision.",
             "drop": lambda step: None,
-            "restart": "Rome restarts, remembers its promise, and asks what was decided.",
-            "Acknowledged": caption_commit,
+            "start": caption_restart,
+            "accounts": caption_commit,
         },
     )
 
@@ -74,7 +74,13 @@ def tag(flight):
     return tags[flight.name]
 
 
+def caption_restart(step):
+    if step.time > 0:
+        return "Rome restarts, remembers its promise, and asks what was decided."
+    return None
+
+
 def caption_commit(step):
-    if step.sender == "rome":
-        return "Rome has committed too. Bob gets exactly what Ann has paid."
+    if step.node == "rome":
+        return "Rome commits too. Bob gets exactly what Ann has paid."
     return None

@@ -1,4 +1,6 @@
 # loses.quiet = ["Non-triviality", "no-veto"]
+# loses.accounts = ["Non-triviality", "no-veto"]
+# loses.down = ["Non-triviality", "no-veto"]
 # loses.silent = ["Non-triviality", "no-veto"]
 # loses.lost = ["Non-triviality", "no-veto"]
 # loses.banks = ["Non-triviality", "no-veto"]

@@ -1,4 +1,6 @@
 # loses.quiet = ["Atomicity", "no-prepare"]
+# loses.accounts = ["Atomicity", "no-prepare"]
+# loses.down = ["Atomicity", "no-prepare"]
 # loses.silent = ["Atomicity", "no-prepare"]
 # loses.lost = ["Atomicity", "no-prepare"]
 # loses.banks = ["Atomicity", "no-prepare"]
