@@ -34,8 +34,9 @@ def replay(names):
         messages=tag,
         says={
             "Request": caption_request,
-            "drop": "The reply to Ann is lost, and the server crashes.",
-            "restart": "The server restarts, and still has the list.",
+            "drop": "The reply to Ann is lost.",
+            "crash": "The server crashes before Ann has a reply.",
+            "start": caption_restart,
         },
     )
 
@@ -66,3 +67,7 @@ def caption_request(step):
     if step.time > RETRY_TIME:
         return "Ann's request arrives a second time. The server replies, and adds no more milk."
     return f"The server adds {step.message['command']['value']}to the list."
+
+
+def caption_restart(step):
+    return "The server restarts, and still has the list." if step.time > 0 else None
