@@ -345,6 +345,7 @@ HANDLING_TIME = 0.001  # seconds that a scenario lets pass for a delivery to tak
 REPLY_TIMEOUT = PROGRESS + 0.1  # outlasts the deadline of the rule on progress, which explains more
 NO_TIMEOUT = 600.0  # seconds; so long that a client in effect never gives up on a request
 REQUEST_LATENCY = 0.03  # seconds that a client's request may need to reach its server
+OLD_SLOTS = 16  # so many that one copy of their values exceeds the storage that remains allowed
 
 # After each of the adversary's requests, the chances that a slot is added, and that the oldest is
 # forgotten. Slots are added slowly enough that most get several proposals.
@@ -683,9 +684,11 @@ def competition(s: Scenario) -> None:
         s.wait(0.2, 0.8)
         release(clients, slot)
 
-    # All five compete, and then the three that are left.
-    for slot in (6, 7):
-        clients.ask(slot, *s.running())
+    # All five compete, and then the three that are left. Proposers that retry at once are often
+    # lucky with one slot, but seldom with four.
+    for slots in ((6, 7, 8, 9), (10,)):
+        for slot in slots:
+            clients.ask(slot, *s.running())
         clients.wait()
         lose_two(s)
 
@@ -799,13 +802,23 @@ def log(s: Scenario) -> None:
 def old_slots(s: Scenario) -> None:
     """A second proposer takes over a long log, so its promises are full of slots to forget."""
     clients = Clients(s, padding=LARGE_VALUE)
-    lose_two(s)
-    first, second = s.others(*s.lost)[:2]
+    lost = s.draw(lost=s.nodes())
+    first, second, learner, _ = s.others(lost)
+    s.lost.add(lost)
+    # The second proposer misses the last slot, so it still needs its promises after a Forget.
+    last_slot = OLD_SLOTS + 2
+    s.crash(lost, second)
+    clients.decide(last_slot, first)
+    s.wait(2 * REQUEST_LATENCY)  # so that it also misses the Chosen
+    s.restart(second)
+
+    # One server learns the old slots without ever accepting them.
+    s.cluster.link(first, learner, one_way=True, withhold=[{"$": "Accept"}])
     # Each request raises the limit on storage. Two for each slot leave room for the copies in the
     # promises, so that only a failure to delete them counts.
-    for slot in range(1, 13):
+    for slot in range(1, OLD_SLOTS + 1):
         clients.decide(slot, first, first)
-    for slot in (13, 14):
+    for slot in (last_slot - 1, last_slot):
         clients.decide(slot, second)
         clients.forget(slot)
         s.wait(0.1)

@@ -210,6 +210,8 @@ def _why_number_is_shared(past: Past, accepts: list[Envelope]) -> Cause:
         promises = _promises_for(past, accept)
         acceptors = sorted({node, *promises})
         if len(acceptors) < _quorum(past):
+            if cause := _find_skipped_prepare(past, accept):
+                return cause
             hint = (
                 f"Counting its own, {node} had promises from {len(acceptors)} of "
                 f"{len(past.nodes)} servers ({id_list(acceptors)}). How many make a majority, and "
@@ -218,6 +220,14 @@ def _why_number_is_shared(past: Past, accepts: list[Envelope]) -> Cause:
             return Cause("too-few-promises", hint, list(map(_cite_promise, promises.values())))
     hint = "What keeps two servers from both completing phase 1 with the same number?"
     return Cause("shared-number", hint)
+
+
+def _find_skipped_prepare(past: Past, accept: Envelope) -> Cause | None:
+    """Detect that a proposer has never asked for promises for the number of its proposal."""
+    if any(prepare["n"] == accept["n"] for prepare in past.sent(accept.sender, "Prepare")):
+        return None
+    hint = f"{accept.sender} sent no Prepare with number {accept['n']}. Why did it skip phase 1?"
+    return Cause("no-prepare", hint)
 
 
 def _promises_for(past: Past, accept: Envelope) -> dict[str, Envelope]:
@@ -256,7 +266,7 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
     own_votes = [number for number in earlier_numbers if node in ballots.votes[slot, number]]
     last_vote.setdefault(node, max(own_votes, default=0))
 
-    fact = f"{node} proposes {_abbreviate(value)} for slot {slot} with number {n}"
+    fact = f"{node} proposes the value {_abbreviate(value)} for slot {slot} with number {n}"
     if len(last_vote) < quorum:
         if not any(isinstance(message["n"], int) and message["n"] < n for message in past.sent()):
             return None  # the lowest number needs no promises
@@ -265,8 +275,9 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
             f"({id_list(list(last_vote))})"
         )
         hint = f"Phase 1 needs {quorum} promises for this number"
+        cause = _find_skipped_prepare(past, accept) or Cause("too-few-promises", hint)
         evidence = [_cite_accept(accept), *map(_cite_promise, promises.values())]
-        return Violation(text, [node], hint, "too-few-promises", evidence=evidence)
+        return cause.violation(text, [node], evidence)
 
     # Assume the majority that suits the proposer best: the one with the oldest votes.
     majority = sorted(last_vote, key=lambda acceptor: last_vote[acceptor])[:quorum]
@@ -283,13 +294,15 @@ def _unsafe_proposal(past: Past, accept: Envelope) -> Violation | None:
         return None  # it may have accepted a proposal of its own that it never sent
 
     text = (
-        f"{fact}, although {witness} had accepted {_abbreviate(values.get(newest_vote))} with "
-        f"number {newest_vote}"
+        f"{fact}, although {witness} had accepted the value "
+        f"{_abbreviate(values.get(newest_vote))} with number {newest_vote}"
     )
     hint = (
         "That value may already be chosen. "
         "Which of the accepted values, including its own, must a proposer adopt?"
     )
+    if witness in promises and past.sent(node, "Forgotten", since=promises[witness].delivered or 0):
+        hint += " Does it still know what its promises reported, after the Forget that it handled?"
     evidence = [_cite_accept(accept)]
     # A witness without a Promise is the proposer itself. If numbers are negative, it may have no
     # vote either, because 0 stands for none.
@@ -528,12 +541,17 @@ def _wrong_decision(past: Past, call: Call) -> Violation | None:
         return Violation(text, [node], diagnosis="wrong-reply", evidence=evidence)
 
     fact = f"{node} told {call.client} that {_abbreviate(value)} is chosen for slot {slot}"
-    proposed_values = [
-        other.request["value"] for other in past.calls if other.request["slot"] == slot
-    ]
-    if value not in proposed_values:
-        text = f"{fact}, which no client proposed"
-        return Violation(text, [node], diagnosis="validity", evidence=[_cite_decision(call)])
+    requests = [other.request for other in past.calls if other.kind == "Propose"]
+    slots_with_value = [request["slot"] for request in requests if request["value"] == value]
+    if slot not in slots_with_value:
+        text = f"{fact}, but no client proposed that value for that slot"
+        hint = ""
+        if slots_with_value:
+            hint = (
+                f"A client proposed it for slot {slots_with_value[0]}. "
+                "Does a proposer check which slot a reported proposal is for?"
+            )
+        return Violation(text, [node], hint, "validity", evidence=[_cite_decision(call)])
 
     first_call = past.memory.setdefault(slot, call)
     if first_call.reply["value"] == value:
@@ -558,9 +576,43 @@ def _cite_decision(call: Call) -> Evidence:
     return cite(call, text)
 
 
+def _find_refused_proposal(past: Past, call: Call) -> Cause | None:
+    """Detect that a server's latest proposal was refused wrongly, or is repeated in vain."""
+    accepts = past.sent(call.node, "Accept", since=call.time)
+    if not accepts or not isinstance(accepts[-1]["n"], int):
+        return None
+    latest = accepts[-1]
+    n = latest["n"]
+    for refusal in past.received(call.node, "Refused"):
+        request = refusal.cause
+        if not request or request.fields != latest.fields:
+            continue
+        acceptor = refusal.sender
+        evidence = [cite(refusal, f"{acceptor} refuses proposal {n}")]
+        # The number in a refusal may be wrong, so look at what the acceptor has seen.
+        numbers = [message["n"] for message in (*past.received(acceptor), *past.sent(acceptor))]
+        is_outbid = any(isinstance(number, int) and number > n for number in numbers)
+        if not is_outbid and acceptor in _promises_for(past, latest):
+            hint = (
+                f"{acceptor} refused an Accept with number {n}, the very number that it had "
+                "promised. Which numbers does a promise rule out?"
+            )
+            return Cause("refuses-promised-number", hint, evidence)
+        is_repeated = latest.time > refusal.time + PROGRESS / 2
+        if is_outbid and is_repeated and not past.sent(call.node, "Prepare", since=refusal.time):
+            hint = (
+                f"It keeps proposing with number {n}, which {acceptor} has refused, and sends no "
+                "new Prepare. When must a proposer discard its promises?"
+            )
+            return Cause("keeps-refused-number", hint, evidence)
+    return None
+
+
 def _why_unanswered(past: Past, call: Call) -> Cause | None:
     if call.kind == "Forget":
         return Cause("forget")
+    if cause := _find_refused_proposal(past, call):
+        return cause
     if len(past.nodes) == 1:
         return Cause(
             "alone", "A single server is a majority. Does it wait for a reply from another?"

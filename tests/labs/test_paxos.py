@@ -4,6 +4,8 @@ import pytest
 
 from labkit import Cluster, Message, Node
 from labkit.authoring.exercise import builder
+from labkit.authoring.variants import patched
+from labkit.catalog import current_course
 from labkit.check import Past
 from tests.harness.suites import lab_suite
 from exercises.paxos.checks import BROKEN, exercise, judge_schedule
@@ -138,3 +140,25 @@ def test_a_restart_is_named_only_if_the_step_of_a_forgotten_vote_wrote_nothing()
         violation = suite.run(program, "majority", 0).violation
         assert "does not report" in violation.message
         assert ("before a restart" in violation.message) == (program is writes_nothing)
+
+
+@pytest.mark.usefixtures("slow")
+@pytest.mark.parametrize(
+    ("stage", "right", "wrong", "part", "hint"),
+    [
+        (1, "proposal.slot == slot", "True", "adopt", "A client proposed it for slot 1"),
+        (4, "await self.sleep(self.random.uniform(0, 0.3))", "pass", "one", "has a rival"),
+        (5, "if not self.promises:", "if self.promises is None:", "adopt", "sent no Prepare"),
+        (5, "if not self.promises:", "if not self.n:", "log", "sends no new Prepare"),
+        (6, "self.promises = promises", "self.promises = [Promise(0, [])]", "forget", "the Forget"),
+    ],
+)
+def test_a_mistake_in_a_stage_gets_its_own_hint(stage, right, wrong, part, hint) -> None:
+    suite = lab_suite("paxos")
+    edits = current_course().lab("paxos").solved.parent / "stages"
+    program = suite.stub
+    for number in range(1, stage + 1):
+        program = patched(program, (edits / f"{number}.diff").read_text(encoding="utf-8"))
+    program = program.replace(right, wrong)
+    violations = (suite.run(program, part, seed).violation for seed in range(5))
+    assert any(violation and hint in violation.hint for violation in violations)
