@@ -149,7 +149,7 @@ def test_a_restart_is_named_only_if_the_step_of_a_forgotten_vote_wrote_nothing()
         (1, "proposal.slot == slot", "True", "adopt", "A client proposed it for slot 1"),
         (4, "await self.sleep(self.random.uniform(0, 0.3))", "pass", "one", "has a rival"),
         (5, "if not self.promises:", "if self.promises is None:", "adopt", "sent no Prepare"),
-        (5, "if not self.promises:", "if not self.n:", "log", "sends no new Prepare"),
+        (6, "if not self.promises:", "if not self.n:", "log", "sends no new Prepare"),
         (6, "self.promises = promises", "self.promises = [Promise(0, [])]", "forget", "the Forget"),
     ],
 )
