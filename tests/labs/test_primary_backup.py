@@ -65,8 +65,9 @@ def test_a_stall_cites_the_state_transfer_from_another_view_and_blames_no_lost_m
     seed = PRIMARY_BACKUP.known_seed(mutant, "restarts")
     violation = PRIMARY_BACKUP.run(mutant.program, "restarts", seed).violation
     changes = [fact.text for fact in violation.evidence if fact.attribute == "view"]
-    own_view, senders_view = re.findall(r"in view (\d+)", changes[0])
-    assert "Copy" in changes[0] and own_view != senders_view
+    (transfer,) = [change for change in changes if "Copy" in change]
+    own_view, senders_view = re.findall(r"in view (\d+)", transfer)
+    assert own_view != senders_view
     assert "lost" not in violation.hint
 
 
