@@ -65,6 +65,8 @@ VIEW_TIMEOUT = FAILOVER + 0.1
 # sent, so it waits this long before it relies on the Ping's arrival.
 PING_DELAY = 0.03
 PING_INTERVAL = 0.05  # seconds between two Pings of a server
+# Seconds in which a primary learns of a new view, or reports that it has acknowledged one.
+PRIMARY_REACTION_TIME = 3 * PING_INTERVAL
 # Seconds of silence after which a typical view service has given up on a server.
 SUSPICION_TIME = 0.6
 # Seconds of an outage that outlasts the patience of a primary that goes on without its backup, and
@@ -435,11 +437,18 @@ def _append(s: Scenario, user: str, clerk: str, value: str) -> Activity:
 
 
 def two_failovers(s: Scenario) -> None:
-    """Two servers die after some writes. One write loses its reply, and is retried only then."""
+    """Two servers die after some writes. One write loses its reply, and is retried only then.
+
+    In one run of four, a view ends during its state transfer instead.
+    """
     script = Script(s)
     script.wait_for_members()
     script.put_large_value()
     script.put("client2", "milk")
+
+    if s.draw(is_transfer_interrupted=(False, False, True, False)):
+        _interrupt_transfer(s, script)
+        return
 
     # The idle server learns of the view again. It must not send its empty store to the backup.
     s.restart(*s.others(*script.wait_for_members(), among=SERVERS))
@@ -454,13 +463,33 @@ def two_failovers(s: Scenario) -> None:
     script.read_back("xz", burst=False)
 
 
+def _interrupt_transfer(s: Scenario, script: Script) -> None:
+    """Keep the primary from its backups for two views, and lose it once it acknowledges."""
+    primary, _ = script.wait_for_members()
+    for other in s.others(primary, among=SERVERS):
+        s.cluster.link(primary, other, cut=True)
+    for _ in range(2):
+        s.restart(script.wait_for_members(acknowledged=False)[BACKUP])
+        script.wait_for_members(acknowledged=False)
+        s.wait(PRIMARY_REACTION_TIME)
+    if not script.wait_for_view(timeout=PRIMARY_REACTION_TIME):
+        s.repair()
+    script.lose(script.wait_for_members()[PRIMARY])
+    s.repair()
+    script.read_back("xz", burst=False)
+
+
 def deposed_primary(s: Scenario) -> None:
     """A primary is replaced while it is cut off with one clerk, and then reaches its old backup.
 
     In half of the runs, that server has meanwhile crashed and become a backup again. It then has
-    the role that the old primary expects, but in a later view.
+    the role that the old primary expects, but in a later view. At the end, a duplicate of the old
+    primary's state transfer arrives.
     """
     script = Script(s)
+    first_message = s.sends(where=lambda message: {message.sender, message.receiver} <= {*SERVERS})
+    transfer = s.wait_until(first_message, SUSPICION_TIME, may_time_out="there is no data to send")
+    late_transfer = s.duplicate(transfer, UNTIL_DELIVERED) if transfer else None
     old_primary, backup = script.wait_for_members()
     script.put("client2", "old")
     s.isolate(old_primary, "client2")
@@ -477,6 +506,9 @@ def deposed_primary(s: Scenario) -> None:
         script.put("client1", value)
     s.cluster.partition([old_primary, "client2", backup], s.others(old_primary, "client2"))
     script.read_during_fault("client2")
+    if late_transfer is not None:
+        s.deliver(late_transfer)
+    s.call("zoe", "client1", "Get", key="x", timeout=REPLY_TIMEOUT)
     script.finish()
 
 

@@ -3,9 +3,22 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 from typing import NamedTuple
 
-from labkit.authoring import Call, Cause, Envelope, Evidence, Past, Step, cite, id_list
+from labkit.authoring import (
+    Call,
+    Cause,
+    Envelope,
+    Evidence,
+    Past,
+    Step,
+    brief,
+    cite,
+    id_list,
+    nested_values,
+    plain,
+)
 from labkit.authoring.key_value import Anomaly, describe
 
 from ..rpc.diagnose import GAVE_UP, arrivals, attempts
@@ -15,6 +28,7 @@ SERVICE = "views"
 # suspect the server.
 MAX_PING_GAP = 0.12
 SUSPICION_LIFETIME = 0.5  # seconds for which such a silence justifies a new view
+FENCING_QUESTION = "Does it refuse every message from another view, whether older or newer?"
 
 
 def is_server(node: str) -> bool:
@@ -62,6 +76,7 @@ class Views:
 
     Attributes:
         current: The latest view.
+        history: All views, in order.
         ever_acknowledged: Whether any view has been acknowledged. Until then there is no data.
         boots: The highest boot number in each server's pings.
         boots_at_announcement: What `boots` was when the view service last sent a view.
@@ -69,6 +84,7 @@ class Views:
 
     def __init__(self) -> None:
         self.current: View | None = None
+        self.history: list[View] = []
         self.ever_acknowledged = False
         self.boots: dict[str, int] = {}
         self.boots_at_announcement: dict[str, int] = {}
@@ -142,6 +158,7 @@ class Views:
         self.current = View(
             number, primary, backup, message, boots=boots, earliest_boots=earliest_boots
         )
+        self.history.append(self.current)
         return self.current
 
     def is_suspect(self, server: str, view: View, now: float) -> bool:
@@ -231,16 +248,71 @@ def _cite_change(step: Step) -> Evidence:
     return cite(step, text, attribute="view")
 
 
-def cite_replication(past: Past, view: View) -> list[Evidence]:
+def _cite_replication(past: Past, view: View) -> list[Evidence]:
     """Cite a primary's last message to its backup, and where their data came from."""
     evidence = []
     if view.backup in past.nodes:
         for message in past.sent(view.primary, to=view.backup)[-1:]:
-            text = f"{view.primary}'s last message to its backup {view.backup} is {message.kind}"
+            contents = brief(message.message)
+            text = f"{view.primary}'s last message to its backup {view.backup} is {contents}"
             evidence.append(cite(message, text))
     for server in reversed(view.members):
         evidence += cite_handover(past, server, before=past.seq)
     return evidence
+
+
+def _last_transfer(past: Past, backup: str) -> tuple[Envelope, list[Envelope]] | None:
+    """Look at the last view with this backup, and return None unless it was acknowledged.
+
+    Returns:
+        The Ping that acknowledged it, and what the primary had heard from the backup in that view.
+    """
+    views = [view for view in Views.of(past).history if view.backup == backup]
+    if not views or not views[-1].acknowledged:
+        return None
+    view = views[-1]
+    ping = next(ping for ping in past.sent(view.primary, "Ping") if ping["view"] == view.number)
+    answers = [
+        step.message
+        for step in past.steps(view.primary, view.time)
+        if step.first < ping.seq and step.message and step.message.sender == backup
+    ]
+    return ping, answers
+
+
+def early_acknowledgement(past: Past, backup: str) -> Cause | None:
+    """Detect that a primary with data did not wait for this backup before it acknowledged."""
+    transfer = _last_transfer(past, backup)
+    if transfer is None:
+        return None
+    ping, answers = transfer
+    had_data = any(reply.seq < ping.seq for reply in past.sent(kind="Reply"))
+    if answers or not had_data:
+        return None
+    fact = f"{ping.sender} acknowledged view {ping['view']}"
+    hint = (
+        f"{fact} without hearing from its backup {backup} in that view. Does it wait until the "
+        "backup has the data? And what does it do if a view ends during that wait?"
+    )
+    evidence = [cite(ping, f"{ping.sender} acknowledges view {ping['view']}")]
+    return Cause("acknowledged-too-early", hint, evidence)
+
+
+def why_stalled(past: Past, view: View, diagnosis: str) -> Cause:
+    """Explain a primary's silence, which may go back to a transfer between different views."""
+    evidence = _cite_replication(past, view)
+    for server in view.members:
+        transfer = _last_transfer(past, server)
+        if transfer is None:
+            continue
+        ping, answers = transfer
+        if answers and all(_view_of_sender(answer) != ping["view"] for answer in answers):
+            hint = (
+                f"{ping.sender} acknowledged view {ping['view']} after hearing from {server}, "
+                f"which was in view {_view_of_sender(answers[-1])}. {FENCING_QUESTION}"
+            )
+            return Cause(diagnosis, hint, evidence)
+    return Cause(diagnosis, evidence=evidence)
 
 
 def why_unanswered(past: Past, call: Call) -> Cause | None:
@@ -276,7 +348,7 @@ def why_unanswered(past: Past, call: Call) -> Cause | None:
         if reply["number"] in numbers:
             evidence = [cite(reply, f"{reply.sender} replies to Request {reply['number']}")]
             return Cause("reply-too-late", evidence=evidence)
-    return Cause("primary-silent", evidence=cite_replication(past, view))
+    return why_stalled(past, view, "primary-silent")
 
 
 def _server_reply(past: Past, call: Call | None) -> Envelope | None:
@@ -394,7 +466,7 @@ def _unsafe_reply(
         return None
     hint = (
         f"{fact} after hearing from {peer}, which was already in view {peers_view}. "
-        "Does it reject an older view?"
+        f"{FENCING_QUESTION}"
     )
     text = f"{peer}, in view {peers_view}, sends {server} {confirmation.kind}"
     return Cause("old-view-confirmed", hint, [cite(confirmation, text), *evidence])
@@ -419,7 +491,8 @@ def why_wrong(past: Past, anomaly: Anomaly) -> Cause | None:
     if other_reply := _reply_in_other_order(past, reply):
         hint = (
             f"{other_reply.sender} answered {other_reply['answer']!r}, but {reply.sender} answered "
-            f"{reply['answer']!r}. Does the backup execute the requests in the primary's order?"
+            f"{reply['answer']!r}. Do both servers execute the requests in the same order? "
+            "Messages can overtake each other, and so can two handlers at an `await`"
         )
         return Cause("other-order", hint, evidence)
     return Cause(anomaly.kind, evidence=evidence)
@@ -469,6 +542,61 @@ def _why_repeated(past: Past, write: Call, reply: Envelope) -> Cause | None:
     return Cause("repeated-after-failover", hint, [*evidence, _cite_change(transfer)])
 
 
+def _has_write(past: Past, write: Call, data: object) -> bool:
+    """Return whether a dict in `data` has a write's value, or that of a Put that may follow it."""
+    key = write.request["key"]
+    later_puts = [
+        call
+        for call in past.calls
+        if call.kind == "Put" and (call.end_seq is None or call.end_seq > write.seq)
+    ]
+    tables = [table for table in nested_values(plain(data)) if isinstance(table, dict)]
+    words = {word for table in tables for word in str(table.get(key, "")).split()}
+    return any(words.issuperset(call.request["value"].split()) for call in [write, *later_puts])
+
+
+def _faulty_transfer(past: Past, write: Call, server: str, before: int) -> Cause | None:
+    """Find the message that erased a write at this server, or whose copy of it was ignored."""
+    has_write = partial(_has_write, past, write)
+    for step in reversed(past.steps(server, write.time)):
+        message = step.message
+        if step.seq > before or message is None or message.step is None:
+            continue
+        if not is_server(message.sender):
+            continue
+        if has_write(dict(step.after)):
+            return None  # whatever happened earlier has been repaired
+
+        sender = message.step.after
+        source = (
+            f"the {message.kind} that {message.sender} sent in view {sender['view']}, "
+            f"when its role was {sender['role']}"
+        )
+        evidence = [cite(step, f"{server} receives {brief(message.message)} from {message.sender}")]
+        if has_write(dict(step.before)):
+            hint = f"{server} had that write, but lost it on receiving {source}. "
+            return Cause("overwritten", hint + _overwrite_question(step, message), evidence)
+        # A design may keep its store where the trace does not show it.
+        is_store_visible = has_write(dict(sender))
+        if step.sent and is_store_visible and has_write(message.message):
+            hint = (
+                f"That write was in {source}. {server} answered, but did not store the write. "
+                "Does a backup load the state transfer of every new view?"
+            )
+            return Cause("transfer-ignored", hint, evidence)
+    return None
+
+
+def _overwrite_question(step: Step, message: Envelope) -> str:
+    """Ask about the likely reason why a message has replaced a server's data with older data."""
+    assert message.step is not None
+    if message.step.after["role"] != "primary":
+        return "Which server should send its store?"
+    if _view_of_sender(message) != step.before["view"]:
+        return f"{step.node} was in view {step.before['view']}. {FENCING_QUESTION}"
+    return "Was that a late duplicate, or did its sender lack the data?"
+
+
 def _why_write_is_missing(past: Past, write: Call, reply: Envelope) -> Cause | None:
     """Explain why a server's reply does not reflect an earlier write."""
     write_reply = _server_reply(past, write)
@@ -477,6 +605,14 @@ def _why_write_is_missing(past: Past, write: Call, reply: Envelope) -> Cause | N
     server = reply.sender
     writer = write_reply.sender
     if cause := _unsafe_reply(past, write, write_reply, must_be_replicated=writer != server):
+        return cause
+
+    # The write may have been lost at any server through which the data has passed since.
+    views = [view for view in Views.of(past).history if write.time < view.time < reply.time]
+    for primary in dict.fromkeys([*(view.primary for view in views), server]):
+        if cause := _faulty_transfer(past, write, primary, before=reply.seq):
+            return cause
+    if writer != server and (cause := early_acknowledgement(past, server)):
         return cause
 
     evidence = [_cite_reply(write, write_reply), *cite_handover(past, server, before=reply.seq)]
@@ -496,7 +632,10 @@ def _why_write_is_missing(past: Past, write: Call, reply: Envelope) -> Cause | N
         hint = f"{server} was the backup when {writer} acknowledged that write"
         return Cause("backup-diverged", hint, evidence)
     if writer != server or restarted:
-        event = "restarted" if restarted else "taken over"
-        hint = f"Since {writer} acknowledged that write, {server} has {event}"
+        event = "restarted" if writer == server else "taken over"
+        hint = (
+            f"Since {writer} acknowledged that write, {server} has {event}. "
+            "Where did its data come from?"
+        )
         return Cause("lost-in-failover", hint, evidence)
     return None

@@ -26,9 +26,10 @@ from .diagnose import (
     View,
     Views,
     cite_last_ping,
-    cite_replication,
     cite_view,
+    early_acknowledgement,
     is_server,
+    why_stalled,
     why_unanswered,
     why_wrong,
 )
@@ -248,18 +249,9 @@ def _why_unacknowledged(past: Past, view: View) -> Cause:
     if view.time > past.now - NEW_VIEW_AGE:
         return Cause("views-keep-changing", "That view has only just begun, without a new fault")
 
-    steps = past.steps(view.primary)
-    demotions = [step for step in steps if step.changed.get("role") == "backup"]
-    if past.calls and demotions:
-        received = past.received(view.primary, since=demotions[-1].time)
-        if not any(is_server(message.sender) for message in received):
-            hint = (
-                f"{view.primary} has not heard from any server since it became the backup. Was "
-                "that view acknowledged before the backup had the data?"
-            )
-            evidence = [cite(demotions[-1], f"{view.primary} becomes the backup", attribute="role")]
-            return Cause("acknowledged-too-early", hint, evidence)
-    return Cause("unacknowledged", evidence=cite_replication(past, view))
+    if cause := early_acknowledgement(past, view.primary):
+        return cause
+    return why_stalled(past, view, "unacknowledged")
 
 
 def _can_be_answered(past: Past, call: Call) -> bool:

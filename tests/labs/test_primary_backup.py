@@ -6,10 +6,11 @@ from dataclasses import replace
 import pytest
 
 from labkit.authoring import key_value
+from labkit.authoring.variants import patched
 from labkit.check import Past
 from tests.harness.audit import sampled
-from tests.harness.suites import lab_suite
-from exercises.primary_backup.checks import REPLY_TIMEOUT, Script
+from tests.harness.suites import COURSE, lab_suite
+from exercises.primary_backup.checks import REPLY_TIMEOUT, UNTIL_DELIVERED, Script
 
 PRIMARY_BACKUP = lab_suite("primary-backup")
 
@@ -52,6 +53,35 @@ def test_a_view_that_is_announced_after_its_backup_has_restarted_may_be_replaced
     assert run.violation is None
     first_view, late_view, last_view = _announced_views(run.trace)[-3:]
     assert first_view["backup"] != late_view["backup"] == last_view["backup"]
+
+
+@pytest.mark.usefixtures("slow")
+def test_a_restarted_backup_needs_its_disk_to_refuse_the_transfer_that_it_loaded_before():
+    def scenario(s):
+        script = Script(s)
+        transfer = s.wait_until(s.sends("Copy"), 1.0, expecting="a state transfer")
+        late_transfer = s.duplicate(transfer, UNTIL_DELIVERED)
+        primary, backup = script.wait_for_members()
+        announced = s.sends("View", lambda view: view.receiver == backup)
+        late_view = s.duplicate(s.wait_until(announced, 1.0, expecting="a view"), UNTIL_DELIVERED)
+        script.put("client1", "milk")
+        script.lose(primary)
+        script.wait_for_takeover(backup)
+        s.restart(backup)
+        for message in (late_view, late_transfer):
+            s.deliver(message)
+            s.wait(0.001)
+        s.wait(0.5)
+        script.read_during_fault("client1")
+
+    last_stage = PRIMARY_BACKUP.stub
+    for edit in sorted(COURSE.lab("primary-backup").solved.parent.glob("stages/*.diff")):
+        last_stage = patched(last_stage, edit.read_text("utf-8"))
+    part = replace(PRIMARY_BACKUP.part("restarts"), scenario=scenario)
+    for program in (PRIMARY_BACKUP.solution, last_stage):
+        assert part.run(PRIMARY_BACKUP.build(program), 0).violation is None
+        forgetful = program.replace('self.disk.get("copied", 0)', "0")
+        assert "milk" in part.run(PRIMARY_BACKUP.build(forgetful), 0).violation.message
 
 
 def _announced_views(trace):
