@@ -6,10 +6,11 @@ from dataclasses import replace
 import pytest
 
 from labkit.authoring import key_value
+from labkit.authoring.variants import patched
 from labkit.check import Past
 from tests.harness.audit import sampled
-from tests.harness.suites import lab_suite
-from exercises.primary_backup.checks import REPLY_TIMEOUT, Script
+from tests.harness.suites import COURSE, lab_suite
+from exercises.primary_backup.checks import REPLY_TIMEOUT, UNTIL_DELIVERED, Script
 
 PRIMARY_BACKUP = lab_suite("primary-backup")
 
@@ -54,6 +55,35 @@ def test_a_view_that_is_announced_after_its_backup_has_restarted_may_be_replaced
     assert first_view["backup"] != late_view["backup"] == last_view["backup"]
 
 
+@pytest.mark.usefixtures("slow")
+def test_a_restarted_backup_needs_its_disk_to_refuse_the_transfer_that_it_loaded_before():
+    def scenario(s):
+        script = Script(s)
+        transfer = s.wait_until(s.sends("Copy"), 1.0, expecting="a state transfer")
+        late_transfer = s.duplicate(transfer, UNTIL_DELIVERED)
+        primary, backup = script.wait_for_members()
+        announced = s.sends("View", lambda view: view.receiver == backup)
+        late_view = s.duplicate(s.wait_until(announced, 1.0, expecting="a view"), UNTIL_DELIVERED)
+        script.put("client1", "milk")
+        script.lose(primary)
+        script.wait_for_takeover(backup)
+        s.restart(backup)
+        for message in (late_view, late_transfer):
+            s.deliver(message)
+            s.wait(0.001)
+        s.wait(0.5)
+        script.read_during_fault("client1")
+
+    last_stage = PRIMARY_BACKUP.stub
+    for edit in sorted(COURSE.lab("primary-backup").solved.parent.glob("stages/*.diff")):
+        last_stage = patched(last_stage, edit.read_text("utf-8"))
+    part = replace(PRIMARY_BACKUP.part("restarts"), scenario=scenario)
+    for program in (PRIMARY_BACKUP.solution, last_stage):
+        assert part.run(PRIMARY_BACKUP.build(program), 0).violation is None
+        forgetful = program.replace('self.disk.get("copied", 0)', "0")
+        assert "milk" in part.run(PRIMARY_BACKUP.build(forgetful), 0).violation.message
+
+
 def _announced_views(trace):
     messages = Past.of(trace).sent(kind="View")
     return list({message["number"]: message for message in messages}.values())
@@ -65,8 +95,9 @@ def test_a_stall_cites_the_state_transfer_from_another_view_and_blames_no_lost_m
     seed = PRIMARY_BACKUP.known_seed(mutant, "restarts")
     violation = PRIMARY_BACKUP.run(mutant.program, "restarts", seed).violation
     changes = [fact.text for fact in violation.evidence if fact.attribute == "view"]
-    own_view, senders_view = re.findall(r"in view (\d+)", changes[0])
-    assert "Copy" in changes[0] and own_view != senders_view
+    (transfer,) = [change for change in changes if "Copy" in change]
+    own_view, senders_view = re.findall(r"in view (\d+)", transfer)
+    assert own_view != senders_view
     assert "lost" not in violation.hint
 
 
