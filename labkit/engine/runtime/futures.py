@@ -8,6 +8,7 @@ half the cost.
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import Callable, Generator
 from contextvars import Context
 from dataclasses import dataclass, field
@@ -102,3 +103,26 @@ class Later:
     call: int | None = field(default=None, repr=False)
     early: Any = field(default=None, repr=False)
     part: str = field(default="", repr=False)
+
+
+class Mailbox(deque[tuple[Any, str]]):
+    """The messages that `receive` has yet to return to a node or a part, with their senders."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._waiters: deque[Waiter] = deque()
+
+    def deliver(self, node: Any, message: Any, sender: str) -> None:
+        """Keep a message, and wake a coroutine that waits for one. This serves as a handler."""
+        self.append((message, sender))
+        while self._waiters:
+            waiter = self._waiters.popleft()
+            if not waiter.finished:
+                waiter.wake()
+                break
+
+    def arrival(self, loop: VirtualLoop) -> Waiter:
+        """Return what a coroutine awaits until the next message is delivered."""
+        waiter = Waiter(loop)
+        self._waiters.append(waiter)
+        return waiter

@@ -16,7 +16,7 @@ from labkit.engine.data import handlers
 from labkit.engine.data.changes import Watcher, merged, renamed
 from labkit.engine.data.part_messages import to_part, without_part
 from labkit.engine.runtime.disk import Disk, split_off_part
-from labkit.engine.runtime.futures import Later
+from labkit.engine.runtime.futures import Later, Mailbox
 from labkit.engine.runtime.world import NodeProgram
 from labkit.errors import HandlerError, RemoteError
 from labkit.message import Error
@@ -80,6 +80,8 @@ class PartProcess:
         self.sleep = main_process.sleep
         self.note = main_process.note
         self._handlers = handlers.table(program)
+        self._inbox = Mailbox()
+        self._uses_inbox = False  # until the part first calls `receive`
 
         self.node = program.__new__(program)
         self.node._process = self
@@ -98,9 +100,10 @@ class PartProcess:
         return reply
 
     async def receive(self) -> Any:
-        raise HandlerError(
-            f"the part {self.path} cannot receive(): give it a handler for each message, with @on"
-        )
+        self._uses_inbox = True
+        while not self._inbox:
+            await self._inbox.arrival(self.main.loop)
+        return self._inbox.popleft()
 
     def deliver(self, message: Any, sender: str) -> Any:
         """Run the part's handler for a message, and return its result."""
@@ -112,7 +115,10 @@ class PartProcess:
 
     def handler(self, kind: type) -> Callable[..., Any] | None:
         """Return the part's handler for a message class, or None."""
-        return self._handlers.get(kind) or handlers.by_base(type(self.node), kind)
+        handler = self._handlers.get(kind) or handlers.by_base(type(self.node), kind)
+        if handler is None and self._uses_inbox:
+            return self._inbox.deliver
+        return handler
 
     def _address_result(self, result: Any) -> Any:
         """Make the reply in a handler's result go to the same part on the sender."""

@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import random
 from bdb import BdbQuit
-from collections import deque
 from collections.abc import Callable, Collection, Coroutine
 from contextlib import ExitStack
 from functools import partial
@@ -34,7 +33,7 @@ from labkit.engine.data.values import without_addresses
 from labkit.engine.runtime import arguments, parts, watchdog
 from labkit.engine.runtime.arguments import CALLS_PER_BOOT
 from labkit.engine.runtime.disk import open_disk
-from labkit.engine.runtime.futures import Later, Waiter
+from labkit.engine.runtime.futures import Later, Mailbox, Waiter
 from labkit.engine.runtime.loop import Handle, VirtualLoop
 from labkit.engine.runtime.tasks import Tasks
 from labkit.engine.runtime.timers import Timer
@@ -158,8 +157,7 @@ class Process:
 
         # Messages without a handler wait in the inbox for `receive`. In a class that has handlers
         # they are an error, until the node first calls `receive`.
-        self.inbox: deque[tuple[Message, str]] = deque()  # what `receive` has yet to return
-        self._inbox_waiters: deque[Waiter] = deque()
+        self.inbox = Mailbox()
         self._uses_inbox = not handlers.handled(program)
 
         self.tasks = Tasks(id, loop)
@@ -458,7 +456,7 @@ class Process:
         if self._uses_inbox:
             if not self.tasks.waiting:
                 handlers.refuse_unregistered(type(self.node), kind)
-            return self._deliver_to_inbox
+            return self.inbox.deliver
         raise HandlerError(handlers.why_none(type(self.node), kind))
 
     def _deliver_to_part(self, node: NodeProgram, message: Any, sender: str) -> Any:
@@ -469,14 +467,6 @@ class Process:
             self.note(f"{name} from {sender} is lost: there is no such part here")
             return None
         return part.deliver(message, sender)
-
-    def _deliver_to_inbox(self, node: NodeProgram, message: Any, sender: str) -> None:
-        self.inbox.append((message, sender))
-        while self._inbox_waiters:
-            waiter = self._inbox_waiters.popleft()
-            if not waiter.finished:
-                waiter.wake()
-                break
 
     def _handle_result(self, result: Any, sender: str | None, call: int | None) -> None:
         """Send the reply that a handler returned, or start the coroutine that it returned."""
@@ -589,9 +579,7 @@ class Process:
         """Implement `Node.receive`."""
         self._uses_inbox = True
         while not self.inbox:
-            waiter = Waiter(self.loop)
-            self._inbox_waiters.append(waiter)
-            await waiter
+            await self.inbox.arrival(self.loop)
         return self.inbox.popleft()
 
     async def sleep(self, seconds: float) -> None:

@@ -447,3 +447,23 @@ def test_the_examples_in_the_docs_run(capsys):
         exec(program, names)
     printed = re.findall(r"^print.*  # (.*)$", PAGE, flags=re.MULTILINE)
     assert capsys.readouterr().out.splitlines() == printed
+
+
+def test_each_part_receives_only_its_own_messages():
+    class Listener(Node):
+        async def start(self):
+            self.broadcast(Add(n=self.number))
+            self.heard = []
+            while True:
+                msg, sender = await self.receive()
+                self.heard.append((msg.n, sender))
+
+    class TwoListeners(Node):
+        def start(self):
+            self.first = self.part("first", Listener, number=1)
+            self.second = self.part("second", Listener, number=2)
+
+    cluster = Cluster(TwoListeners, size=2, seed=0)
+    cluster.run(1.0)
+    assert cluster.nodes["n1"].first.heard == [(1, "n2")]
+    assert cluster.nodes["n1"].second.heard == [(2, "n2")]
