@@ -148,6 +148,7 @@ class Exercise:
     Attributes:
         title: The heading of the result.
         nodes: The names that the learner defines: node classes, or plain data in lower case.
+            After them, list any given node that uses these names, so that it runs in the sandbox.
         parts: What is judged, in order. The last part is an `Adversary` if the lab is judged by
             simulation.
         budget: The CPU seconds that grading one submission may take. Allow several times what the

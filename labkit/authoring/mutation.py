@@ -61,7 +61,7 @@ class MutationSuite:
         self.stub = stub
         self.seeds = seeds or {}
         self.correct: dict[str, Variant] = {REFERENCE: solution, **(correct or {})}
-        self._given_names = self._execute(given, names or {"__name__": "__main__"})
+        self._given_names = self._execute(given, dict(names or {"__name__": "__main__"}))
         self.mutants = {mutant.name: mutant for mutant in mutants}
         self.cheats = {cheat.name: cheat for cheat in cheats}
         for mutant in (*mutants, *cheats):
@@ -155,7 +155,10 @@ class MutationSuite:
         if isinstance(program, type):
             replaced_class = program.__bases__[0]
             return {**self._given_names, replaced_class.__name__: program}
-        return self._execute(program, self._given_names)
+        if self._given_names.keys().isdisjoint(self.exercise.nodes):
+            return self._execute(program, dict(self._given_names))
+        # A given node runs the program's classes, so the two must share their globals.
+        return self._execute(program, self._execute(self.given, dict(self._given_names)))
 
     def node(self, program: Variant, name: str | None = None) -> type[Node]:
         """Return a program's class `name`, by default the first that the exercise asks for."""
@@ -229,9 +232,8 @@ class MutationSuite:
         parts = sorted(self.exercise.parts, key=lambda part: part.name not in likely)
         return all(part.judge(judge, range(first, first + part.runs)).passed for part in parts)
 
-    def _execute(self, source: str, names: Mapping[str, Any]) -> dict[str, Any]:
-        """Run source code in a copy of `names`, and return that namespace."""
-        namespace = dict(names)
+    def _execute(self, source: str, namespace: dict[str, Any]) -> dict[str, Any]:
+        """Run source code in a namespace, and return that namespace."""
         filename = f"<cell {zlib.crc32(source.encode()):08x}>"
         # Register the source, so that tracebacks and feedback can quote its lines.
         linecache.cache[filename] = len(source), None, source.splitlines(keepends=True), filename

@@ -59,6 +59,7 @@ def executed_program(lab: Lab, names: Sequence[str], notebook: dict[str, Any]) -
     """
     executed = executed_cells(notebook)
     program, definitions = assemble(lab, names, executed, saved=False)
+    names = program.names
     selected_statements = definitions.select(names)
 
     # A name that is read but defined nowhere may belong to a cell that does not compile.

@@ -10,6 +10,7 @@ may add fields to the given messages; their other changes to given code are not 
 from __future__ import annotations
 
 import ast
+import builtins
 import json
 import re
 from collections.abc import Iterator, Sequence
@@ -42,7 +43,7 @@ class Program:
     Attributes:
         cells: The label and the source of each cell, in the order in which they run.
         given: The labels of the cells that are the course's own.
-        names: The names that the lab needs.
+        names: The names that the lab needs from the learner.
         missing: The names that the lab needs but the notebook does not define.
         objections: Why the learner's changes to given messages are not allowed.
         notes: Other things that the learner should know.
@@ -87,6 +88,7 @@ def assemble(
     source = given_source(lab)
     given = statements(source)
     names_in_given = {name for statement in given for name in statement.binds}
+    names = [name for name in _with_hosted_names(names, given) if name not in names_in_given]
     program = Program(cells=[(GIVEN_LABEL, source)], given=[GIVEN_LABEL], names=names)
 
     given_code = _GivenCodeFilter(program, given, notebook)
@@ -113,6 +115,13 @@ def assemble(
         used_names = {name for statement in selected for name in statement.reads} - names_in_given
         program.compile_errors = _compile_errors(notebook, used_names.union(names))
     return program, definitions
+
+
+def _with_hosted_names(names: Sequence[str], given: Sequence[Statement]) -> list[str]:
+    """Add the names that are read by the given nodes among `names`, which run a learner's class."""
+    hosts = [statement for statement in given if not statement.binds.isdisjoint(names)]
+    read_names = {name for host in hosts for name in host.reads}
+    return [*names, *sorted(read_names.difference(names, vars(builtins)))]
 
 
 def _compile_errors(notebook: Sequence[Cell], names: set[str]) -> list[str]:
@@ -175,7 +184,6 @@ class _GivenCodeFilter:
             for name, statement in self._latest_definitions.items()
             if statement in self._copies_of_given
         }
-        restored_names -= set(self._program.names)
         for statement in self._statements:
             if isinstance(statement.code, FunctionOrClass) and statement.binds <= restored_names:
                 self.ignored.add(statement)
@@ -186,7 +194,7 @@ class _GivenCodeFilter:
         for statement in self._given:
             if isinstance(statement.code, _Definition) and "earlier" not in statement.eager:
                 protected_names |= statement.binds
-        protected_names -= {*self._program.names, *self._messages}
+        protected_names -= set(self._messages)
         edited_names = sorted(name for name in protected_names if self._uses_learners_version(name))
 
         for statement in self._statements:

@@ -157,7 +157,7 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
 
 def _reject_without_running(exercise: Exercise, program: Program) -> JudgingSummary | None:
     """Return the outcome of a program that is empty or too long, and otherwise None."""
-    if len(program.missing) == len(exercise.nodes):
+    if len(program.missing) == len(program.names):
         if program.compile_errors:
             return JudgingSummary(DOES_NOT_LOAD, program.compile_errors[0])
         message = f"the notebook does not define {' or '.join(program.missing)}"
