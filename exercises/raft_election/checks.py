@@ -88,7 +88,9 @@ MODEL = SystemModel(
     assumptions=Assumptions(
         requirements=(
             f"A leader must step down within {STEP_DOWN_TIME:g} s once it can exchange messages "
-            "with a server of a later term."
+            "with a server of a later term. Liveness is required only of a majority whose servers "
+            "all reach each other, and reach no other running server. For example, while only the "
+            "link between two servers is cut, these two may keep deposing each other."
         ),
         adversary=(REPEATED_ATTACKS,),
     ),
@@ -138,6 +140,8 @@ def _too_many_heartbeats(past: Past, message: Envelope) -> Violation | None:
         return None  # it reacts to a duplicate, of which the network may make any number
     leader = message.sender
     follower = message.receiver
+    if past.state[follower]["role"] == "leader":
+        return None  # it also answers that leader's heartbeats, and other rules report the rival
     messages = past.memory[leader, follower, past.state[leader]["term"], past.period.since]
     messages.append(message)
     if len(messages) <= MAX_HEARTBEATS or past.now >= messages[0].time + RATE_WINDOW:
@@ -258,6 +262,16 @@ def _reached_by_leader(s: Scenario) -> list[str]:
     """Return the servers that the leader can reach, or all of them if there is no leader."""
     leader = s.leader()
     return [server for server in s.nodes() if leader is None or s.connected(leader, server)]
+
+
+def first_election(s: Scenario) -> None:
+    """Without faults, the servers elect a leader. The run ends before anybody could depose it."""
+    _wait_for_successor(s, old_leader=None)
+
+
+def heartbeats(s: Scenario) -> None:
+    """Without faults, the leader stays in office."""
+    settle(s, watch=ELECTION_TIME)
 
 
 def quiet(s: Scenario) -> None:
@@ -508,9 +522,32 @@ exercise = Exercise(
     nodes=("Raft",),
     parts=(
         Part(
+            "votes",
+            "A candidate leads only with the votes of a majority",
+            points=0.5,
+            scenario=first_election,
+            rules=RULES,
+            size=(3, 4, 5),
+            runs=12,
+        ),
+        Part(
+            "heartbeats",
+            "Without faults, the leader stays in office",
+            points=0.5,
+            scenario=heartbeats,
+            rules=RULES,
+        ),
+        Part(
+            "minority",
+            "A minority elects no leader, and an old leader steps down",
+            points=1.5,
+            scenario=minority,
+            rules=RULES,
+        ),
+        Part(
             "quiet",
             "With any one server down, the others elect and keep a leader, also after a restart",
-            points=1.5,
+            points=1,
             scenario=quiet,
             rules=RULES,
             size=(3, 4),
@@ -519,15 +556,8 @@ exercise = Exercise(
         Part(
             "succession",
             "When the leader crashes, the others elect another",
-            points=1.5,
+            points=1,
             scenario=successions,
-            rules=RULES,
-        ),
-        Part(
-            "minority",
-            "A minority elects no leader, and an old leader steps down",
-            points=1.5,
-            scenario=minority,
             rules=RULES,
         ),
         Part("memory", "A vote survives a crash", points=1.5, scenario=memory, rules=RULES, runs=8),

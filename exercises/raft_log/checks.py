@@ -6,8 +6,9 @@ Source: Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and Figure 2.
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import count
 from typing import Any
 
@@ -27,8 +28,10 @@ from labkit.authoring import (
     SystemModel,
     Until,
     attack_models,
+    brief,
     is_old,
     is_wide,
+    show,
     shows_attributes,
     traffic_limit,
 )
@@ -57,6 +60,10 @@ OLD_COMMANDS = Range(5, 50)  # fewer in an old run, because every step costs mor
 WIDE_ATTACK = 1.5  # seconds
 # How many leaders an old run deposes in the end, so that a server leads many times in one boot.
 OLD_SUCCESSIONS = 9
+# The commands of the parts that follow a few entries on their way. A store's commands are dicts.
+FEW_COMMANDS = ("milk", "eggs", {"item": "tea"})
+# Seconds for which those parts go on, so that a few more heartbeats can undo or repeat something.
+AFTERMATH = 0.2
 
 MODEL = replace(
     election.MODEL,
@@ -216,6 +223,107 @@ class Workload:
             server = rng.choice(self.self_declared_leaders() or s.nodes())
             for _ in range(size):
                 self.propose(server, rng.choice(COMMAND_MIX))
+
+
+def _first_stable_leader(s: Scenario) -> str:
+    """Wait until the first election is over, and return the leader."""
+    # The wait outlasts the deadline of the rule on a stable leader, which explains more.
+    wait_for_leader = partial(
+        s.wait_until, s.leader, ELECTION_TIME + 0.1, expecting="the servers elect a leader"
+    )
+    wait_for_leader()
+    s.wait(election.WATCH_TIME)  # a rival that has not yet heard of the winner may still depose it
+    return str(wait_for_leader())
+
+
+def _request_index(s: Scenario, server: str, command: Any) -> Any:
+    """Propose a command, and return the index in the reply."""
+    # A server that uses `receive` replies with `send`, which does not complete the client's call.
+    is_answered = s.sends("Proposed")
+    Workload(s).propose(server, command)
+    reply = s.wait_until(is_answered, RETRY_TIMEOUT, expecting="the server replies to Propose")
+    return reply["index"]
+
+
+def _propose_to_leader(s: Scenario, leader: str, command: Any) -> int:
+    """Propose a command that must be accepted, and return its index."""
+    index = _request_index(s, leader, command)
+    assert isinstance(index, int), f"{leader} is the leader, but gave {command!r} no index"
+    return index
+
+
+def _propose_to_follower(s: Scenario, follower: str) -> None:
+    """Propose a command that must be refused."""
+    index = _request_index(s, follower, "jam")
+    assert index is None, f"{follower} is not the leader, but gave 'jam' the index {index}"
+
+
+def _wait_for_all(s: Scenario, condition: Callable[[Fields], bool], outcome: str) -> None:
+    """Wait until the leader's state meets a condition, and then until the followers' states do."""
+    leader = s.leader() or s.nodes()[0]
+    s.wait_until(
+        lambda: condition(s.state(leader)),
+        APPLY_TIME,
+        expecting=f"the leader {outcome}",
+        waiting=[leader],
+    )
+    s.wait_until(
+        lambda: all(condition(s.state(server)) for server in s.nodes()),
+        APPLY_TIME,
+        expecting=f"every follower {outcome}",
+        waiting=[leader],
+    )
+
+
+def proposals(s: Scenario) -> None:
+    """The leader accepts commands, and a follower refuses one. Nothing has to be replicated."""
+    leader = _first_stable_leader(s)
+    for command in FEW_COMMANDS:
+        _propose_to_leader(s, leader, command)
+    _propose_to_follower(s, s.others(leader)[0])
+
+
+def _replicate_few_commands(s: Scenario) -> int:
+    """Get commands into the log of every server, and return the index of the last one."""
+    leader = _first_stable_leader(s)
+    indexes = [_propose_to_leader(s, leader, command) for command in FEW_COMMANDS]
+    last_index = indexes[-1]
+    _wait_for_all(s, lambda state: len(state["log"]) >= last_index, "stores the new entries")
+    return last_index
+
+
+def copies(s: Scenario) -> None:
+    """The leader's entries reach every follower, and stay there. Nothing has to be committed."""
+    _replicate_few_commands(s)
+    s.wait(AFTERMATH)
+
+
+def commits(s: Scenario) -> None:
+    """Every server learns that the entries are committed. Nothing has to be applied."""
+    index = _replicate_few_commands(s)
+    _wait_for_all(
+        s, lambda state: state["commit_index"] >= index, "raises its commit_index to the last entry"
+    )
+    s.wait(AFTERMATH)
+
+
+def service(s: Scenario) -> None:
+    """A service uses the methods `propose` and `apply`, as the stores of the later labs do."""
+    leader = _first_stable_leader(s)
+    _propose_to_follower(s, s.others(leader)[0])
+    accepted = [[_propose_to_leader(s, leader, command), command] for command in FEW_COMMANDS]
+    _wait_for_all(
+        s,
+        lambda state: len(state["executed"]) >= len(accepted),
+        "calls self.apply for each command",
+    )
+    s.wait(AFTERMATH)
+    for server in s.nodes():
+        executed = s.state(server)["executed"]
+        assert executed == accepted, (
+            f"{server} called apply with {brief(show(executed))}, but the leader accepted "
+            f"{show(accepted)}"
+        )
 
 
 def quiet(s: Scenario) -> None:
@@ -537,8 +645,41 @@ COST = Measure(
 
 exercise = Exercise(
     title="Log replication with Raft",
-    nodes=("Raft",),
+    nodes=("Raft", "ServiceOnRaft"),
     parts=(
+        Part(
+            "elections",
+            "Elections work as in the lab raft-election",
+            points=1,
+            scenario=elections,
+            rules=RULES,
+            runs=15,
+        ),
+        Part(
+            "proposals",
+            "Only the leader accepts a command, and appends it to its log",
+            points=0.5,
+            scenario=proposals,
+            rules=COMMON_RULES,
+            size=3,
+            runs=2,
+        ),
+        Part(
+            "copies",
+            "The followers store the leader's entries",
+            points=0.5,
+            scenario=copies,
+            rules=COMMON_RULES,
+            size=3,
+        ),
+        Part(
+            "commits",
+            "An entry that a majority holds is committed, and every server learns of it",
+            points=0.5,
+            scenario=commits,
+            rules=COMMON_RULES,
+            size=(5, 4),
+        ),
         Part(
             "quiet",
             "Every server applies every command, with few messages",
@@ -550,12 +691,13 @@ exercise = Exercise(
             pays_for=(election.few_heartbeats, rules.no_resending),
         ),
         Part(
-            "elections",
-            "Elections work as in the lab raft-election",
+            "service",
+            "A service can call `propose`, and replace `apply`",
             points=1,
-            scenario=elections,
-            rules=RULES,
-            runs=15,
+            scenario=service,
+            rules=(),
+            roles=dict.fromkeys(("n1", "n2", "n3"), "ServiceOnRaft"),
+            runs=2,
         ),
         Part(
             "followers",
@@ -568,37 +710,37 @@ exercise = Exercise(
         Part(
             "leaders",
             "Leaders crash, and no committed entry is lost",
-            points=2,
+            points=1.5,
             scenario=leaders,
+            rules=RULES,
+        ),
+        Part(
+            "restarts",
+            "All servers restart, and nothing is lost",
+            points=1.5,
+            scenario=restarts,
             rules=RULES,
         ),
         Part(
             "comeback",
             "A partitioned leader returns with uncommitted entries",
-            points=2,
+            points=1.5,
             scenario=comeback,
-            rules=RULES,
-        ),
-        Part(
-            "repair",
-            "A badly diverged log is repaired in a few round trips",
-            points=2,
-            scenario=repair,
-            rules=(*RULES, rules.fast_repair),
-        ),
-        Part(
-            "restarts",
-            "All servers restart, and nothing is lost",
-            points=2,
-            scenario=restarts,
             rules=RULES,
         ),
         Part(
             "figure 8",
             "An entry from an earlier term is not committed by counting replicas",
-            points=2,
+            points=1.5,
             scenario=figure_8,
             rules=RULES,
+        ),
+        Part(
+            "repair",
+            "A badly diverged log is repaired in a few round trips",
+            points=1.5,
+            scenario=repair,
+            rules=(*RULES, rules.fast_repair),
         ),
         Part(
             "late replies",

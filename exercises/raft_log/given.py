@@ -46,3 +46,18 @@ class Propose(Message):  # a client asks a server to append a command
 class Proposed(Message):
     # the reply: the command's index if it commits, or None if this server is not the leader
     index: int | None
+
+
+class ServiceOnRaft(Node):
+    """Uses your Raft as a store will: it calls `propose`, and replaces `apply`."""
+
+    def start(self):
+        self.executed = []
+        self.raft = self.part("raft", Raft, apply=self.apply)
+
+    @on(Propose)
+    def propose(self, msg, sender):
+        return Proposed(index=self.raft.propose(msg.command))
+
+    def apply(self, index, command):
+        self.executed.append((index, command))

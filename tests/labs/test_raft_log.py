@@ -2,7 +2,11 @@
 
 import pytest
 
-from tests.harness.suites import lab_suite
+from labkit.course.program.assembly import saved_program
+from labkit.grade.judging.remote_cluster import builder
+from labkit.grade.sandboxing.processes import Child
+from labkit.grade.sandboxing.sandbox import probe
+from tests.harness.suites import COURSE, lab_suite
 
 
 @pytest.mark.usefixtures("slow")
@@ -15,3 +19,21 @@ def test_a_follower_may_crash_just_after_it_has_saved_a_later_leaders_entries() 
     last_write = run.trace[crash.seq - 1]
     assert (last_write.node, len(last_write.data["log"])) == ("n1", 1)
     assert run.violation is None
+
+
+def test_the_given_service_needs_the_learners_raft_and_cannot_be_replaced() -> None:
+    cell = {"cell_type": "code", "source": "class ServiceOnRaft(Node):\n    pass"}
+    program = saved_program(COURSE.lab("raft-log"), ["ServiceOnRaft"], {"cells": [cell]})
+    assert program.missing == program.names == ["Raft"]
+    assert not program.own
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_the_given_service_runs_the_learners_raft_in_the_sandbox() -> None:
+    suite = lab_suite("raft-log")
+    answer = str(suite.correct["correct/one-coroutine-that-receives"])
+    cells = [("given", suite.given), ("solution", answer)]
+    with Child(cells, suite.exercise.nodes, probe(), given=["given"]) as child:
+        child.load()
+        (part,) = suite.only(["service"]).evaluate(builder(child), [0]).parts
+    assert part.passed, part.message
