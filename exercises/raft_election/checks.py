@@ -264,13 +264,21 @@ def _reached_by_leader(s: Scenario) -> list[str]:
     return [server for server in s.nodes() if leader is None or s.connected(leader, server)]
 
 
+def _maybe_crash_first_server(s: Scenario) -> None:
+    """Crash n1 in half of the runs, so that an election can rely neither on it nor on all votes."""
+    if s.draw(is_one_down=(False, True)):
+        s.crash(s.nodes()[0])
+
+
 def first_election(s: Scenario) -> None:
-    """Without faults, the servers elect a leader. The run ends before anybody could depose it."""
+    """The servers elect a leader. The run ends before anybody could depose it."""
+    _maybe_crash_first_server(s)
     _wait_for_successor(s, old_leader=None)
 
 
 def heartbeats(s: Scenario) -> None:
-    """Without faults, the leader stays in office."""
+    """The servers elect a leader, and keep it."""
+    _maybe_crash_first_server(s)
     settle(s, watch=ELECTION_TIME)
 
 
@@ -532,7 +540,7 @@ exercise = Exercise(
         ),
         Part(
             "heartbeats",
-            "Without faults, the leader stays in office",
+            "A leader stays in office while it works",
             points=0.5,
             scenario=heartbeats,
             rules=RULES,
@@ -573,4 +581,11 @@ exercise = Exercise(
             points=2.5, model=MODEL, workload=adversary, rules=RULES, runs=462, strict_runs=28
         ),
     ),
+    stages={
+        "a leader without votes": ("votes",),
+        "elections that never end": ("heartbeats",),
+        "an old leader that returns": ("minority",),
+        "a server that restarts": ("quiet", "succession", "memory"),
+        "votes that arrive twice or late": ("echoes",),
+    },
 )

@@ -60,8 +60,9 @@ OLD_COMMANDS = Range(5, 50)  # fewer in an old run, because every step costs mor
 WIDE_ATTACK = 1.5  # seconds
 # How many leaders an old run deposes in the end, so that a server leads many times in one boot.
 OLD_SUCCESSIONS = 9
-# The commands of the parts that follow a few entries on their way. A store's commands are dicts.
-FEW_COMMANDS = ("milk", "eggs", {"item": "tea"})
+# The commands of the parts that follow a few entries on their way. A store's commands are dicts,
+# and 0 is easily mistaken for a no-op.
+FEW_COMMANDS = ("milk", 0, {"item": "tea"})
 # Seconds for which those parts go on, so that a few more heartbeats can undo or repeat something.
 AFTERMATH = 0.2
 
@@ -692,7 +693,7 @@ exercise = Exercise(
         ),
         Part(
             "service",
-            "A service can call `propose`, and replace `apply`",
+            "A service can call propose, and replace apply",
             points=1,
             scenario=service,
             rules=(),
@@ -758,4 +759,15 @@ exercise = Exercise(
             strict_runs=14,
         ),
     ),
+    stages={
+        "messages with new fields": ("elections",),
+        "a command from a client": ("proposals",),
+        "copies on the followers": ("copies",),
+        "entries that are committed": ("commits",),
+        "commands that take effect": ("quiet", "service"),
+        "a follower that restarts": ("followers",),
+        "a change of leader": ("leaders", "restarts", "comeback", "figure 8"),
+        "a repair that takes too long": ("repair",),
+        "replies from an earlier term": ("late replies",),
+    },
 )

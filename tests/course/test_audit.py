@@ -23,6 +23,7 @@ from tests.harness.suites import lab_suite
 
 VOTE_CONDITION = "and self.voted_for in (None, msg.candidate)"
 RAFT = lab_suite("raft-election")
+UNSTAGED = replace(RAFT.exercise, stages={})  # for tests that replace its parts
 VOTES_TWICE = Mutant(
     "votes twice",
     RAFT.solution.replace(VOTE_CONDITION, ""),
@@ -75,7 +76,7 @@ def test_audit_reports_a_mutant_that_is_not_caught_as_expected(
 
 def with_rule(rule: Rule, *mutants: Mutant, **options: Any) -> MutationSuite:
     quiet = replace(RAFT.part("quiet"), scenario=lambda s: s.wait(0.5), rules=(rule,), runs=4)
-    exercise = replace(RAFT.exercise, parts=(quiet,))
+    exercise = replace(UNSTAGED, parts=(quiet,))
     return MutationSuite(
         exercise, RAFT.given, RAFT.solution, mutants=mutants, stub=SILENT, **options
     )
@@ -98,7 +99,7 @@ def test_a_bound_that_the_adversary_never_approaches_is_the_authors_problem(
     monkeypatch.delenv("LABKIT_ADVERSARY_RUNS", raising=False)
     model = SystemModel(faults=(Pauses(up_to=20.0),))
     adversary = Adversary(1, model, lambda s: s.attack(seconds=0.2), (), runs=50)
-    exercise = replace(RAFT.exercise, parts=(adversary,), model=model)
+    exercise = replace(UNSTAGED, parts=(adversary,), model=model)
     suite = MutationSuite(exercise, RAFT.given, RAFT.solution, stub="class Raft(Nod): pass")
     (problem,) = audit(suite, range(1)).problems
     assert problem.startswith("in the adversary's 50 runs, the longest pause was 0.")
@@ -176,7 +177,7 @@ def test_a_counterexample_that_the_reference_fails_too_is_reported(
     quiet = replace(RAFT.part("quiet"), rules=(unfair,))
     mutant = replace(VOTES_TWICE, loses={"quiet": "Silence"})
     suite = MutationSuite(
-        replace(RAFT.exercise, parts=(quiet,)),
+        replace(UNSTAGED, parts=(quiet,)),
         RAFT.given,
         RAFT.solution,
         mutants=[mutant],
@@ -205,7 +206,7 @@ def test_soak_test_reports_each_window_that_an_unlucky_run_lowers() -> None:
     measure = Measure(
         "cost", "coins", lambda trace: 3.0 if trace.seed == 5 else 1.0, full=1.5, none=4
     )
-    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=measure, runs=2),))
+    exercise = replace(UNSTAGED, parts=(replace(RAFT.part("quiet"), measure=measure, runs=2),))
     (outcome,) = outcomes(MutationSuite(exercise, RAFT.given, RAFT.solution), REFERENCE, range(10))
     assert set(outcome.failures) == {4, 5}
     assert "at worst 2 coins" in outcome.margin
@@ -214,7 +215,7 @@ def test_soak_test_reports_each_window_that_an_unlucky_run_lowers() -> None:
 @pytest.mark.usefixtures("slow")
 def test_soak_test_records_a_scenario_error_by_seed_and_continues() -> None:
     broken = replace(RAFT.part("quiet"), scenario=lambda s: [1, 3].index(s.cluster.seed), rules=())
-    suite = MutationSuite(replace(RAFT.exercise, parts=(broken,)), RAFT.given, RAFT.solution)
+    suite = MutationSuite(replace(UNSTAGED, parts=(broken,)), RAFT.given, RAFT.solution)
     (outcome,) = outcomes(suite, REFERENCE, range(4))
     assert set(outcome.failures) == {0, 2}
     assert "the scenario or a rule raises ValueError" in outcome.failures[2]
@@ -236,7 +237,7 @@ def test_a_mutant_that_only_the_default_seeds_catch_is_reported() -> None:
     measure = Measure(
         "cost", "coins", lambda trace: 9.0 if trace.seed < 4 else 1.0, full=1.25, none=4
     )
-    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), measure=measure),))
+    exercise = replace(UNSTAGED, parts=(replace(RAFT.part("quiet"), measure=measure),))
     suite = MutationSuite(
         exercise, RAFT.given, RAFT.solution, mutants=[Mutant("lucky", RAFT.solution, {"quiet": ""})]
     )
@@ -301,6 +302,6 @@ def test_an_exception_in_a_node_is_reported_even_if_the_scenario_then_raises_one
         cluster.run(0.1)
         cluster.crash([id for id in cluster.ids if cluster.up(id)][0])  # noqa: RUF015
 
-    exercise = replace(RAFT.exercise, parts=(replace(RAFT.part("quiet"), scenario=drive),))
+    exercise = replace(UNSTAGED, parts=(replace(RAFT.part("quiet"), scenario=drive),))
     (result,) = exercise.evaluate(RAFT.build(SILENT.replace("pass", "1 / 0"))).parts
     assert result.points == 0 and "ZeroDivisionError" in result.message

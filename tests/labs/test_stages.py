@@ -69,6 +69,8 @@ def test_the_stages_cover_all_scripted_parts_and_each_has_its_check(lab: str) ->
 def test_the_starter_runs_and_earns_nothing(lab: str) -> None:
     result = lab_suite(lab).judge(program_after(lab, 0))
     assert result.score == 0, result_text(result)
+    if cells.continued_lab(cells.read(COURSE.lab(lab).solved)):
+        return  # It has no starter, and the earlier lab's answer does not know its messages.
     assert "No exceptions" not in [part.cause[0] for part in result.parts if part.cause]
 
 

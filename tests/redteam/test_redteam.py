@@ -26,7 +26,7 @@ WHOLE = load(EXERCISE)
 WHOLE = replace(
     WHOLE, parts=(*(replace(part, runs=1) for part in WHOLE.parts[:-1]), WHOLE.parts[-1])
 )
-QUIET = replace(WHOLE, parts=WHOLE.parts[:1])  # one run of one part is enough to be attacked in
+QUIET = WHOLE.only("quiet")  # one run of one part is enough to be attacked in
 SHORT = SubmissionLimits(event_cpu=0.5, event_wall=1.5)
 
 
@@ -226,7 +226,7 @@ def test_earned_points_are_kept_when_the_budget_is_used_up() -> None:
     )
     assert outcome.result is not None and outcome.status == "timeout"
     assert len(outcome.result.parts) == len(WHOLE.parts)
-    assert score(outcome) == QUIET.max and "processor time" in outcome.message
+    assert score(outcome) == WHOLE.parts[0].points and "processor time" in outcome.message
     assert outcome.cpu < 10
 
 

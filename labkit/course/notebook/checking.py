@@ -370,7 +370,7 @@ def submit(name: str, file: str | Path | None = None) -> ExerciseResult | Card:
     program = saved_program(lab, exercise.nodes, _read_submission(path, lab))
     notes = [*file_notes, *program.objections]
     notes += [f"the saved file does not define {missing}" for missing in program.missing]
-    if len(program.missing) == len(program.names):
+    if program.is_empty:
         reasons = "; ".join([notes[-1], *program.notes, *file_notes])
         raise CourseError(
             f"{path} contains no solution: {reasons}. Save the notebook, and run this cell again."

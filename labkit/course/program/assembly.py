@@ -62,6 +62,11 @@ class Program:
     compile_errors: list[str] = field(default_factory=list)
 
     @property
+    def is_empty(self) -> bool:
+        """Whether the notebook defines none of the names that the lab needs."""
+        return bool(self.missing) and len(self.missing) == len(self.names)
+
+    @property
     def own(self) -> list[str]:
         """The sources of the learner's cells."""
         return [source for label, source in self.cells if label not in self.given]

@@ -120,7 +120,7 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
     except RecursionError:
         return GradingResult(Grade(status=DOES_NOT_LOAD, message="its code is nested too deeply"))
 
-    outcome = _reject_without_running(exercise, program)
+    outcome = _reject_without_running(program)
     if outcome is None and sandbox.confined:
         outcome = run(exercise, program, sandbox, job.secret, limits)
     elif outcome is None:
@@ -155,9 +155,9 @@ def grade(job: Job, sandbox: Sandbox, limits: SubmissionLimits | None = None) ->
     )
 
 
-def _reject_without_running(exercise: Exercise, program: Program) -> JudgingSummary | None:
+def _reject_without_running(program: Program) -> JudgingSummary | None:
     """Return the outcome of a program that is empty or too long, and otherwise None."""
-    if len(program.missing) == len(program.names):
+    if program.is_empty:
         if program.compile_errors:
             return JudgingSummary(DOES_NOT_LOAD, program.compile_errors[0])
         message = f"the notebook does not define {' or '.join(program.missing)}"
