@@ -1,5 +1,6 @@
 """The given cells of raft-election.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages. Click here to read them.
 from labkit import Cluster, Message, Node, on
 
 

@@ -668,7 +668,7 @@ exercise = Exercise(
         Part(
             "copies",
             "The followers store the leader's entries",
-            points=0.5,
+            points=1,
             scenario=copies,
             rules=COMMON_RULES,
             size=3,
@@ -694,7 +694,7 @@ exercise = Exercise(
         Part(
             "service",
             "A service can call propose, and replace apply",
-            points=1,
+            points=0.5,
             scenario=service,
             rules=(),
             roles=dict.fromkeys(("n1", "n2", "n3"), "ServiceOnRaft"),

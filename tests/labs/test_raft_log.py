@@ -6,6 +6,7 @@ from labkit.course.program.assembly import saved_program
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
+from tests.harness.courses import notebook
 from tests.harness.suites import COURSE, lab_suite
 
 
@@ -37,3 +38,14 @@ def test_the_given_service_runs_the_learners_raft_in_the_sandbox() -> None:
         child.load()
         (part,) = suite.only(["service"]).evaluate(builder(child), [0]).parts
     assert part.passed, part.message
+
+
+@pytest.mark.usefixtures("slow")
+def test_the_given_service_runs_the_notebooks_latest_raft() -> None:
+    suite = lab_suite("raft-log")
+    with notebook() as session:
+        session.run(suite.given)
+        session.run(suite.wrong("never-calls-apply"))
+        assert not session.run('check("raft-log", part="service")').passed
+        session.run(suite.solution)
+        assert session.run('check("raft-log", part="service")').passed

@@ -55,7 +55,7 @@ def replay(names):
             "applied": caption_commit,
             "role": caption_leader,
             "crash": "The leader crashes.",
-            "restart": "{node} restarts, and has missed a command.",
+            "start": "{node} restarts, and has missed a command.",
             "drop": "",
         },
     )
