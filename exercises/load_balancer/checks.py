@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from functools import partial
 from itertools import cycle, permutations
-from typing import Any
+from typing import Any, Literal
 
 from labkit.authoring import (
     REPEATED_ATTACKS,
@@ -45,6 +45,9 @@ REPLY_DEADLINE = 3.0  # seconds in which an order is answered while one server i
 # The deadline after any faults have ended. Retries can sustain an overload for several seconds.
 RECOVERY_DEADLINE = 15.0
 OVERLOAD_DEADLINE = 1.0  # seconds that a client waits in an overload
+# The deadline when several balancers overload the servers. It leaves time for several retries, so
+# that only a balancer that does not recover misses it.
+STORM_DEADLINE = 45.0
 MAX_FAULT_SECONDS = 3.0
 SERVER_FAULTS = ("crash", "slow", "full")
 SLOW_SERVER_DELAY = 0.4  # seconds; an order usually takes 0.1 s
@@ -110,9 +113,10 @@ MODEL = SystemModel(
     assumptions=Assumptions(
         cluster="The servers may differ in speed.",
         workload=(
-            "In some parts, more orders arrive than the servers can handle. An operator may remove "
-            "servers and add them again at any time and in any order, but at least three always "
-            "remain."
+            "While no server is faulty, up to three times as many orders as the servers can "
+            "handle may arrive for 5 s, with or without their clients' names. An operator may "
+            "remove servers and add them again at any time and in any order, but at least three "
+            "always remain."
         ),
         requirements=(
             "A balancer must not reject an order while some healthy server has fewer than "
@@ -150,9 +154,22 @@ def run_load(
     s.wait(seconds)
 
 
+def run_overload(s: Scenario, clients: Literal["anonymous", "named", "one very busy"]) -> None:
+    """Run for five seconds with twice as many orders as four ordinary servers complete."""
+    client_count = 0 if clients == "anonymous" else 30
+    star_share = 0.7 if clients == "one very busy" else 0.0
+    run_load(s, 5.0, rate=80.0, regulars=client_count, star=star_share)
+
+
 def drain(s: Scenario, seconds: float) -> None:
     """Run without new orders."""
     run_load(s, seconds, rate=0.0)
+
+
+def slow_down_two_servers(s: Scenario) -> None:
+    """Make two servers take three times as long for each order."""
+    for server in s.random.sample(s.nodes("Server"), 2):
+        tell(s, server, "Pace", times=3.0)
 
 
 def quiet(s: Scenario) -> None:
@@ -166,10 +183,18 @@ def unequal(s: Scenario) -> None:
 
     Together, the servers are busy two thirds of the time.
     """
-    for server in s.random.sample(s.nodes("Server"), 2):
-        tell(s, server, "Pace", times=3.0)
+    slow_down_two_servers(s)
     run_load(s, 15.0, rate=18.0)
     drain(s, 20.0)
+
+
+def one_fault(s: Scenario) -> None:
+    """One server has a fault, under a load that the others can carry."""
+    run_load(s, 0.5, rate=24.0)
+    server = s.random.choice(s.nodes("Server"))
+    s.spawn(temporary_fault(s, server, s.draw(fault=SERVER_FAULTS), MAX_FAULT_SECONDS))
+    s.wait(MAX_FAULT_SECONDS)
+    drain(s, REPLY_DEADLINE + 0.1)
 
 
 def trouble(s: Scenario) -> None:
@@ -212,16 +237,30 @@ def rush(s: Scenario) -> None:
 
     In half of the runs, each server has had a fault before, which must leave no trace.
     """
-    if s.draw(has_earlier_faults=(False, True)):
+    has_earlier_faults, clients = s.draw(
+        has_earlier_faults=(False, True), clients=("anonymous", "one very busy")
+    )
+    if has_earlier_faults:
         run_load(s, 0.5, rate=12.0)
         for server, kind in zip(s.others(among=s.nodes("Server")), cycle(SERVER_FAULTS)):
             s.spawn(temporary_fault(s, server, kind, seconds=1.5))
             s.wait(MAX_FAULT_SECONDS)
         drain(s, READMIT_TIME)
     run_load(s, 1.0, rate=20.0)
-    run_load(s, 5.0, rate=80.0)
+    run_overload(s, clients)
     run_load(s, 4.0, rate=20.0)
     drain(s, OVERLOAD_DEADLINE + 0.5)
+
+
+def shared_rush(s: Scenario) -> None:
+    """Several balancers overload the servers, so the queues are longer than any of them knows."""
+    clients, has_slow_servers = s.draw(
+        clients=("named", "one very busy", "anonymous"), has_slow_servers=(True, False)
+    )
+    if has_slow_servers:
+        slow_down_two_servers(s)
+    run_overload(s, clients)
+    drain(s, STORM_DEADLINE + 0.1)
 
 
 def operator(s: Scenario, changes: int) -> Activity:
@@ -259,8 +298,8 @@ TAIL = Measure(
     full=2,
     none=2.7,
     statement=(
-        "Four servers get 18 orders per second, which is two thirds of their capacity. Two of them "
-        "take three times as long as the others. An order that is rejected counts as "
+        "Four servers get 18 anonymous orders per second, which is two thirds of their capacity. "
+        "Two of them take three times as long as the others. An order that is rejected counts as "
         f"{rules.REFUSAL_LATENCY:g} s."
     ),
 )
@@ -271,9 +310,10 @@ LATE = Measure(
     full=44,
     none=60,
     statement=(
-        "Four servers get 80 orders per second, which is twice their capacity, for 5 s. For "
-        "another 5 s they get 20 per second. An order counts if it is rejected, or takes more than "
-        f"{OVERLOAD_DEADLINE:g} s."
+        "One balancer with four servers gets 80 orders per second, which is twice their capacity, "
+        "for 5 s. In half of the runs, these orders name their clients, and most come from one "
+        "client. For another 5 s, it gets 20 anonymous orders per second. An order counts if it is "
+        f"rejected, or takes more than {OVERLOAD_DEADLINE:g} s."
     ),
 )
 RETRIES_WHEN_QUIET = few_retries(1.1)
@@ -287,7 +327,7 @@ exercise = Exercise(
         part(
             "spread",
             "Every order is processed once, and equal servers get equal work",
-            1.5,
+            1,
             quiet,
             (answers, rules.spread, RETRIES_WHEN_QUIET, served(REPLY_DEADLINE)),
             pays_for=(RETRIES_WHEN_QUIET,),
@@ -295,15 +335,23 @@ exercise = Exercise(
         part(
             "tail",
             "Some servers are slower, but tail latency stays low",
-            1.5,
+            1,
             unequal,
             (answers, served(20.0)),
             measure=TAIL,
         ),
         part(
-            "trouble",
+            "retry",
             "A server crashes, slows down or fails every order, and no client notices",
-            1.5,
+            1,
+            one_fault,
+            (answers, served(REPLY_DEADLINE)),
+            runs=len(SERVER_FAULTS),
+        ),
+        part(
+            "trouble",
+            "A faulty server gets few orders, until it has recovered",
+            1,
             trouble,
             (answers, served(REPLY_DEADLINE), rules.ejection),
             runs=6,  # one for each ordered pair of faults
@@ -327,11 +375,21 @@ exercise = Exercise(
         part(
             "overload",
             "At twice the servers' capacity, as many orders as possible finish in time",
-            1.5,
+            1,
             rush,
             (answers, RETRIES_IN_A_RUSH),
             pays_for=(RETRIES_IN_A_RUSH,),
             measure=LATE,
+        ),
+        part(
+            "storm",
+            "Three balancers overload the same servers, and every order is still answered",
+            1,
+            shared_rush,
+            (answers, routing, RETRIES_IN_A_RUSH, served(STORM_DEADLINE)),
+            pays_for=(RETRIES_IN_A_RUSH,),
+            roles=roles(4, 3),
+            runs=6,  # one for each kind of clients, with and without slow servers
         ),
         Adversary(
             2.5,
@@ -342,4 +400,12 @@ exercise = Exercise(
             strict_runs=21,
         ),
     ),
+    stages={
+        "one server does all the work": ("spread", "tail"),
+        "a server that fails": ("retry",),
+        "a black hole": ("trouble",),
+        "a basket on one server": ("sticky",),
+        "too many orders": ("overload",),
+        "a retry storm": ("storm",),
+    },
 )

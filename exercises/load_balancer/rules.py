@@ -27,6 +27,9 @@ ANSWERS = ("Done", "Failed", "Busy")
 FAULT_DESCRIPTIONS = {"crash": "is down", "slow": "is slow", "faulty": "fails every order"}
 
 MIN_CAPACITY = 3  # no order may be refused while a healthy server has fewer open orders than this
+# A home with this many open orders may count as full, whatever `room` allows. `room` grows with
+# the queues, so by itself it would force a balancer to fill two slow homes without limit.
+FULL_HOME = 5
 MAX_PILE = 10  # the open orders that a server may have while another one has none
 READMIT_TIME = 3.0  # seconds after its recovery from which a server must be treated as healthy
 READMIT_WINDOW = 2.0  # seconds from then on in which it must get orders
@@ -70,6 +73,7 @@ class Order:
         request: The message from the crowd to a balancer.
         attempts: The balancer's messages to servers.
         replies: For each server, the class of its last reply.
+        unreplied: For each server, how many attempts it has not replied to.
         answers: How many replies the balancer has sent to the crowd.
         open_at: The server whose reply the balancer is waiting for.
     """
@@ -77,6 +81,7 @@ class Order:
     request: Envelope
     attempts: list[Envelope] = field(default_factory=list)
     replies: dict[str, str] = field(default_factory=dict)
+    unreplied: Counter[str] = field(default_factory=Counter)
     answers: int = 0
     open_at: str | None = None
 
@@ -161,6 +166,7 @@ class Orders:
                 self.timed_out_at[order.open_at] = past.now
             self._set_open_at(order, message.receiver)
             order.attempts.append(message)
+            order.unreplied[message.receiver] += 1
             self.attempts += 1
         elif order := self.answered(message):
             self._set_open_at(order, None)
@@ -174,7 +180,9 @@ class Orders:
             self.announced[step.node].append(message["ids"])
         elif is_server(message.sender) and (order := self.of(message)):
             order.replies[message.sender] = message.kind
-            if order.open_at == message.sender:
+            order.unreplied[message.sender] -= 1
+            # A balancer that uses `call` never sees the late reply to an earlier attempt.
+            if order.open_at == message.sender and order.unreplied[message.sender] <= 0:
                 self._set_open_at(order, None)
 
     def _set_open_at(self, order: Order, server: str | None) -> None:
@@ -310,6 +318,9 @@ def _why_unanswered(past: Past, order: Order) -> tuple[str, str, str]:
     fact = f"it was sent to {servers}, most recently at {last_attempt.time:.2f} s"
     if past.crashed.get(last_attempt.receiver, -1.0) >= last_attempt.time or last_attempt.dropped:
         fact += "; that server has crashed"
+    elif not past.faults and len(order.attempts) == 1:
+        hint = f"{last_attempt.receiver} has had no fault. Does it get more work than it can do?"
+        return fact, hint, "long-queue"
     if len(order.attempts) == 1:
         return fact, "It was never retried. How long do you wait for a reply?", "no-timeout"
     return fact, "", "retries-fail"
@@ -393,8 +404,8 @@ def few_retries(ratio: float) -> Rule:
                 hint = "Does the balancer wait for a timeout before it tries another server?"
             return Violation(text, [message.sender], hint, "broadcast", evidence=evidence)
         hint = (
-            "Each retry adds work for servers that may already have too much. What limits the "
-            "retries?"
+            "Each retry adds work for servers that may already have too much. Can an order get "
+            "through a server's queue before its timeout expires?"
         )
         return Violation(text, [message.sender], hint, "retry-storm", evidence=evidence)
 
@@ -532,7 +543,8 @@ def _check_route(past: Past, attempt: Envelope) -> Violation | None:
             hint = "Which server takes the order if a client's home is full?"
             evidence = _cite_attempts(past, server, count=3)
             return Violation(text, [balancer, server], hint, "full", evidence=evidence)
-        capacity = room(sum(open_before[other] for other in servers), len(servers))
+        listed_open = sum(open_before[other] for other in servers)
+        capacity = min(room(listed_open, len(servers)), FULL_HOME)
     usable_servers = [other for other in trusted_servers if open_before[other] < capacity]
     return _check_home(past, attempt, order, usable_servers)
 
