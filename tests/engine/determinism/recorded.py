@@ -65,7 +65,9 @@ def protocols() -> Iterator[tuple[str, Callable[[], str]]]:
 
 
 def alone(program: type[Node], faulty: bool) -> str:
-    cluster = Cluster(program, 4, seed=3, faults=random_faults(3, 4, 2.0) if faulty else None)
+    cluster = Cluster(
+        program, 4, seed=3, faults=random_faults(3, 4, 2.0) if faulty else None, raise_errors=False
+    )
     cluster.run(2.0)
     return cluster.trace.digest()
 
