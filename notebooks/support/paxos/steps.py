@@ -104,6 +104,15 @@ only_what_is_chosen = Rule(
 )
 
 
+@only_what_is_chosen.on_send("Accepted")
+def _note_last_acceptance(past: Past, reply: Envelope) -> None:
+    """Count an acceptor that crashes as it replies, and whose attributes therefore show nothing."""
+    accept = reply.cause
+    if accept is not None and reply.step is not None and reply.step.interrupted:
+        proposal = (accept["n"], repr(accept["value"]))
+        past.memory.setdefault(proposal, set()).add(reply.sender)
+
+
 @only_what_is_chosen.on_change("accepted_n", "chosen")
 def _find_unchosen_value(past: Past, step: Step) -> Violation | None:
     # past.memory maps a proposal, as (number, repr of its value), to the acceptors that took it.
