@@ -121,11 +121,12 @@ class _Resolver:
         return None
 
     def _resolve_anchor(self, page: str, anchor: str) -> str:
-        """Return an anchor as the page spells it. Jupyter keeps capitals, and Sphinx does not."""
+        """Return an anchor as the page spells it. Only Jupyter keeps capitals and punctuation."""
         if not anchor or anchor in self._anchors[page]:
             return anchor
-        if anchor.lower() in self._anchors[page]:
-            return anchor.lower()
+        plain_anchor = re.sub(r"[^\w-]", "", anchor.lower())
+        if plain_anchor in self._anchors[page]:
+            return plain_anchor
         raise _BadLink("leads to no heading or anchor")
 
     def _publish(self, path: str) -> bool:
