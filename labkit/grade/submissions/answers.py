@@ -40,6 +40,11 @@ class BlankAssignment:
         """Return whether a notebook has its own version of a task, in whichever cell."""
         return any(_fills(code, stub) for code in self._own_code(notebook) for stub in self._stubs)
 
+    def has_draft_in(self, notebook: dict[str, Any]) -> bool:
+        """Return whether a notebook defines a task differently, even if gaps remain."""
+        codes = self._own_code(notebook)
+        return any(_redefines(code, stub) for code in codes for stub in self._stubs)
+
     def _own_code(self, notebook: dict[str, Any]) -> Iterator[str]:
         for cell in notebook["cells"]:
             code = cells.source_of(cell).strip()
@@ -50,8 +55,10 @@ class BlankAssignment:
 def _fills(code: str, stub: str) -> bool:
     # The stub of an earlier release also differs from this one, but it has all of its gaps. If this
     # one is a starter, which has no gaps, any gap comes from an earlier release.
-    if count_gaps(code) >= max(count_gaps(stub), 1):
-        return False
+    return count_gaps(code) < max(count_gaps(stub), 1) and _redefines(code, stub)
+
+
+def _redefines(code: str, stub: str) -> bool:
     names = set(_DEFINED_NAME.findall(code))
     # A stub that is nothing but a gap does not say what is to be defined.
     wanted_names = set(_DEFINED_NAME.findall(stub)) or names

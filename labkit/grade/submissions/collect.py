@@ -372,6 +372,7 @@ def _last_answer(
             file.lab == lab,
             is_own,
             not file.unit,
+            blank.has_draft_in(file.notebook),
             blank.is_changed_in(file.notebook),
             ".ipynb" in file.path,
         )

@@ -134,3 +134,5 @@ def test_only_an_edited_starter_is_collected_as_an_answer(course: Course, lab: L
         assert not blank.is_answered_in(notebook_of(source)), source
     for source in (ANSWER, TUNED_STARTER, BROKEN, ANSWER + STARTER):
         assert blank.is_answered_in(notebook_of(source, STARTER)), source
+    assert blank.has_draft_in(notebook_of(OLD_STUB))  # It may be half written.
+    assert not blank.has_draft_in(notebook_of(ANNOTATED_STARTER, "print(1)"))
