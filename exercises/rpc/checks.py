@@ -495,7 +495,7 @@ def _put_long_value(s: Scenario, key: str) -> None:
 RULES = (linearizability, progress, message_rate, state_shrinks)
 
 exercise = Exercise(
-    title="A key-value store that executes each request exactly once",
+    title="A store that executes each request exactly once",
     nodes=("Server", "Client", "StoreNode"),
     parts=(
         Part(

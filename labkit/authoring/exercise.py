@@ -366,6 +366,7 @@ class Exercise:
 
         A violation of cost stops only a long search, because the quick parts may still find a bug.
         A model-checked part is a task of its own, which neither stops another nor is stopped.
+        Stages build on each other, so there a violation stops all later parts.
         """
         if not isinstance(part, Part):
             return False
@@ -375,6 +376,8 @@ class Exercise:
             if not is_reason or not isinstance(failed_part, Part):
                 continue
             if failed_part.classes(self.nodes) & part.classes(self.nodes):
+                return True
+            if self.stages and self.parts.index(failed_part) < self.parts.index(part):
                 return True
         return False
 

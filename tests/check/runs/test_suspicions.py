@@ -5,6 +5,7 @@ import math
 import pytest
 
 from labkit import Cluster, Node
+from labkit.check import Past
 from labkit.protocols.failure_detector.invariants import suspicions
 from exercises.failure_detector.rules import (
     accuracy,
@@ -49,7 +50,7 @@ def test_a_crash_that_is_suspected_in_time_is_detected():
     run = trace((4.0, {"n2"}), crash=3.0)
     assert detected(1.5)(run) is None and accuracy(run) is None
     assert detection_time(run) == pytest.approx(1.0)
-    assert mistakes(run) == 0 and load(run, 0.0, run.now) == 0
+    assert mistakes(run) == 0 and float(load(Past.of(run), 0.0, run.now)) == 0
 
 
 def test_a_crash_that_nobody_suspects_violates_completeness_at_the_deadline():
