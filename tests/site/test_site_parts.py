@@ -43,7 +43,7 @@ def resolved(tmp_path: Path, html: str) -> str:
 @pytest.mark.usefixtures("slow")
 def test_links_lead_to_pages_and_public_files_and_never_to_private_ones(tmp_path: Path) -> None:
     html = (
-        '<a href="../docs/terms.md#Some-term"></a><a href="data.csv"></a>'
+        '<a href="../docs/terms.md#Some:-term"></a><a href="data.csv"></a>'
         '<a href="../solutions/a.ipynb"></a>'
     )
     assert resolved(tmp_path, html) == (
