@@ -156,7 +156,7 @@ def _current_document(cluster: Cluster) -> dict[str, Any]:
 
     now = cluster.now
     trace = Trace(
-        title=cluster.title, seed=cluster.seed, nodes=cluster.ids, edges=cluster.trace.edges
+        title=cluster.title, seed=cluster.seed, nodes=cluster.ids, topology=cluster.trace.topology
     )
     trace.now = now
     for node in cluster.ids:

@@ -16,7 +16,7 @@ from labkit.errors import LabkitError
 def of_part(trace: Trace, part: str) -> Trace:
     """Implement `Trace.part`."""
     part_trace = Trace(
-        title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, edges=trace.edges
+        title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, topology=trace.topology
     )
     part_trace.now = trace.now
     part_trace.programs = trace.programs

@@ -236,7 +236,7 @@ def test_a_topology_limits_the_possible_receivers():
     cluster.run(1.0)
     assert cluster.nodes["n1"].peers == ("n2", "n4")
     assert cluster.nodes["n3"].heard == ("n2", "n4")
-    assert sorted(map(sorted, cluster.trace.edges)) == [
+    assert sorted(map(sorted, cluster.trace.topology.edges)) == [
         ["n1", "n2"],
         ["n1", "n4"],
         ["n2", "n3"],
