@@ -89,6 +89,7 @@ _REPLACEMENTS = {
     "nodes": 'the classes as the program, as in explore({"s": Server, "w1": Worker})',
     "latency": "model=SystemModel(latency=0.01, faults=...)",
     "bandwidth": "model=SystemModel(bandwidth=1e6, faults=...)",
+    "fifo": "model=SystemModel(fifo=True, faults=...)",
     "faults": "model=SystemModel(faults=(Crashes(), Partitions())), or SystemModel() for none",
     "scenario": "workload=...",
     "properties": "rules=[...]",

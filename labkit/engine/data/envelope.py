@@ -25,6 +25,11 @@ class Envelope(NamedTuple):
     call: int | None = None
     reply: int | None = None
 
+    @property
+    def link(self) -> tuple[str, str]:
+        """The sender and the receiver."""
+        return self.sender, self.receiver
+
     def with_message(self, message: Any) -> Envelope:
         """Return the same envelope with another message. This is faster than `_replace`."""
         return Envelope._make((self.id, self.sender, self.receiver, message, self.call, self.reply))

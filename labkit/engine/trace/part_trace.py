@@ -21,6 +21,7 @@ def of_part(trace: Trace, part: str) -> Trace:
     part_trace.now = trace.now
     part_trace.programs = trace.programs
     part_trace.form = trace.form
+    part_trace.fifo = trace.fifo
     part_trace.causes.messages = dict(trace.causes.messages)
 
     projection = _Projection(f"{part}.")
