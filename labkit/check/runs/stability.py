@@ -6,7 +6,6 @@ and Stockmeyer, JACM 1988).
 
 from __future__ import annotations
 
-from labkit.check.runs.steps import Envelope
 from labkit.engine.data.kinds import FAULT_BY_EVENT
 from labkit.engine.trace.faults_in_force import (
     FAULT_AND_REPAIR_KINDS,
@@ -23,7 +22,7 @@ class StablePeriod:
     The network is stable while all of the following hold:
 
     - no link loses, holds, corrupts or delays messages;
-    - no message that a fault held back is in flight;
+    - no message that a fault held back is in flight, nor one that waits for it on a FIFO link;
     - no partition is one-way;
     - no other fault that `disturbs` is in effect, such as a pause or a full disk.
 
@@ -34,13 +33,13 @@ class StablePeriod:
         since: The virtual time at which the current period began, or None while the network is not
             stable.
         groups: The groups of the current partition. Empty if there is none.
-        delayed_messages: The messages that a fault held back, and that are still in flight.
+        delayed_ids: The ids of the messages that a fault held back, and that are still in flight.
     """
 
     def __init__(self, trace: Trace):
         self.since: float | None = 0.0
         self.groups: list[list[str]] = []
-        self.delayed_messages: set[Envelope] = set()
+        self.delayed_ids: set[int | None] = set()
         self._faults = FaultsInForce(trace)
 
     def apply(self, event: Event) -> bool:
@@ -56,24 +55,27 @@ class StablePeriod:
 
     def restart(self, time: float) -> None:
         """End the current period, and begin a new one at `time` if the network is stable."""
-        if self.delayed_messages or any(fault.disturbs for fault in self._faults.current):
+        if self.delayed_ids or any(fault.disturbs for fault in self._faults.current):
             self.since = None
         else:
             self.since = time
 
     def _apply_message_event(self, event: Event) -> bool:
         """Track delayed messages, and return whether the event disturbs the network."""
+        if event.kind == "wait" and event.data == "order":
+            self.delayed_ids.add(event.id)
+            return True
         envelope = event.data
         if event.kind in ("retime", "duplicate"):
             due = event.due or 0.0
             if due > event.time + 2 * MAX_NORMAL_LATENCY:
-                self.delayed_messages.add(envelope)
+                self.delayed_ids.add(event.id)
             # A copy that follows its original closely is as harmless as a link that duplicates.
             is_stale = due > envelope.time + 2 * MAX_NORMAL_LATENCY
             is_postponed = event.kind == "retime" and due > event.time
-            return is_stale or is_postponed or envelope in self.delayed_messages
-        if event.kind in ("deliver", "drop") and envelope in self.delayed_messages:
-            self.delayed_messages.remove(envelope)
+            return is_stale or is_postponed or event.id in self.delayed_ids
+        if event.kind in ("deliver", "drop") and event.id in self.delayed_ids:
+            self.delayed_ids.remove(event.id)
             return True
         if event.kind == "drop":
             return envelope.dropped in ("fault", "loss")
