@@ -1,4 +1,4 @@
-"""Emblems with names but without cards, for a topology or for many nodes."""
+"""Emblems with names but without cards, for many nodes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import math
 
 from labkit.view.layout import cards, graphs
 from labkit.view.layout.cast import MAX_NAMED_NODES, Cast
-from labkit.view.layout.circle import middle
 from labkit.view.layout.fitting import (
     COMMON_STATUS_WIDTH,
 )
@@ -28,8 +27,8 @@ DISC_RADII = {MAX_LARGE_DISCS: 22, 30: 17, MAX_NAMED_NODES: 13}  # by the most d
 MAX_DISC_TEXT_WIDTH = 130
 
 
-def as_discs(cast: Cast, ids: Party, space: Space, *, is_ring: bool) -> Floor:
-    """Put emblems with their names on a ring, or else in the shape of the topology."""
+def as_discs(cast: Cast, ids: Party, space: Space) -> Floor:
+    """Put emblems with their names on a ring."""
     has_status = len(ids) <= MAX_LARGE_DISCS
     radius = next(radius for count, radius in DISC_RADII.items() if len(ids) <= count)
     text_widths = [text_width(id, NAME_SIZE, bold=True) + 2 for id in ids]
@@ -41,32 +40,22 @@ def as_discs(cast: Cast, ids: Party, space: Space, *, is_ring: bool) -> Floor:
     reach = radius + MARGIN + width // 2
     rise = radius + MARGIN + text_height // 2
 
-    floor = empty_floor(bend=ring_bend(len(ids)) if is_ring else 0, height=space.height)
+    floor = empty_floor(bend=ring_bend(len(ids)), height=space.height)
     floor["width"] = space.width * 3 // 4 if space is WIDE else space.width
     floor["stretch"] = MAX_STRETCH
     left = reach + width // 2
-    top = rise + text_height // 2 if is_ring else radius + MARGIN
+    top = rise + text_height // 2
     across = floor["width"] - 2 * left
     down = space.height - 2 * top
-    if is_ring:
-        places = dict(zip(ids, graphs.on_ellipse(len(ids), across / down), strict=True))
-    else:
-        places = graphs.places(ids, [*(cast.edges or []), *sorted(cast.contacts)])
-        if down > across:
-            places = {id: (y, x) for id, (x, y) in places.items()}
+    places = dict(zip(ids, graphs.on_ellipse(len(ids), across / down), strict=True))
     centres = {id: (left + x * across, top + y * down) for id, (x, y) in places.items()}
 
-    # A name keeps away from the other emblems, from the links, and from the names before it.
-    taken = [*centres.values(), *(middle(centres[a], centres[b]) for a, b in cast.edges or [])]
+    # A name keeps away from the other emblems, and from the names before it.
+    taken = list(centres.values())
     for id, (x, y) in centres.items():
         offsets = [(0, rise), (0, -rise), (reach, 0), (-reach, 0)]
-        if is_ring:  # only outwards
-            outwards = (x - floor["width"] / 2, y - space.height / 2)
-            offsets = [(dx, dy) for dx, dy in offsets if dx * outwards[0] + dy * outwards[1] > 0]
-        else:
-            offsets = [
-                (dx, dy) for dx, dy in offsets if rise / 2 < y + dy < space.height - rise / 2
-            ]
+        outwards = (x - floor["width"] / 2, y - space.height / 2)
+        offsets = [(dx, dy) for dx, dy in offsets if dx * outwards[0] + dy * outwards[1] > 0]
         name_x, text_y = _roomiest((x, y), offsets, taken)
         taken.append((x + name_x, y + text_y))
         name_y = text_y - (text_height - cards.LINE_HEIGHT) // 2

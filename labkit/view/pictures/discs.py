@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 
 from labkit.view.layout import Place, pictograms
 from labkit.view.layout.cast import Element, is_blank
-from labkit.view.layout.plan import ISLAND_MARGIN, NAME_SIZE, SMALL_SIZE, Split
+from labkit.view.layout.plan import ISLAND_MARGIN, NAME_SIZE, SMALL_SIZE, Graph, Split
 from labkit.view.layout.text import text_width
 from labkit.view.pictures import svg
 from labkit.view.pictures.footage import Appearance
@@ -24,7 +24,9 @@ VOTES_DESCENT = 2  # of their middle, below the disc
 SCISSORS_SIDE = 18
 
 
-def disc(id: str, appearance: Appearance, radius: int, pictogram: DrawPictogram) -> list[str]:
+def disc(
+    id: str, appearance: Appearance, radius: int, pictogram: DrawPictogram, graph: Graph | None
+) -> list[str]:
     """Draw a node's disc, with a badge if it leads or does not run."""
     if appearance.look == "absent":
         return []
@@ -35,7 +37,11 @@ def disc(id: str, appearance: Appearance, radius: int, pictogram: DrawPictogram)
     else:
         ink = "muted"
         shapes = svg.tag("circle", r=radius, fill="page", stroke=ink, stroke_dasharray="5 4")
-    shapes += svg.text(id, (0, 0), size=NAME_SIZE, bold=True, colour=ink)
+    size = graph["name_size"] if graph else NAME_SIZE
+    if graph and (outside := graph["names"].get(id)):
+        shapes += svg.text(outside["text"], (outside["x"], outside["y"]), size=size, bold=True)
+    else:
+        shapes += svg.text(id, (0, 0), size=size, bold=True, colour=ink)
 
     if name := pictograms.BY_LOOK.get(appearance.look):
         ink = "red" if appearance.look == "down" else colour or "muted"

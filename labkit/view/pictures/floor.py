@@ -33,6 +33,7 @@ class Seat:
     facing: int
     heading: str
     has_heads: bool
+    clearance: int = LINK_CLEARANCE
 
     @property
     def bounds(self) -> Box:
@@ -51,7 +52,7 @@ class Seat:
 
     def rim(self, target: Place) -> Place:
         """Return where a link leaves the emblem for a place."""
-        distance = self.shape["radius"] + (LINK_CLEARANCE if self.shape["name"] else 0)
+        distance = self.shape["radius"] + (self.clearance if self.shape["name"] else 0)
         return between(self.centre, target, distance / (math.dist(self.centre, target) or 1))
 
 
@@ -128,6 +129,7 @@ class Floor:
         self._top = (self.height / self.scale - floor["height"]) / 2
         self.log_key = floor.get("log_key")
         self.ring = floor.get("ring")
+        self.graph = floor.get("graph")
         self.split = self.split_for(sides)
         cards = floor["cards"] | (self.split["cards"] if self.split else {})
         self.seats = {
@@ -142,11 +144,21 @@ class Floor:
             for id, card in cards.items()
         }
         self.discs: dict[str, Seat] = {}
+        clearance = self.graph["clearance"] if self.graph else LINK_CLEARANCE
         if self.ring:
             for id, place in (self.split or self.ring)["discs"].items():
                 row = self.seats[id]
                 shape = row.shape | {"radius": self.ring["radius"], "box": None}
-                self.discs[id] = replace(row, centre=self.place_at(place), shape=shape)
+                self.discs[id] = replace(
+                    row, centre=self.place_at(place), shape=shape, clearance=clearance
+                )
+
+    @property
+    def outlined_seats(self) -> dict[str, Seat]:
+        """What a partition draws its outlines around: the cards, or the discs of a graph."""
+        if not self.graph:
+            return self.seats
+        return self.seats | {id: replace(disc, facing=0) for id, disc in self.discs.items()}
 
     def split_for(self, sides: Sequence[Sequence[str]]) -> Split | None:
         """Return how the plan parts its ring for a partition, if it does."""

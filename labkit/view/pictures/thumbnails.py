@@ -41,7 +41,10 @@ def thumbnail(footage: Footage) -> Picture:
 
 def _places(plan: Plan) -> dict[str, Place]:
     """Squeeze the emblems of the widest floor into the thumbnail."""
-    cards = plan["floors"][0]["cards"]
+    floor = plan["floors"][0]
+    centres = {id: [card["x"], card["y"]] for id, card in floor["cards"].items()}
+    if "graph" in floor:
+        centres |= floor["ring"]["discs"]
 
     def spread(values: list[int], start: float, length: float) -> list[float]:
         lowest = min(values, default=0)
@@ -50,9 +53,9 @@ def _places(plan: Plan) -> dict[str, Place]:
             return [start + length / 2 for _ in values]
         return [start + length * (value - lowest) / span for value in values]
 
-    xs = spread([card["x"] for card in cards.values()], NODE_AREA.left, NODE_AREA.width)
-    ys = spread([card["y"] for card in cards.values()], NODE_AREA.top, NODE_AREA.height)
-    return dict(zip(cards, zip(xs, ys, strict=True), strict=True))
+    xs = spread([x for x, _ in centres.values()], NODE_AREA.left, NODE_AREA.width)
+    ys = spread([y for _, y in centres.values()], NODE_AREA.top, NODE_AREA.height)
+    return dict(zip(centres, zip(xs, ys, strict=True), strict=True))
 
 
 def _cluster_layers(footage: Footage) -> list[str]:

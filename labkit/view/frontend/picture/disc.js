@@ -1,11 +1,11 @@
 /* The disc of a node whose card is a row of a table: its name, its role, its timer and its votes. */
 import { boxAround } from "../base/boxes.js";
-import { classes, setAttribute, svg } from "../base/dom.js";
+import { classes, setAttribute, setText, svg } from "../base/dom.js";
 import { formatPoint } from "../base/geometry.js";
 import { measureText, SMALL_SIZE } from "../base/measure.js";
 
 /** @import { Seat } from "./floor.js" */
-/** @import { Box, DrawnElement } from "../types.d.ts" */
+/** @import { Box, DrawnElement, PlannedGraph } from "../types.d.ts" */
 
 // Sizes in pixels. labkit/view/pictures/discs.py has the same.
 const BADGE_RADIUS = 11;
@@ -47,6 +47,19 @@ export class Disc {
     // Attaching them again while the button is down would lose the click.
     if (!this.body.firstChild) this.body.append(...parts, this.name, this.badge, this.votes);
     this._drawVotes();
+  }
+
+  /**
+   * Write the name as a graph's plan says: smaller, or beside the disc.
+   * @param {PlannedGraph} graph
+   */
+  placeName({ names, name_size }) {
+    const { id } = this.seat;
+    const { text, x, y } = names[id] ?? { text: id, x: 0, y: 0 };
+    setText(this.name, text);
+    setAttribute(this.name, "transform", `translate(${formatPoint(x, y)})`);
+    this.name.classList.toggle("lk-outside", id in names);
+    this.name.style.fontSize = `${name_size}px`;
   }
 
   /**

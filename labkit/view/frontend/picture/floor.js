@@ -142,7 +142,10 @@ export class Floor {
   _points(from, to) {
     if (from === to) return loop(from);
     const areDiscs = this.discs.has(from.id) && this.discs.has(to.id);
-    if (areDiscs || this.plan.bend === 0) return [rim(from, to), rim(to, from)];
+    if (areDiscs || this.plan.bend === 0) {
+      const clearance = this.plan.graph?.clearance;
+      return [rim(from, to, clearance), rim(to, from, clearance)];
+    }
     if (this.plan.bend) return this._chord(from, to);
     if (from.column === to.column) return this._bow(from, to);
     if (from.column > to.column) return this._points(to, from).reverse();
@@ -283,9 +286,9 @@ function port({ x, y, facing, shape }) {
  * @param {Seat} seat
  * @param {Point} target
  */
-function rim(seat, target) {
+function rim(seat, target, clearance = LINK_CLEARANCE) {
   const { ux, uy } = direction(seat, target);
-  const distance = seat.shape.radius + (seat.shape.name ? LINK_CLEARANCE : 0);
+  const distance = seat.shape.radius + (seat.shape.name ? clearance : 0);
   return { x: seat.x + ux * distance, y: seat.y + uy * distance };
 }
 

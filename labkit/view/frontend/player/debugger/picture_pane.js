@@ -27,6 +27,7 @@ export class PicturePane {
       "div",
       { class: "lk-picture-content" },
       frame.menu.element,
+      film.problems.map((problem) => html("p", { class: "lk-problems" }, problem)),
       html(
         "div",
         { class: "lk-picture-views" },

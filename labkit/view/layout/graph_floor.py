@@ -1,0 +1,214 @@
+"""Discs in the shape of a graph, between their clients and a table of what they hold."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Iterator
+from itertools import product
+
+from labkit.engine.data.topology import Topology
+from labkit.view.layout import graphs, table
+from labkit.view.layout.cast import Cast, number
+from labkit.view.layout.fitting import Column, fit_column
+from labkit.view.layout.plan import NAME_SIZE, SMALL_SIZE, Floor, Graph, Lettering, Ring, Shape
+from labkit.view.layout.spaces import MARGIN, NARROW, WIDE, Space, empty_floor, make_card
+from labkit.view.layout.text import clipped, text_width
+
+# A larger graph gets smaller discs, and all the height that a laptop's screen has.
+MAX_LARGE_DISCS = 16
+LARGE_RADIUS = 19
+SMALL_RADIUS = 15
+LARGE_GRAPH_HEIGHT = 420
+LINK_CLEARANCES = {LARGE_RADIUS: 6, SMALL_RADIUS: 2}  # Short links have no length to spare.
+
+MAX_TABLE_SHARE = 0.58  # of the width beside the clients
+TABLE_WIDTH_STEP = 80  # so that the graph does not move whenever a value gets longer
+CLIENT_RADIUS = 13
+CLIENT_SIZE = 52  # the width and the height of an emblem with a name below it
+
+TEXT_HEIGHT = 17
+TEXT_GAP = 6  # from a disc, for the ring of its timer
+TEXT_WIDTHS = (56, 130)  # The least is enough for "crashed".
+TEXT_INSET = 44  # leaves room for texts beside the outer discs
+# Where a text is tried beside its disc, and a weight along its link, the best place first.
+TEXT_SIDES = (1j, -1j, 1, -1, 1 + 1j, -1 + 1j, 1 - 1j, -1 - 1j)
+WEIGHT_SHARES = (0.5, 0.42, 0.58, 0.34, 0.66, 0.26, 0.74)
+ONE_WAY_WEIGHT_SHARES = (0.32, 0.25, 0.39)  # if the way back has another weight
+HEAD_CORNERS = (0, -9 + 4j, -9 - 4j)  # of a one-way link that points to the right
+
+SQUARE_SIZE = 5  # the precision with which texts avoid each other
+# A text can still be read across a link, but not across a disc or another text.
+LINK_COST = 1
+COVER_COST = 10
+
+
+def as_a_graph(cast: Cast, space: Space) -> Floor:
+    """Lay out a graph. If no table fits, each disc has its status beside it."""
+    is_large = len(cast.nodes) > MAX_LARGE_DISCS
+    height = max(space.height, LARGE_GRAPH_HEIGHT) if is_large else space.height
+    floor = empty_floor(bend=0, height=height)
+    floor["width"] = width = space.width
+    left = _seat_clients(cast, floor)
+
+    if space is NARROW:  # The table stands below the graph.
+        if rows := _fit_rows(cast, width - left - 2 * MARGIN):
+            table_height = rows.height() + 2 * MARGIN
+            height = WIDE.height
+            floor["height"] = max(space.height, height + table_height)
+            seated = table.Rows(cast, floor, rows, left + MARGIN, table_height)
+            for id, card in seated.seated(cast.nodes, []).items():
+                floor["cards"][id] = card | {"y": card["y"] + height}
+    else:
+        max_width = round(MAX_TABLE_SHARE * (width - left))
+        if rows := _fit_rows(cast, max_width):
+            table_width = TABLE_WIDTH_STEP * math.ceil(rows.width / TABLE_WIDTH_STEP)
+            width -= min(max_width, table_width) + MARGIN
+            floor["cards"] |= table.Rows(cast, floor, rows, width, height).seated(cast.nodes, [])
+            width -= MARGIN
+
+    sheet = _Sheet(left, width, height, radius=SMALL_RADIUS if is_large else LARGE_RADIUS)
+    _seat_discs(cast, floor, sheet, has_table=rows is not None)
+    return floor
+
+
+def _fit_rows(cast: Cast, width: int) -> Column | None:
+    if not any(cast.demands[id] for id in cast.nodes):
+        return None
+    return table.fit_rows(cast, width, WIDE.height - 2 * MARGIN)
+
+
+def _seat_clients(cast: Cast, floor: Floor) -> int:
+    """Put the clients on the left, as small as their contents allow, and return their width."""
+    if not cast.clients:
+        return 0
+    height = floor["height"] - 2 * MARGIN
+    needs_cards = any(cast.demands[id] or cast.status_widths[id] for id in cast.clients)
+    has_room = floor["width"] >= table.MAX_CLIENT_WIDTH + table.MIN_RING_WIDTH
+    column = fit_column(cast, cast.clients, {}, table.MAX_CLIENT_WIDTH, height)
+    if column and needs_cards and has_room:
+        table.seat_clients(floor, column)
+        return MARGIN + column.width + column.form.radius
+
+    pitch = min(CLIENT_SIZE, height / len(cast.clients))
+    name = [0, CLIENT_RADIUS + TEXT_HEIGHT * 2 // 3, CLIENT_SIZE] if pitch == CLIENT_SIZE else None
+    radius = math.ceil(CLIENT_RADIUS * pitch / CLIENT_SIZE)
+    shape = Shape(radius=radius, box=None, name=name, status=None, rooms=[])
+    top = (floor["height"] - pitch * (len(cast.clients) - 1)) / 2
+    for row, id in enumerate(cast.clients):
+        floor["cards"][id] = make_card(floor, shape, (CLIENT_SIZE / 2, top + row * pitch), drift=0)
+    return CLIENT_SIZE
+
+
+def _seat_discs(cast: Cast, floor: Floor, sheet: _Sheet, *, has_table: bool) -> None:
+    radius = sheet.radius
+    name_size = NAME_SIZE if radius == LARGE_RADIUS else SMALL_SIZE
+    name_widths = {id: text_width(id, name_size, bold=True) for id in cast.nodes}
+    has_long_names = max(name_widths.values()) > 2 * radius - table.NAME_PADDING
+    line_count = int(has_long_names) + int(not has_table)
+
+    inset = complex(radius + MARGIN, radius + MARGIN)
+    if line_count:
+        inset += complex(TEXT_INSET if floor["width"] > NARROW.width else 0, TEXT_HEIGHT)
+    topology = cast.topology or Topology(nodes=tuple(cast.nodes), edges=())
+    order = cast.ring_of_arrows if set(cast.ring_of_arrows) == set(cast.nodes) else cast.nodes
+    offsets = graphs.places(topology, tuple(order), sheet.size - 2 * inset, radius)
+    centres = {id: sheet.centre + offsets[id] for id in cast.nodes}
+    for start, end in graphs.visible_links(topology):
+        sheet.add_link(centres[start], centres[end])
+    for centre in centres.values():
+        sheet.claim([centre], complex(2 * radius, 2 * radius))
+
+    discs = {id: _rounded(centre) for id, centre in centres.items()}
+    floor["ring"] = Ring(centre=_rounded(sheet.centre), radius=radius, discs=discs, splits=[])
+    floor["graph"] = Graph(
+        clearance=LINK_CLEARANCES[radius],
+        name_size=name_size,
+        names={},
+        weights=_weights(topology, centres, sheet),
+        heads=_heads(topology, centres, radius + LINK_CLEARANCES[radius]),
+    )
+    for id, centre in centres.items():
+        status_width = 0 if has_table else max(TEXT_WIDTHS[0], cast.status_widths[id])
+        width = min(TEXT_WIDTHS[1], max(status_width, name_widths[id]))
+        x, y = _rounded(sheet.claim_beside(centre, complex(width, line_count * TEXT_HEIGHT)))
+        half_leading = (line_count - 1) * TEXT_HEIGHT // 2
+        if has_long_names:
+            name = clipped(id, width, name_size, bold=True)
+            floor["graph"]["names"][id] = {"text": name, "x": x, "y": y - half_leading}
+        if not has_table:  # All that remains of the node's row is its status.
+            status = [x, y + half_leading, width]
+            shape = Shape(radius=0, box=None, name=[0, 0, 0], status=status, rooms=[])
+            floor["cards"][id] = make_card(floor, shape, (centre.real, centre.imag), drift=0)
+
+
+def _weights(topology: Topology, centres: graphs.Points, sheet: _Sheet) -> list[Lettering]:
+    letterings = []
+    for (start, end), weight in topology.weights.items():
+        weight_back = topology.weights.get((end, start))
+        if weight_back == weight and end < start:
+            continue
+        shares = WEIGHT_SHARES if weight_back in (None, weight) else ONE_WAY_WEIGHT_SHARES
+        choices = [centres[start] + share * (centres[end] - centres[start]) for share in shares]
+        text = number(weight)
+        size = complex(text_width(text, SMALL_SIZE) + TEXT_GAP, TEXT_HEIGHT)
+        # Its own link is in the way wherever it stands.
+        sheet.add_link(centres[start], centres[end], -LINK_COST)
+        x, y = _rounded(sheet.claim(choices, size))
+        sheet.add_link(centres[start], centres[end])
+        letterings.append(Lettering(text=text, x=x, y=y))
+    return letterings
+
+
+def _heads(topology: Topology, centres: graphs.Points, distance: int) -> str:
+    """Return the SVG path of a head for each one-way link, at a distance from its receiver."""
+    path = ""
+    for start, end in topology.edges if topology.directed else ():
+        heading = graphs.unit(centres[end] - centres[start])
+        corners = [centres[end] + (corner - distance) * heading for corner in HEAD_CORNERS]
+        path += f"M{' '.join(f'{corner.real:.1f} {corner.imag:.1f}' for corner in corners)}z"
+    return path
+
+
+def _rounded(point: complex) -> list[int]:
+    return [round(point.real), round(point.imag)]
+
+
+class _Sheet:
+    """The graph's part of a floor, as squared paper that records what is drawn on each square."""
+
+    def __init__(self, left: int, right: int, height: int, radius: int):
+        self.radius = radius
+        self.size = complex(right - left, height)
+        self.centre = left + self.size / 2
+        self._costs: Counter[tuple[int, ...]] = Counter()
+
+    def add_link(self, start: complex, end: complex, cost: int = LINK_COST) -> None:
+        count = math.ceil(abs(end - start) / SQUARE_SIZE)
+        for step in range(1, count):
+            point = start + (end - start) * step / count
+            self._costs[tuple(_rounded(point / SQUARE_SIZE))] += cost
+
+    def claim(self, choices: list[complex], size: complex) -> complex:
+        """Occupy a box around the first of the `choices` that covers least, and return that one."""
+
+        def squares(centre: complex) -> Iterator[tuple[int, int]]:
+            left, top = _rounded((centre - size / 2) / SQUARE_SIZE)
+            right, bottom = _rounded((centre + size / 2) / SQUARE_SIZE)
+            return product(range(left, right + 1), range(top, bottom + 1))
+
+        def cost(centre: complex) -> int:
+            return sum(self._costs.get(square, 0) for square in squares(centre))
+
+        best = min(choices, key=cost)
+        self._costs.update(dict.fromkeys(squares(best), COVER_COST))
+        return best
+
+    def claim_beside(self, disc: complex, size: complex) -> complex:
+        """Occupy a box beside a disc, and return its offset from the disc."""
+        choices = []
+        for side in TEXT_SIDES:
+            corner = disc + graphs.unit(side) * (self.radius + TEXT_GAP)
+            centre = corner + complex(side.real * size.real, side.imag * size.imag) / 2
+            choices.append(self.centre + graphs.within(centre - self.centre, self.size - size))
+        return self.claim(choices, size) - disc

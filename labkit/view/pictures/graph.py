@@ -1,0 +1,125 @@
+"""Draws arrows, and the weights and directions of links, as the frontend's graph.js does."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from functools import partial
+
+from labkit.view.director.arrows import ArrowKind
+from labkit.view.director.colours import TINTS
+from labkit.view.layout.plan import SMALL_SIZE
+from labkit.view.layout.text import text_width
+from labkit.view.pictures import svg
+from labkit.view.pictures.floor import CURVE_PIECES, Floor, Line, Route
+from labkit.view.pictures.footage import Footage, Instant, Track
+from labkit.view.pictures.shot import Shot
+from labkit.view.pictures.svg import Box
+
+HEAD_LENGTH = 12
+HEAD_PATH = f"M0 0l-{HEAD_LENGTH}-5.5v11z"
+WEIGHT_HEIGHT = 16
+WEIGHT_PADDING = 3
+
+
+def arrows(footage: Footage, floor: Floor, shot: Shot) -> str:
+    """Draw each arrow for as long as it exists during a shot."""
+    if not footage.arrows:
+        return ""
+    instants = {shot.start}
+    for track in [footage.network, *footage.arrows.values(), *footage.appearances.values()]:
+        instants.update(track.instants)
+    changes = Track(shot.start)
+    for instant in sorted(instants):
+        changes.set(instant, instant)
+    return shot.show(changes, partial(_arrows_at, footage, floor))
+
+
+def _arrows_at(footage: Footage, floor: Floor, instant: Instant) -> list[str]:
+    looks = {id: footage.appearances[id].at(instant) for id in footage.nodes}
+    targets: dict[str, Mapping[str, ArrowKind]] = {
+        id: footage.arrows[id].at(instant)
+        for id, look in looks.items()
+        if look.is_running or look.look == "paused"
+    }
+    network = footage.network.at(instant)
+    shapes = []
+    for source, kinds in targets.items():
+        for target, kind in kinds.items():
+            if kind == "minor":
+                continue
+            kind_back = targets.get(target, {}).get(source, "minor")
+            is_stale = target not in targets or network.blocks(source, target)
+            arrow = _arrow(
+                floor.route(source, target),
+                colour="red" if is_stale else looks[source].colour or TINTS[0],
+                is_dashed=is_stale,
+                is_mutual=kind_back != "minor",
+                has_head=not kind == kind_back == "member",
+            )
+            shapes.append(arrow)
+    return shapes
+
+
+def _arrow(route: Route, *, colour: str, is_dashed: bool, is_mutual: bool, has_head: bool) -> str:
+    """Of a line that two nodes share, each draws the half with its head, or else its own half."""
+    start, end = (0.0, 0.5)
+    if has_head:
+        start = 0.5 if is_mutual else 0.0
+        end = 1 - HEAD_LENGTH / max(route.length, HEAD_LENGTH)
+    count = 1 if isinstance(route, Line) else CURVE_PIECES
+    points = [route.at(start + (end - start) * piece / count) for piece in range(count + 1)]
+    path = f"M{'L'.join(map(svg.point, points))}"
+    dashes = "5 4" if is_dashed else None
+    shaft = svg.tag(
+        "path", d=path, fill="none", stroke=colour, stroke_width=3, stroke_dasharray=dashes
+    )
+    if not has_head:
+        return shaft
+    x, y = route.at(1)
+    degrees = round(math.degrees(math.atan2(y - points[-1][1], x - points[-1][0])))
+    transform = f"translate({svg.point((x, y))})rotate({degrees})"
+    return shaft + svg.tag("path", d=HEAD_PATH, fill=colour, transform=transform)
+
+
+def heads(floor: Floor) -> str:
+    """Draw the heads of the one-way links."""
+    if not (floor.graph and floor.graph["heads"]):
+        return ""
+    path = svg.tag("path", d=floor.graph["heads"], fill="muted")
+    return svg.moved(path, floor.place_at((0, 0)))
+
+
+def weight_boxes(floor: Floor) -> dict[Box, str]:
+    """Return the text of each weight, by the box that it takes."""
+    boxes = {}
+    for weight in floor.graph["weights"] if floor.graph else ():
+        width = text_width(weight["text"], SMALL_SIZE) + 2 * WEIGHT_PADDING
+        centre = floor.place_at((weight["x"], weight["y"]))
+        boxes[Box.at(centre, width, WEIGHT_HEIGHT)] = weight["text"]
+    return boxes
+
+
+def text_boxes(floor: Floor) -> list[Box]:
+    """Return the boxes of the weights, names and statuses, which a message must not cover."""
+    if not floor.graph:
+        return []
+    boxes = list(weight_boxes(floor))
+    for id, name in floor.graph["names"].items():
+        width = text_width(name["text"], floor.graph["name_size"], bold=True)
+        box = Box.at((name["x"], name["y"]), width, WEIGHT_HEIGHT)
+        boxes.append(box.moved(floor.discs[id].centre))
+    for seat in floor.seats.values():
+        if seat.shape["status"] and not seat.shape["box"]:
+            x, y, width = seat.shape["status"]
+            boxes.append(Box.at((x, y), width, WEIGHT_HEIGHT).moved(seat.centre))
+    return boxes
+
+
+def weights(floor: Floor) -> str:
+    """Write the weights on their links."""
+    shapes = ""
+    for box, text in weight_boxes(floor).items():
+        shapes += svg.rectangle(box, rx=WEIGHT_HEIGHT // 2, fill="page")
+        shapes += svg.text(text, box.centre, size=SMALL_SIZE, colour="muted")
+    return shapes
