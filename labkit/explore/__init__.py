@@ -87,6 +87,7 @@ __all__ = [
 _REPLACEMENTS = {
     "size": "model=SystemModel(clusters=3, faults=...)",
     "nodes": 'the classes as the program, as in explore({"s": Server, "w1": Worker})',
+    "topology": "model=SystemModel(topology=graph, faults=...)",
     "latency": "model=SystemModel(latency=0.01, faults=...)",
     "bandwidth": "model=SystemModel(bandwidth=1e6, faults=...)",
     "fifo": "model=SystemModel(fifo=True, faults=...)",
@@ -108,7 +109,6 @@ def explore(
     steps: int = DEFAULT_STEPS,
     seconds: float | None = None,
     seed: int = 0,
-    topology: Any = None,
     workers: int | None = None,
     scheduler: str | None = None,
     progress: bool = True,
@@ -138,7 +138,6 @@ def explore(
         steps: A run that takes more steps than this counts as endless, which is a violation.
         seconds: The real time after which to stop early. The report then says so.
         seed: The seed of the first run. Later runs count up from it.
-        topology: A networkx graph that says which nodes are linked, as for `Cluster`.
         workers: The number of processes. By default there is one for each CPU, as far as the memory
             allows, or as many as the environment variable `LABKIT_WORKERS` says.
         scheduler: The address of a Dask scheduler to use in place of local processes.
@@ -179,7 +178,6 @@ def explore(
         as_properties(rules),
         DEFAULT_MODEL if model is None else model,
         strategy="auto" if is_exhaustive else strategy,
-        topology=topology,
         steps=steps,
     )
     max_seconds = seconds or math.inf

@@ -296,6 +296,12 @@ class Host:
     def verify(self, signer: str, digest: str, signature: str) -> bool:
         raise LabkitError(_NO_SIGNATURES_MESSAGE)
 
+    def weight(self, process: Process, peer: str) -> float:
+        raise LabkitError(
+            "a node that is served alone has no topology, so its links have no weights: use "
+            "TcpCluster(..., topology=graph), or put the weights into a class attribute"
+        )
+
     def sender(self, process: Process) -> Send:
         src = self.id
         loop = self.time.loop

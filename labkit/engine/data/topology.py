@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from numbers import Integral, Real
 from typing import TYPE_CHECKING, Any
 
-from labkit.errors import LabkitError
+from labkit.errors import LabkitError, UnknownNode
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -19,6 +19,37 @@ Position = tuple[float, float]
 DEFAULT_WEIGHT = 1
 # A browser reads every number of a trace as a float, which holds integers exactly up to this one.
 MAX_NUMBER = 2**53
+
+
+@dataclass(frozen=True, kw_only=True)
+class Reach:
+    """One node's own links, which is all that its process learns about a topology.
+
+    `to in reach` says whether the node can send to the node `to`, which may be itself.
+
+    Attributes:
+        id: The node's id.
+        weights: The weight of the link to each of its peers.
+        directed: Whether the topology's links are one-way.
+    """
+
+    id: str
+    weights: dict[str, int | float] = field(hash=False)  # Decoding must keep an integer as it is.
+    directed: bool
+
+    def __contains__(self, to: object) -> bool:
+        return to == self.id or to in self.weights
+
+    def missing_link(self, to: str, peers: Sequence[str]) -> UnknownNode:
+        """Return the error for a message to a node that is not among the `peers`."""
+        known = f"its peers are {', '.join(peers)}" if peers else "it has no peers"
+        message = f"{self.id} has no link to {to} in this topology; {known}"
+        if self.directed:
+            message += (
+                ". Links are one-way here, and even a reply that a handler returns needs a link "
+                "back: let the peers pass the message on"
+            )
+        return UnknownNode(message)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -95,15 +126,15 @@ class Topology:
         nx.set_node_attributes(graph, self.positions, "pos")
         return graph
 
-    def links(self) -> dict[str, dict[str, float]]:
-        """Return the weight of each link, by its sender and then by its receiver."""
+    def reaches(self) -> dict[str, Reach]:
+        """Return each node's own links, by its id."""
         links: dict[str, dict[str, float]] = {id: {} for id in self.nodes}
         for start, end in self.edges:
             weight = self.weights.get((start, end), DEFAULT_WEIGHT)
             links[start][end] = weight
             if not self.directed:
                 links[end][start] = weight
-        return links
+        return {id: Reach(id=id, weights=links[id], directed=self.directed) for id in self.nodes}
 
 
 def node_ids(graph: nx.Graph) -> dict[Any, str]:

@@ -84,6 +84,9 @@ class World(Protocol):
     def verify(self, signer: str, digest: str, signature: str) -> bool:
         """Return whether this is the signature of `signer` on the digest."""
 
+    def weight(self, process: Process, peer: str) -> float:
+        """Return the weight of the link to one of the process's peers."""
+
     def open_parts(self) -> None:
         """Raise LabkitError if nodes cannot have parts in this world."""
 

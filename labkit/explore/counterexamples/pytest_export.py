@@ -14,6 +14,7 @@ from typing import Any
 from labkit.catalog.importer import COURSE_IMPORT
 from labkit.check.runs.invariants import Violation
 from labkit.engine.data.course_modules import is_course_module
+from labkit.engine.data.topology import Topology
 from labkit.engine.faults.faults import Faults
 from labkit.engine.network import latency
 from labkit.engine.network.timetable import Timetable
@@ -142,7 +143,7 @@ class _Writer:
                 return f"{{{', '.join(items)}}}"
             case partial():
                 return self._partial(value, placeholder)
-            case SystemModel() | Nemesis() | Assumptions():
+            case SystemModel() | Nemesis() | Assumptions() | Topology():
                 return f"{self._name(type(value), placeholder)}({', '.join(self.keywords(value))})"
             case None | str() | int() | float():
                 return repr(value)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 
 from labkit.check import Envelope, Past, Rule, Violation, cite, first_violation
 from labkit.cluster import Cluster
@@ -14,7 +15,7 @@ from labkit.engine.trace.trace import Event, Trace
 PROPERTY = "Bounded work"  # the title of the rule that a run violates by exceeding its budget
 ENDLESS = "endless"  # the value of `Run.ended` for a run that was aborted
 
-# The budget of a run. The busiest correct answer takes about 5,000 steps.
+# The default budget of a part's run. The busiest correct answer takes about 5,000 steps.
 MAX_STEPS = 50_000
 MAX_STEPS_PER_INSTANT = 2_000
 MAX_CPU_SECONDS_PER_STEP = 0.5
@@ -36,14 +37,19 @@ def safety_violation(
     return first_violation(trace, rules, before=end_seq)
 
 
-def runaway(cluster: Cluster) -> Violation:
+def runaway(cluster: Cluster, steps: int) -> Violation:
     """Return a violation that names the loop, timer or message that exhausted a run's budget."""
-    return (
+    violation = (
         _endless_loop(cluster)
         or _multiplying_timer(cluster)
         or _timer_without_delay(cluster)
         or _message_storm(cluster.trace)
     )
+    if cluster.endless or cluster.loop.steps_taken < steps:
+        return violation
+    # In a large cluster even a correct program can get here, and the author must learn why.
+    budget = f"the run used up the {steps:,} steps that the check allows with `steps=`"
+    return replace(violation, message=f"{violation.message}, and {budget}")
 
 
 def _endless_loop(cluster: Cluster) -> Violation | None:

@@ -132,7 +132,7 @@ def _block(attack: Attack, links: Iterable[tuple[str, str]], *, is_blocked: bool
     s = attack.s
     delays = attack.model.find(Delays)
     delayable_nodes = set(s.nodes(*delays.of)) if delays and delays.up_to is None else set()
-    for link in links:
+    for link in attack.existing(links):
         if delayable_nodes.issuperset(link):
             s.cluster.link(*link, clog=is_blocked)
         else:

@@ -17,6 +17,7 @@ from labkit.check.runs.vocabulary import cached_vocabulary, family
 from labkit.engine.data.handlers import handled
 from labkit.explore.runs.experiment import Experiment, Plan
 from labkit.explore.runs.properties import Invariant, Property, is_of_clients, name_of
+from labkit.explore.scenarios.model_graphs import size_of
 from labkit.explore.scenarios.system_model import Nemesis, Quantity, SystemModel, format_seconds
 from labkit.explore.searches.coverage import Coverage
 
@@ -64,7 +65,7 @@ def _gaps_in_model(experiment: Experiment, coverage: Coverage) -> list[Gap]:
 
 def shortfalls(model: SystemModel, coverage: Coverage) -> Iterator[str]:
     """Yield a clause for each cluster, fault or bound of a model that no run has come near."""
-    sizes = {layout if isinstance(layout, int) else len(layout) for layout in model.clusters}
+    sizes = set(map(size_of, model.clusters))
     for size in sorted(sizes - coverage.cluster_sizes):
         yield f"no cluster had {size} nodes"
 

@@ -270,7 +270,7 @@ def test_a_program_may_have_roles(program, clusters):
 
 
 def test_a_topology_gives_the_size_of_the_cluster():
-    experiment = Experiment(Counter, topology=nx.path_graph(4))
+    experiment = Experiment(Counter, model=SystemModel(topology=nx.path_graph(4)))
     assert len(experiment.make(seed=0).trace.topology.edges) == 3
     assert experiment.model.clusters == (4,)
 
