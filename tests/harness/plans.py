@@ -40,10 +40,12 @@ def _floor_problems(plan: Plan, width: int, sides: Sequence[Sequence[str]]) -> I
     for first, second in combinations(floor.seats, 2):
         if _overlap(floor.seats[first], floor.seats[second]):
             yield f"{first} and {second} overlap"
+    # Without a table, a node's seat is only its status.
+    seats = [seat for seat in floor.seats.values() if seat.bounds.width]
     for id, disc in floor.discs.items():
         if not _contains(picture, disc.bounds):
             yield f"the disc of {id} is outside the picture"
-        others = [*floor.seats.values(), *floor.discs.values()]
+        others = [*seats, *floor.discs.values()]
         if any(_overlap(other, disc) for other in others if other is not disc):
             yield f"the disc of {id} is covered"
     yield from _heading_problems(floor, picture)

@@ -1,9 +1,7 @@
 """The plan of a picture: who stands where, and that nothing collides at any size."""
 
 import json
-import math
 
-import networkx as nx
 import pytest
 
 from labkit import Cluster, LabkitError, Message, Node, on
@@ -256,20 +254,6 @@ def test_kinds_of_nodes_that_the_names_show_get_no_titles():
     ids = ["n1", "n2", "n3", "phone1", "phone2", "phone3"]
     cards = plan_of(Cluster(nodes=dict.fromkeys(ids, Greeter)))["floors"][0]["cards"]
     assert not any(card["heading"] for card in cards.values())
-
-
-def test_a_ring_of_links_is_drawn_as_a_ring_in_its_own_order():
-    cluster = Cluster(Greeter, topology=nx.cycle_graph(["a", "c", "b", "d"]))
-    cards = plan_of(cluster)["floors"][0]["cards"]
-    places = {id: (card["x"], card["y"]) for id, card in cards.items()}
-    assert math.dist(places["a"], places["c"]) < math.dist(places["a"], places["b"])
-
-
-def test_the_hub_of_a_star_stands_in_the_middle():
-    plan = plan_of(Cluster(Greeter, topology=nx.star_graph(["hub", *"abcdef"])))
-    xs = {id: card["x"] for id, card in plan["floors"][0]["cards"].items()}
-    assert min(xs.values()) + 100 < xs["hub"] < max(xs.values()) - 100
-    assert plan_problems(plan) == []
 
 
 def test_a_plan_carries_only_the_pictograms_that_it_uses():

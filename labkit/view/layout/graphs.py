@@ -144,10 +144,9 @@ def _transposed(point: complex) -> complex:
 
 
 def _neighbours(topology: Topology) -> Neighbours:
-    links = topology.links()
-    return {
-        id: [other for other in links if other in links[id] or id in links[other]] for id in links
-    }
+    links = set(map(frozenset, topology.edges))
+    nodes = topology.nodes
+    return {id: [other for other in nodes if {id, other} in links] for id in nodes}
 
 
 def _hops_from(start: str, neighbours: Neighbours) -> dict[str, int]:

@@ -79,6 +79,18 @@ def test_sabotage_of_tracing_leaves_the_mark_and_the_plain_report(sabotage):
     assert debugger["steps"] and not any("is_traced" in step for step in debugger["steps"])
 
 
+@pytest.mark.usefixtures("sandbox", "echo_course")
+@pytest.mark.parametrize(
+    ("drawn", "expected"), [({"arrows": "parent"}, {"arrows": "parent"}), ({"arrows": 5}, None)]
+)
+def test_the_feedback_draws_a_class_as_it_declares_if_that_is_valid(drawn, expected):
+    answer = SLEEPY.format(statement="pass") + f"    drawn = {drawn}\n"
+    job = Job("echo", echo.notebook(answer), echo.SEEDS.secret("echo"))
+    result = grader.grade(job, probe(), echo.SHORT)
+    picture = json.loads(result.evidence.counterexamples["small"])["picture"]
+    assert picture.get("drawn", {}).get("n1") == expected
+
+
 @pytest.fixture
 def three_part_course(tmp_path, monkeypatch, subprocesses):
     monkeypatch.setattr(echo, "CHECKS", echo.CHECKS + THREE_PARTS)
