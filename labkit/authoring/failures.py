@@ -20,11 +20,12 @@ if TYPE_CHECKING:
 LONG = 8_000
 
 
-def length(run: Run) -> tuple[int, int]:
-    """Return a failing run's sort key: its numbers of faults and of events up to the violation."""
+def length(run: Run) -> tuple[int, int, int]:
+    """Return a failing run's sort key: its graph's size, then its faults, then its events."""
     assert run.violation is not None
     fault_count = sum(fault.time <= run.violation.time for fault in run.faults)
-    return fault_count, run.violation.seq
+    graph_size = 0 if run.trace.topology is None else len(run.trace.nodes)
+    return graph_size, fault_count, run.violation.seq
 
 
 def part_counterexample(part: Part, judge: Judge, run: Run) -> Counterexample:

@@ -6,10 +6,12 @@ import matplotlib.pyplot as plt
 import nbformat
 import pytest
 
-from labkit.catalog import use_course
+from labkit.catalog import current_course, use_course
+from labkit.explore import Counterexample
 from labkit.grade.grades import NEEDS_REVIEW
 from labkit.grade.judging import grader
 from labkit.grade.judging.grader import Job
+from labkit.grade.results.anonymous import anonymous_run
 from tests.harness import courses
 from tests.harness.suites import REPOSITORY
 
@@ -71,11 +73,20 @@ def test_the_grader_holds_a_program_to_the_graph(tmp_path, sandbox):
         notebook = nbformat.read(lab.notebook, as_version=4)
         (cell,) = [cell for cell in notebook.cells if cell.id == "solution"]
         cell.source = source
-        return grader.grade(Job("echo", notebook, "secret"), sandbox).verdict
+        return grader.grade(Job("echo", notebook, "secret"), sandbox)
 
-    right = grade(WEIGHER)
-    assert right.points == 10 and not right.notes
-    assert grade(FICKLE).points == 0
-    shortcut = grade(SHORTCUT)
-    assert shortcut.points == 0 and "has no link to n1" in shortcut.parts[0].message
-    assert grade(FORGER).status == NEEDS_REVIEW
+    right = grade(WEIGHER).verdict
+    assert right.score == 10 and right.search_runs and not right.search_failed
+
+    wrong = grade(FICKLE)
+    assert wrong.verdict.score == 0
+    example = Counterexample.from_json(wrong.evidence.counterexamples["tree"])
+    assert example.recording is not None
+    overview = anonymous_run(example, current_course(), lab, identities=["ann"])
+    for picture in (example.picture, overview.document):
+        assert [weight for *_, weight in picture["weights"]] == [7] * 12
+        assert picture["drawn"]["n1"] == {"arrows": "parent"}
+
+    shortcut = grade(SHORTCUT).verdict
+    assert shortcut.score == 0 and "has no link to n1" in shortcut.parts[0].message
+    assert grade(FORGER).verdict.status == NEEDS_REVIEW
