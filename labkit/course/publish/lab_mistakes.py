@@ -95,9 +95,12 @@ def name_problems(sources: Sequence[str]) -> Iterator[str]:
 
 
 def _indirectly_bound_names(code: ast.stmt) -> Iterator[str]:
-    """Yield the names that `global`, `except` and `case` bind, which `Statement.binds` omits."""
+    """Yield the names that `global`, `except`, `case` and the body of a class bind."""
     for node in ast.walk(code):
         if isinstance(node, ast.Global):
             yield from node.names
+        elif isinstance(node, ast.ClassDef):
+            for statement in Cell.parse("", "\n".join(map(ast.unparse, node.body))).statements:
+                yield from statement.binds
         elif isinstance(node, ast.ExceptHandler | ast.MatchAs | ast.MatchStar) and node.name:
             yield node.name

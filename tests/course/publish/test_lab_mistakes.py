@@ -56,6 +56,7 @@ def test_an_invariant_is_refused_if_it_ignores_its_condition(body, problem):
         "%run helper.py\nhelper",
         "%time display(later)",
         "from math import *\npi",
+        "class Clerk:\n    WAIT = 1\n    def get(self, wait=WAIT): pass",
         "try: pass\nexcept OSError as error: print(error)",
         "def count():\n    global total\n    total = 1\ntotal",
         "from typing import Literal\nrole: Literal['leader']",
