@@ -67,13 +67,13 @@ class Charges:
             self._without_points.add(payer.name)
         return None
 
-    def earlier_payers(self, part: AnyPart) -> list[AnyPart]:
+    def earlier_payers(self, part: AnyPart, among: Iterable[AnyPart]) -> list[AnyPart]:
         """Return the parts that must be judged before this one, because they would pay first."""
         names: set[str] = set()
         for payers in self._payers.values():
             if part.name in payers:
                 names.update(payers[: payers.index(part.name)])
-        return [other for name, other in self._parts.items() if name in names]
+        return [other for other in among if other.name in names]
 
     def settle(self, results: Iterable[PartResult]) -> list[PartResult]:
         """Return the parts' own results with the charges applied, in the order of the parts."""

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from labkit import LabkitError
+from labkit.authoring.earlier_failures import Retrials
 from labkit.authoring.parts import Adversary
 from labkit.authoring.result import ExerciseResult
 from labkit.authoring.result_view import result_text
@@ -20,7 +21,7 @@ from labkit.catalog import cells, use_course
 from labkit.course import check, finished_system
 from labkit.course.files.openings import stored_opening
 from labkit.course.publish import handout
-from tests.harness.audit import in_audit
+from tests.harness.audit import in_audit, sampled
 from tests.harness.courses import labkit, notebook, replace_in
 from tests.harness.suites import COURSE, LABS, STAGED_LABS, lab_suite
 
@@ -97,6 +98,22 @@ def test_the_last_edit_gives_full_marks(lab: str) -> None:
     suite = lab_suite(lab)
     result = suite.judge(program_after(lab, len(suite.exercise.stages)))
     assert result.passed, result_text(result)
+
+
+@pytest.mark.parametrize("lab", sampled(STAGED_LABS, always=["rpc", "load-balancer"]))
+def test_a_failed_stage_can_be_checked_again_and_then_with_the_whole_lab(lab: str) -> None:
+    suite = lab_suite(lab)
+    whole_lab = suite.exercise
+    retrials = Retrials()
+    for number, _ in enumerate(whole_lab.stages, start=1):
+        build = suite.build(program_after(lab, number - 1))
+        for exercise in (whole_lab.stage(number), whole_lab.stage(number), whole_lab.limited(1)):
+            retrials = Retrials(retrials.failures)
+            result = exercise.evaluate(
+                build, retrials=retrials, payers=whole_lab.parts, shrinking=0, stops_early=True
+            )
+            assert result.failed_parts
+            retrials.add(result.failed_parts[0])
 
 
 def test_a_stage_says_what_comes_next() -> None:
