@@ -20,6 +20,7 @@ from tests.harness.audit import sampled
 from tests.harness.lab import Lab
 from tests.harness.loops import no_running_loop
 from tests.harness.projector import Projector, read_animations
+from tests.harness.suites import COURSE, STAGED_LABS
 from tests.notebooks.executor import (
     REPOSITORY,
     SOLVED,
@@ -35,6 +36,7 @@ WITHOUT_CLUSTER = ("sockets", "real-systems")
 UNITS = read_course(REPOSITORY).units
 SOLVED_UNITS = [unit.solved for unit in UNITS]
 LEARNERS = {unit.name: unit.notebook for unit in UNITS}
+LABS_WITH_STARTERS = [lab for lab in STAGED_LABS if lab != "raft-log"]
 # `submit` repeats all runs of the `check` above it. These labs make them even outside the audit:
 # one's answer is a program, and the other's is data.
 ALWAYS_SUBMITTED = ("bully", "history-golf")
@@ -153,6 +155,13 @@ def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
     executed = execute(LEARNERS[unit])
     assert not complaints(executed)
     assert_small_enough(executed)
+
+
+@pytest.mark.usefixtures("subprocesses")
+@pytest.mark.notebook
+@pytest.mark.parametrize("name", sampled(LABS_WITH_STARTERS, always=["rpc", "load-balancer"]))
+def test_run_all_on_a_starter_gives_no_error_and_can_be_saved(name: str) -> None:
+    assert_small_enough(execute(COURSE.lab(name).notebook))
 
 
 @pytest.mark.notebook
