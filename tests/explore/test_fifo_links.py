@@ -303,11 +303,12 @@ def test_a_message_that_a_client_ignores_does_not_block_its_reply():
 # --- Shrinking and debugging
 
 
-class SlowSource(Node):
+class SlowSource(Sink):
     def start(self):
         self.every(0.1, self.count)
 
     def count(self):
+        self.send(self.id, Number(0))  # gives shrinking something to omit
         self.disk["n"] = self.disk.get("n", 0) + 1
         if self.disk["n"] in NUMBERS:
             self.send("n2", Number(self.disk["n"]))
