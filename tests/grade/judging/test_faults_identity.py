@@ -126,8 +126,10 @@ def same(build: Build, far: Build, **options: Any) -> Cluster:
 
 
 @pytest.mark.usefixtures("sandbox")
+@pytest.mark.parametrize("fifo", [False, True])
 def test_chains_and_priorities_make_the_same_run_in_sandbox_and_notebook(
     home: Callable[..., Build],
+    fifo: bool,
 ) -> None:
     model = SystemModel(faults=(Crashes(), MessageLoss(), Duplicates(), Delays()))
     actions: set[str] = set()
@@ -135,7 +137,7 @@ def test_chains_and_priorities_make_the_same_run_in_sandbox_and_notebook(
         for strategy, seed in (("chains", 1), ("pct", 1)):
             digests = set()
             for build in (home(KEEPER, "Keeper"), builder(child)):
-                cluster = build(size=3, seed=seed)
+                cluster = build(size=3, seed=seed, fifo=fifo)
                 Scenario(cluster, "test", strategy).attack(model, 1.0)
                 digests.add(cluster.trace.digest())
                 actions |= {fault.action for fault in cluster.faults}
