@@ -143,6 +143,11 @@ def test_a_class_names_its_arrows_and_a_crashed_node_has_none():
     assert HEAD_PATH not in Replay(cluster, arrows=[]).still().svg
 
 
+def test_a_graph_without_a_table_has_values_beside_its_discs_and_names_them_once():
+    still = Replay(run(holding(n1=41, n12=42), nx.cycle_graph(12))).still().svg
+    assert all(f">{text}<" in still for text in (41, 42, "beside each node: held"))
+
+
 def test_a_misspelt_option_is_refused():
     with pytest.raises(LabkitError, match=r"names 'hled', .* they have held"):
         Cluster(holding(), size=2).view(arrows="hled")

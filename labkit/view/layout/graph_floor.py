@@ -11,7 +11,16 @@ from labkit.engine.data.topology import Topology
 from labkit.view.layout import graphs, table
 from labkit.view.layout.cast import Cast, number
 from labkit.view.layout.fitting import Column, fit_column
-from labkit.view.layout.plan import NAME_SIZE, SMALL_SIZE, Floor, Graph, Lettering, Ring, Shape
+from labkit.view.layout.plan import (
+    NAME_SIZE,
+    SMALL_SIZE,
+    Floor,
+    Graph,
+    Lettering,
+    LogKey,
+    Ring,
+    Shape,
+)
 from labkit.view.layout.spaces import MARGIN, NARROW, WIDE, Space, empty_floor, make_card
 from labkit.view.layout.text import clipped, text_width
 
@@ -29,15 +38,16 @@ CLIENT_SIZE = 52  # the width and the height of an emblem with a name below it
 
 TEXT_HEIGHT = 17
 TEXT_GAP = 6  # from a disc, for the ring of its timer
-TEXT_WIDTHS = (56, 130)  # The least is enough for "crashed".
-TEXT_INSET = 44  # leaves room for texts beside the outer discs
+MAX_TEXT_WIDTH = 130
+TEXT_INSET = 30  # leaves room for texts beside the outer discs
 # Where a text is tried beside its disc, and a weight along its link, the best place first.
-TEXT_SIDES = (1j, -1j, 1, -1, 1 + 1j, -1 + 1j, 1 - 1j, -1 - 1j)
+TEXT_SIDES = (1 + 1j, 1j, -1j, 1, -1, -1 + 1j, -1 - 1j, 1 - 1j)
 WEIGHT_SHARES = (0.5, 0.42, 0.58, 0.34, 0.66, 0.26, 0.74)
 ONE_WAY_WEIGHT_SHARES = (0.32, 0.25, 0.39)  # if the way back has another weight
 HEAD_CORNERS = (0, -9 + 4j, -9 - 4j)  # of a one-way link that points to the right
 
 SQUARE_SIZE = 5  # the precision with which texts avoid each other
+DISC_SQUARE = 1.4  # in radii: the square within a disc, which leaves its corners to the texts
 # A text can still be read across a link, but not across a disc or another text.
 LINK_COST = 1
 COVER_COST = 10
@@ -67,6 +77,11 @@ def as_a_graph(cast: Cast, space: Space) -> Floor:
             floor["cards"] |= table.Rows(cast, floor, rows, width, height).seated(cast.nodes, [])
             width -= MARGIN
 
+    if cast.bare_attribute:
+        height -= TEXT_HEIGHT
+        key = f"beside each node: {cast.bare_attribute.replace('_', ' ')}"
+        x = width - MARGIN - text_width(key, SMALL_SIZE)
+        floor["log_key"] = LogKey(y=height + TEXT_HEIGHT // 2, texts={key: x}, lines="", dashes="")
     sheet = _Sheet(left, width, height, radius=SMALL_RADIUS if is_large else LARGE_RADIUS)
     _seat_discs(cast, floor, sheet, has_table=rows is not None)
     return floor
@@ -109,15 +124,16 @@ def _seat_discs(cast: Cast, floor: Floor, sheet: _Sheet, *, has_table: bool) -> 
 
     inset = complex(radius + MARGIN, radius + MARGIN)
     if line_count:
-        inset += complex(TEXT_INSET if floor["width"] > NARROW.width else 0, TEXT_HEIGHT)
+        inset += complex(TEXT_INSET if floor["width"] > NARROW.width else MARGIN, TEXT_HEIGHT)
     topology = cast.topology or Topology(nodes=tuple(cast.nodes), edges=())
     order = cast.ring_of_arrows if set(cast.ring_of_arrows) == set(cast.nodes) else cast.nodes
     offsets = graphs.places(topology, tuple(order), sheet.size - 2 * inset, radius)
     centres = {id: sheet.centre + offsets[id] for id in cast.nodes}
-    for start, end in graphs.visible_links(topology):
+    links = graphs.visible_links(topology)
+    for start, end in links:
         sheet.add_link(centres[start], centres[end])
     for centre in centres.values():
-        sheet.claim([centre], complex(2 * radius, 2 * radius))
+        sheet.claim([centre], DISC_SQUARE * complex(radius, radius))
 
     discs = {id: _rounded(centre) for id, centre in centres.items()}
     floor["ring"] = Ring(centre=_rounded(sheet.centre), radius=radius, discs=discs, splits=[])
@@ -128,10 +144,13 @@ def _seat_discs(cast: Cast, floor: Floor, sheet: _Sheet, *, has_table: bool) -> 
         weights=_weights(topology, centres, sheet),
         heads=_heads(topology, centres, radius + LINK_CLEARANCES[radius]),
     )
+    degrees = Counter(id for link in links for id in link)
+    is_ring = all(degree == 2 for degree in degrees.values())
     for id, centre in centres.items():
-        status_width = 0 if has_table else max(TEXT_WIDTHS[0], cast.status_widths[id])
-        width = min(TEXT_WIDTHS[1], max(status_width, name_widths[id]))
-        x, y = _rounded(sheet.claim_beside(centre, complex(width, line_count * TEXT_HEIGHT)))
+        status_width = 0 if has_table else cast.status_widths[id]
+        width = min(MAX_TEXT_WIDTH, max(status_width, name_widths[id] if has_long_names else 0))
+        size = complex(width, line_count * TEXT_HEIGHT)
+        x, y = _rounded(sheet.claim_beside(centre, size, prefers_outside=is_ring))
         half_leading = (line_count - 1) * TEXT_HEIGHT // 2
         if has_long_names:
             name = clipped(id, width, name_size, bold=True)
@@ -164,6 +183,8 @@ def _heads(topology: Topology, centres: graphs.Points, distance: int) -> str:
     """Return the SVG path of a head for each one-way link, at a distance from its receiver."""
     path = ""
     for start, end in topology.edges if topology.directed else ():
+        if (end, start) in topology.edges:
+            continue
         heading = graphs.unit(centres[end] - centres[start])
         corners = [centres[end] + (corner - distance) * heading for corner in HEAD_CORNERS]
         path += f"M{' '.join(f'{corner.real:.1f} {corner.imag:.1f}' for corner in corners)}z"
@@ -204,10 +225,15 @@ class _Sheet:
         self._costs.update(dict.fromkeys(squares(best), COVER_COST))
         return best
 
-    def claim_beside(self, disc: complex, size: complex) -> complex:
+    def claim_beside(self, disc: complex, size: complex, *, prefers_outside: bool) -> complex:
         """Occupy a box beside a disc, and return its offset from the disc."""
+        sides = list(TEXT_SIDES)
+        if prefers_outside:
+            offset = disc - self.centre
+            outwards = complex(offset.real / self.size.real**2, offset.imag / self.size.imag**2)
+            sides.sort(key=lambda side: abs(graphs.unit(side) - graphs.unit(outwards)))
         choices = []
-        for side in TEXT_SIDES:
+        for side in sides:
             corner = disc + graphs.unit(side) * (self.radius + TEXT_GAP)
             centre = corner + complex(side.real * size.real, side.imag * size.imag) / 2
             choices.append(self.centre + graphs.within(centre - self.centre, self.size - size))

@@ -45,7 +45,8 @@ MAX_TREE_PITCH = 9  # in radii, between two leaves or two levels
 
 # Pictures are wide and low, so a shape may be stretched by this much, or more if it is crowded.
 MAX_DISTORTION = 1.7
-UNCROWDED_NODE_COUNT = 14
+UNCROWDED_NODE_COUNT = 9
+UPRIGHT_RATIO = 1.4  # In a box this much higher than wide, as on a phone, a graph is turned.
 # More of these hardly improve a graph of forty nodes, and delay its first picture.
 STRESS_STARTS = 5
 SPREAD_ITERATIONS = 30
@@ -102,27 +103,32 @@ def places(topology: Topology, order: tuple[str, ...], size: complex, radius: in
         return _spread(_fitted(given, size), [] if is_dense else links, size, radius)
     if is_dense or not links or (is_complete(topology) and len(links) > 1):
         return _on_ring(order, size)
+    return _by_links(topology, links, size, radius)
 
+
+def _by_links(topology: Topology, links: list[Edge], size: complex, radius: int) -> Points:
+    """Draw a path, a ring or a tree as a textbook does, and any other graph by its distances."""
+    nodes = topology.nodes
     neighbours = _neighbours(topology)
     hops = {id: _hops_from(id, neighbours) for id in neighbours}
-    is_connected = len(hops[order[0]]) == len(order)
+    is_connected = len(hops[nodes[0]]) == len(nodes)
     if is_connected and all(len(peers) <= 2 for peers in neighbours.values()):
         chain = _chain(topology, neighbours)
         line = _fitted({id: complex(index) for index, id in enumerate(chain)}, size)
         suits_line = len(links) < len(chain) and _is_clear(line, links, radius)
         return line if suits_line else _on_ring(chain, size)
-    if is_connected and len(links) < len(order):
+    if is_connected and len(links) < len(nodes):
         centre = min(hops, key=lambda id: max(hops[id].values()))
         if len(neighbours[centre]) == len(links):  # a star
             return _on_ring(neighbours[centre], size) | {centre: 0j}
         # An algorithm usually starts at the first node. From the centre, a tree is least deep.
-        for is_sideways, root in product((False, True), (topology.nodes[0], centre)):
+        for is_sideways, root in product((False, True), (nodes[0], centre)):
             tree = _as_tree(root, neighbours, size, radius, is_sideways=is_sideways)
             if _is_clear(tree, links, radius):
                 return tree
 
     points = _by_distances(topology)
-    if size.imag > size.real:
+    if size.imag > UPRIGHT_RATIO * size.real:
         points = {id: _transposed(point) for id, point in points.items()}
     return _spread(_fitted(points, size), links, size, radius)
 

@@ -37,6 +37,7 @@ _INKS = {name: COLOURS[name][1:] for name in ("text", "muted", "line", "page", "
     "red": COLOURS["fault"][1:],
     "raised": ("#ffffff", "#262b31"),
     "edge": ("#d9dee4", "#3d444d"),
+    "link": ("#bcc5d1", "#525c69"),
     "cell": ("#e9edf3", "#39414c"),
     "bright amber": ("#f4b63f", "#f4b63f"),
     "on amber": ("#1d2126", "#1d2126"),

@@ -22,8 +22,9 @@ const WEIGHT_PADDING = 3;
 export class GraphMarks {
   _heads = svg("path", { class: "lk-link-heads" });
   _arrows = svg("g");
-  _weights = svg("g", { class: "lk-weights" });
-  element = svg("g", {}, this._heads, this._arrows, this._weights);
+  element = svg("g", {}, this._heads, this._arrows);
+  /** These lie above the symbols of messages. */
+  weights = svg("g", { class: "lk-weights" });
   /** @type {Box[]} The weights and the names beside discs, which a label must not cover. */
   textBoxes = [];
   /** Identifies the arrows that are drawn. */
@@ -41,14 +42,14 @@ export class GraphMarks {
       const width = measureText(text, name_size, true);
       return boxAround({ x: disc.x + x, y: disc.y + y }, width, name_size);
     });
-    this._weights.replaceChildren();
+    this.weights.replaceChildren();
     for (const { text, x, y } of weights) {
       const centre = floor.pointAt([x, y]);
       const width = measureText(text, SMALL_SIZE) + 2 * WEIGHT_PADDING;
       const height = WEIGHT_HEIGHT;
       const box = boxAround(centre, width, height);
       this.textBoxes.push(box);
-      this._weights.append(
+      this.weights.append(
         svg("rect", { x: box.left, y: box.top, width, height, rx: height / 2 }),
         svg("text", { ...centre, dy: "0.35em" }, text),
       );
