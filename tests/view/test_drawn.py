@@ -32,7 +32,7 @@ def test_python_and_the_frontend_know_the_same_keys_of_drawn(tmp_path):
     console.log(...Object.keys(CONVENTIONAL_NAMES));
     """
     frontend_keys = run_with_frontend(script, tmp_path).split()
-    picture_keys = {"label", "badge", "part", "role", "term"}
+    picture_keys = {"arrows", "label", "badge", "part", "role", "term"}
     log_keys = {"log", "commit", "applied", "discarded"}
     caption_keys = {"vote", "promised", "accepted", "value", "chosen", "queue", "active"}
     assert set(DRAWN) == {*picture_keys, *log_keys, *caption_keys, *frontend_keys}

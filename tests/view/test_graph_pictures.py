@@ -161,11 +161,17 @@ def test_a_declaration_that_draws_nothing_is_reported_with_the_picture(name):
 
 
 @pytest.mark.parametrize(
-    ("values", "tints"), [([7, 7, 9, 4], [1, 1, 2, 3]), (["n2", "n3", "n4", "n3"], [1, 1, 1, 1])]
+    ("values", "watch", "tints"),
+    [
+        ([7, 7, 9, 4], "held", [1, 1, 2, 3]),
+        ([7, 7, 9, 4], None, [1, 1, 1, 1]),
+        (["n1", "n1", "n1", "n4"], None, [1, 1, 1, 2]),
+        (["n2", "n3", "n4", "n3"], None, [1, 1, 1, 1]),
+    ],
 )
-def test_fragments_have_their_own_tints_but_parents_do_not(values, tints):
+def test_fragments_have_their_own_tints_but_counters_and_parents_do_not(values, watch, tints):
     program = holding(**{f"n{number}": value for number, value in enumerate(values, 1)})
-    footage = footage_of(run(program, nx.path_graph(4)))
+    footage = footage_of(run(program, nx.path_graph(4)), watch=watch)
     colours = [track.at(footage.end).colour for track in footage.appearances.values()]
     assert colours == [f"tint{number}" for number in tints]
 

@@ -25,7 +25,7 @@ from labkit.view.layout.spaces import MARGIN, NARROW, WIDE, Space, empty_floor, 
 from labkit.view.layout.text import clipped, text_width
 
 # A larger graph gets smaller discs, and all the height that a laptop's screen has.
-MAX_LARGE_DISCS = 16
+MAX_LARGE_DISCS = 12
 LARGE_RADIUS = 19
 SMALL_RADIUS = 15
 LARGE_GRAPH_HEIGHT = 420
@@ -47,7 +47,7 @@ ONE_WAY_WEIGHT_SHARES = (0.32, 0.25, 0.39)  # if the way back has another weight
 HEAD_CORNERS = (0, -9 + 4j, -9 - 4j)  # of a one-way link that points to the right
 
 SQUARE_SIZE = 5  # the precision with which texts avoid each other
-DISC_SQUARE = 1.4  # in radii: the square within a disc, which leaves its corners to the texts
+DISC_SQUARE = 1.2  # in radii: the square within a disc, which leaves its corners to the texts
 # A text can still be read across a link, but not across a disc or another text.
 LINK_COST = 1
 COVER_COST = 10
