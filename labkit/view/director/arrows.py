@@ -103,8 +103,10 @@ class Arrows:
 
     def problems(self) -> list[str]:
         """Return a sentence for each name that has drawn nothing, and seems to be a mistake."""
+        if not self.changes:  # No node has started yet.
+            return []
         problems = []
-        for name in self.names if self.changes else ():
+        for name in self.names:
             if attribute_of(name, self._attributes) is None:
                 problems.append(f"{missing_attribute(name, self._attributes)}.")
             elif name in self._useless_values and name not in self._working_names:

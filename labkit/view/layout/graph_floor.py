@@ -29,10 +29,11 @@ MAX_LARGE_DISCS = 12
 LARGE_RADIUS = 19
 SMALL_RADIUS = 15
 LARGE_GRAPH_HEIGHT = 420
+MIN_AREA_PER_NODE = 7000  # in square pixels; a narrow picture grows higher to provide it
 LINK_CLEARANCES = {LARGE_RADIUS: 6, SMALL_RADIUS: 2}  # Short links have no length to spare.
 
 MAX_TABLE_SHARE = 0.58  # of the width beside the clients
-TABLE_WIDTH_STEP = 80  # so that the graph does not move whenever a value gets longer
+TABLE_WIDTH_STEP = 80  # so that a live graph does not move whenever a value gets longer
 CLIENT_RADIUS = 13
 CLIENT_SIZE = 52  # the width and the height of an emblem with a name below it
 
@@ -57,6 +58,7 @@ def as_a_graph(cast: Cast, space: Space) -> Floor:
     """Lay out a graph. If no table fits, each disc has its status beside it."""
     is_large = len(cast.nodes) > MAX_LARGE_DISCS
     height = max(space.height, LARGE_GRAPH_HEIGHT) if is_large else space.height
+    height = max(height, MIN_AREA_PER_NODE * len(cast.nodes) // space.width)
     floor = empty_floor(bend=0, height=height)
     floor["width"] = width = space.width
     left = _seat_clients(cast, floor)
@@ -71,8 +73,10 @@ def as_a_graph(cast: Cast, space: Space) -> Floor:
                 floor["cards"][id] = card | {"y": card["y"] + height}
     else:
         max_width = round(MAX_TABLE_SHARE * (width - left))
+        max_width = min(max_width, width - left - table.MIN_RING_WIDTH)
         if rows := _fit_rows(cast, max_width):
-            table_width = TABLE_WIDTH_STEP * math.ceil(rows.width / TABLE_WIDTH_STEP)
+            step = TABLE_WIDTH_STEP if cast.is_live else 1
+            table_width = step * math.ceil(rows.width / step)
             width -= min(max_width, table_width) + MARGIN
             floor["cards"] |= table.Rows(cast, floor, rows, width, height).seated(cast.nodes, [])
             width -= MARGIN
@@ -181,8 +185,10 @@ def _weights(topology: Topology, centres: graphs.Points, sheet: _Sheet) -> list[
 
 def _heads(topology: Topology, centres: graphs.Points, distance: int) -> str:
     """Return the SVG path of a head for each one-way link, at a distance from its receiver."""
+    if not topology.directed:
+        return ""
     path = ""
-    for start, end in topology.edges if topology.directed else ():
+    for start, end in topology.edges:
         if (end, start) in topology.edges:
             continue
         heading = graphs.unit(centres[end] - centres[start])

@@ -26,9 +26,9 @@ def arrows(footage: Footage, floor: Floor, shot: Shot) -> str:
     """Draw each arrow for as long as it exists during a shot."""
     if not footage.arrows:
         return ""
-    instants = {shot.start}
-    for track in [footage.network, *footage.arrows.values(), *footage.appearances.values()]:
-        instants.update(track.instants)
+    instants = {shot.start, *footage.network.instants}
+    for id in footage.nodes:
+        instants.update(footage.arrows[id].instants, footage.appearances[id].instants)
     changes = Track(shot.start)
     for instant in sorted(instants):
         changes.set(instant, instant)
@@ -62,8 +62,9 @@ def _arrows_at(footage: Footage, floor: Floor, instant: Instant) -> list[str]:
 
 
 def _arrow(route: Route, *, colour: str, is_dashed: bool, is_mutual: bool, has_head: bool) -> str:
-    """Of a line that two nodes share, each draws the half with its head, or else its own half."""
-    start, end = (0.0, 0.5)
+    """Draw an arrow. Two nodes that point at each other draw half of their line each."""
+    start = 0.0
+    end = 0.5
     if has_head:
         start = 0.5 if is_mutual else 0.0
         end = 1 - HEAD_LENGTH / max(route.length, HEAD_LENGTH)
@@ -92,8 +93,10 @@ def heads(floor: Floor) -> str:
 
 def weight_boxes(floor: Floor) -> dict[Box, str]:
     """Return the text of each weight, by the box that it takes."""
+    if not floor.graph:
+        return {}
     boxes = {}
-    for weight in floor.graph["weights"] if floor.graph else ():
+    for weight in floor.graph["weights"]:
         width = text_width(weight["text"], SMALL_SIZE) + 2 * WEIGHT_PADDING
         centre = floor.place_at((weight["x"], weight["y"]))
         boxes[Box.at(centre, width, WEIGHT_HEIGHT)] = weight["text"]

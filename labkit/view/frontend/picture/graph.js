@@ -108,7 +108,7 @@ function isBlocked({ links, groups }, a, b) {
 }
 
 /**
- * Of a line that two nodes share, each draws the half with its head, or else its own half.
+ * Draw an arrow. Two nodes that point at each other draw half of their line each.
  * @param {Route} route
  * @param {{isMutual: boolean, hasHead: boolean}} form
  */
