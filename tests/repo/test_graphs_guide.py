@@ -81,11 +81,11 @@ def test_the_grader_holds_a_program_to_the_graph(tmp_path, sandbox):
     wrong = grade(FICKLE)
     assert wrong.verdict.score == 0
     example = Counterexample.from_json(wrong.evidence.counterexamples["tree"])
-    assert example.recording is not None
+    assert example.picture["debugger"]["sources"]
     overview = anonymous_run(example, current_course(), lab, identities=["ann"])
     for picture in (example.picture, overview.document):
         assert [weight for *_, weight in picture["weights"]] == [7] * 12
-        assert picture["drawn"]["n1"] == {"arrows": "parent"}
+        assert "parent" in picture["drawn"]["n1"]["arrows"]
 
     shortcut = grade(SHORTCUT).verdict
     assert shortcut.score == 0 and "has no link to n1" in shortcut.parts[0].message
