@@ -41,6 +41,8 @@ LEAST_SPACING = Spacing(from_disc=2.5, from_neighbour=3.4, from_link=1.2)
 TIGHT_SPACING = Spacing(from_disc=2.9, from_neighbour=3.8, from_link=1.5)
 # This leaves room for weights and statuses too.
 GOOD_SPACING = Spacing(from_disc=4.8, from_neighbour=5.5, from_link=2)
+# Where not even the least spacing fits, this still keeps one disc from covering another.
+CROWDED_SPACING = Spacing(from_disc=2.3, from_neighbour=2.3, from_link=0)
 MAX_TREE_PITCH = 9  # in radii, between two leaves or two levels
 
 # Pictures are wide and low, so a shape may be stretched by this much, or more if it is crowded.
@@ -308,7 +310,7 @@ def _is_clear(points: Points, links: list[Edge], radius: int) -> bool:
 
 def _spread(points: Points, links: list[Edge], size: complex, radius: int) -> Points:
     """Push discs away from each other and from the links that pass them, if any are too near."""
-    for spacing in (GOOD_SPACING, TIGHT_SPACING):
+    for spacing in (GOOD_SPACING, TIGHT_SPACING, CROWDED_SPACING):
         if _is_clear(points, links, radius):
             break
         for _ in range(SPREAD_ITERATIONS):
