@@ -16,11 +16,12 @@ from labkit.errors import LabkitError
 def of_part(trace: Trace, part: str) -> Trace:
     """Implement `Trace.part`."""
     part_trace = Trace(
-        title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, edges=trace.edges
+        title=f"{trace.title}, {part}", seed=trace.seed, nodes=trace.nodes, topology=trace.topology
     )
     part_trace.now = trace.now
     part_trace.programs = trace.programs
     part_trace.form = trace.form
+    part_trace.fifo = trace.fifo
     part_trace.causes.messages = dict(trace.causes.messages)
 
     projection = _Projection(f"{part}.")
