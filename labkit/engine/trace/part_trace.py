@@ -53,7 +53,7 @@ class _Projection:
                 return self._project_message(event)
             case kind if kind in MESSAGE_KINDS:
                 return event if event.id in self.message_ids else None
-            case "set" | "timer":
+            case "set" | "expire" | "timer":
                 return self._project_timer(event)
             case "cancel":
                 return event if (event.node, event.id) in self.timers else None

@@ -145,7 +145,10 @@ def test_a_fault_is_injected_judged_shown_repaired_replayed_and_shrunk(case: Cas
 
 
 @pytest.mark.parametrize(
-    "case", [case for case in CASES if case.action in kinds.NODE_ACTIONS], ids=str
+    "case",
+    # A node that is down has no timer, so `expire_timer` refuses it.
+    [case for case in CASES if case.action in set(kinds.NODE_ACTIONS) - {"expire_timer"}],
+    ids=str,
 )
 def test_a_fault_of_a_node_that_is_down_is_repaired_too(case: Case):
     cluster = running_cluster()
