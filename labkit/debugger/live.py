@@ -208,13 +208,6 @@ class SessionView(LiveView, WidgetWithFallback):
         deadline = self._session.case.deadline(self._cluster)
         super()._advance(min(target_time, deadline))
 
-    def _send_events(
-        self, request: dict[str, Any], *, error: str | None = None, **extra: Any
-    ) -> None:
-        # The player offers its faults as code, but they alone would not reproduce this run.
-        extra["fault_count"] = 0
-        super()._send_events(request, error=error, **extra)
-
     def _story(self, have: int = 0, read: int = 0) -> dict[str, Any]:
         rerun = self._cluster
         violation = self._session.case.judge(rerun).violation

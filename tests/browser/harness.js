@@ -112,6 +112,7 @@ window.FakeModel = class {
       columns[name] = values.slice(have, end);
     }
 
+    if (type === "moves") this.emit({ type, run: this.run, code: "scene.run(1.0)" });
     const greeting = { open_at: this.openAt, stay: this.stay };
     this.emit({
       type: "events",
@@ -122,8 +123,6 @@ window.FakeModel = class {
       story: this.story(captions),
       length,
       now: Math.max(0, this.now),
-      faults: "Faults([])",
-      fault_count: 1,
       error: null,
       ...(type === "hello" ? greeting : {}),
       ...overrides,

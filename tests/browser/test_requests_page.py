@@ -24,8 +24,10 @@ def cluster() -> Cluster:
 
 @pytest.fixture
 def view(page: Page, cluster: Cluster, monkeypatch):
-    view = view_of(cluster)
+    return show(page, view_of(cluster), monkeypatch)
 
+
+def show(page: Page, view: LiveView, monkeypatch) -> LiveView:
     def ask(request: dict[str, Any]) -> list[Any]:
         replies: list[Any] = []
         monkeypatch.setattr(view, "send", replies.append)

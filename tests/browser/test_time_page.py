@@ -96,7 +96,7 @@ def forked(page: Page) -> Page:
     page.keyboard.press("n")
     page.click(".lk-node[data-node=n1] .lk-name")
     page.click(".lk-inspector .lk-danger")
-    expect(page.locator(".lk-copy-notice")).to_contain_text("a copy of your cluster")
+    expect(page.locator(".lk-copy-notice")).to_contain_text("you now play with a copy")
     return page
 
 
@@ -241,12 +241,6 @@ def test_a_message_in_flight_can_be_dropped_delayed_delivered_or_duplicated(live
     (id,) = {fault["args"][0] for fault in faults}
     sent = events["id"].index(id)
     assert events["kind"][sent] == "send" and events["time"][sent] <= 0.85
-
-
-def test_injected_faults_are_shown_as_python(live_page: Page):
-    inspect(live_page)
-    live_page.click("[data-name=copy]")
-    expect(live_page.locator(".lk-code")).to_have_text("faults = Faults([])")
 
 
 # --- very many nodes

@@ -126,7 +126,8 @@ def controls(page: Page, **options: Any) -> Iterator[str]:
     yield "the keys"
     page.keyboard.press("Escape")
     page.locator(".lk-fault-row [data-name=copy]").click()
-    yield "the faults as Python"
+    page.locator(".lk-code").wait_for()
+    yield "the moves as Python"
     page.keyboard.press("Escape")
     page.locator(".lk-menu-holder > button").click()
     yield "the menu of views"

@@ -3,12 +3,10 @@
 import pytest
 from playwright.sync_api import expect
 
-from labkit import Cluster, Fault, Faults
-from tests.harness.browser import click_flight, inspect
-from tests.view.election import Raft
+from tests.harness.browser import inspect
 
 CELLS = [
-    "from labkit import Cluster, Fault, Faults\nfrom tests.view.election import Raft",
+    "from labkit import Cluster\nfrom tests.view.election import Raft",
     "cluster = Cluster(Raft, size=5, seed=7)\ncluster.run(0.6)\ncluster.view(at=0.4)",
 ]
 
@@ -61,30 +59,39 @@ def test_a_fault_in_the_past_shows_a_copy_until_a_cell_changes_the_cluster(lab):
     expect(view.locator(f".lk-node.lk-leader[data-node={first}]")).to_have_count(1)
 
 
-@pytest.mark.audit  # tests/browser drops a message on a plain page.
-def test_a_manual_message_fault_can_be_pasted_into_a_cell_and_repeated(lab):
-    path = lab.write("message.ipynb", *(cell.replace("at=0.4", "") for cell in CELLS))
-    page = lab.open(path)
+RAFT_CELL = """
+from labkit import Cluster
+from labkit.protocols import raft, sessions
+
+servers = Cluster(raft.RaftLog, size=5, seed=7, title="Raft")
+servers.run(0.35)
+servers.view(requests=lambda n: [sessions.Put("x", n), sessions.Get("x")])
+"""
+
+
+@pytest.mark.audit  # tests/browser makes such moves on a plain page.
+def test_a_split_vote_by_mouse_has_the_same_digest_in_a_new_kernel(lab):
+    page = lab.open(lab.write("split.ipynb", RAFT_CELL))
     lab.run_all(page)
     lab.wait_idle(page)
     view = page.locator(".labkit-live")
-    expect(view.locator(".lk-clock")).to_have_text("0.600 s")
-    click_flight(view)
-    view.locator(".lk-inspector >> text=Drop").click()
-    expect(view.locator(".lk-inspector dl").last).to_contain_text(
-        "it was dropped by an injected fault"
-    )
+    expect(view.locator(".lk-clock")).to_have_text("0.350 s")
+    for follower in ("n2", "n3", "n4", "n5"):
+        view.locator(f"[data-disc={follower}] .lk-emblem").click()
+        view.get_by_role("button", name="Time out now").click()
+        expect(view.locator(".lk-words")).to_contain_text(f"{follower} stands for election")
+    view.locator(".lk-play").click()
+    expect(view.locator(".lk-words")).to_contain_text("leader in term 3", timeout=60_000)
+    view.get_by_role("button", name="Put x=").click()
+    expect(view.locator(".lk-request")).to_have_count(1)
     inspect(view)
-    view.locator("[data-name=copy]").click()
-    faults = eval(
-        view.locator(".lk-code").inner_text().removeprefix("faults = "),
-        {"Fault": Fault, "Faults": Faults},
-    )
-    again = Cluster(Raft, size=5, seed=7, faults=faults)
-    again.run(faults[0].time)
-    (lost,) = again.trace.select("drop")
-    assert (lost.time, lost.data, faults[0].args[2]) == (
-        0.6,
-        "fault",
-        type(again.trace.message(lost)).__name__,
-    )
+    view.get_by_role("button", name="Moves as Python").click()
+    code = view.locator(".lk-code").inner_text()
+    run_in_kernel(page, "with open('digest', 'w') as file: file.write(servers.trace.digest())")
+    digest = (lab.root / "digest").read_text()
+
+    page = lab.open(lab.write("again.ipynb", code, f"assert scene.trace.digest() == '{digest}'"))
+    lab.run_all(page)
+    lab.wait_idle(page)
+    assert [cell["error"] for cell in lab.cells(page)] == ["", ""]
+    expect(page.locator(".labkit-live .lk-clock")).to_have_text("0.000 s")

@@ -109,7 +109,7 @@ async def test_a_fault_from_the_player_is_recorded_like_any_other():
     cluster.run(0.5)
     view.answer({"type": "fault", "action": "crash", "args": ["n1"], "have": 0})
     assert not cluster.up("n1")
-    assert view.sent[-1]["fault_count"] == 1 and "'crash', 'n1'" in view.sent[-1]["faults"]
+    assert [(fault.time, fault.action) for fault in cluster.faults] == [(0.5, "crash")]
     view.answer({"type": "fault", "action": "partition", "args": [["n2"], ["n3", "n1"]], "have": 0})
     assert cluster.trace[-1].kind == "partition"
 

@@ -1,4 +1,4 @@
-/* A small dialog above the player, for the key help or the faults as Python. */
+/* A small dialog above the player, for the key help or the moves as Python. */
 import { button, focusedElement, html, setText } from "./dom.js";
 
 /** @import { Child } from "../types.d.ts" */

@@ -10,6 +10,21 @@ export function largestSide(sides) {
 }
 
 /**
+ * Return the sides of a partition without one node, from the smallest to the largest.
+ * @param {string[][] | null} groups Null if there is no partition.
+ * @param {string[]} otherIds All members but that node. One in no group joins the largest side.
+ */
+export function sidesOfOthers(groups, otherIds) {
+  const sides = (groups ?? [])
+    .map((group) => group.filter((id) => otherIds.includes(id)))
+    .filter((side) => side.length)
+    .sort((a, b) => a.length - b.length);
+  const placedIds = new Set(sides.flat());
+  const largest = sides.pop() ?? [];
+  return [...sides, [...largest, ...otherIds.filter((id) => !placedIds.has(id))]];
+}
+
+/**
  * Return whether two partitions have the same sides, in any order.
  * @param {string[][]} first
  * @param {string[][]} second

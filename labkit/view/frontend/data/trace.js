@@ -46,7 +46,9 @@ function stripPartPrefix(kind, data, prefix) {
       Object.entries(data).map(([name, value]) => [stripPrefix(name), value]),
     );
   }
-  if (typeof data === "string" && (kind === "set" || kind === "timer")) return stripPrefix(data);
+  if (typeof data === "string" && ["set", "expire", "timer"].includes(kind)) {
+    return stripPrefix(data);
+  }
   if (typeof data?.$ === "string") return { ...data, $: stripPrefix(data.$) };
   return data;
 }

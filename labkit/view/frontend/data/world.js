@@ -218,6 +218,7 @@ function nodeChanges(node, trace, seq) {
       return { timers: { ...node.timers, [trace.id[seq]]: timer } };
     }
     case "cancel":
+    case "expire":
     case "timer": {
       if (!(trace.id[seq] in node.timers)) return null;
       const { [trace.id[seq]]: _removed, ...timers } = node.timers;
