@@ -42,6 +42,7 @@ def test_timeouts_share_an_instant_and_are_shown_as_python(page: Page, cluster: 
     choose(page, "n1", "Time out now: ring")
     expect(page.locator(".lk-words")).to_contain_text("“ring” is made to expire early")
     choose(page, "n1", "Time out now")
+    expect(page.locator(".lk-words")).to_contain_text("“tick” is made to expire early")
     inspect(page)
     page.get_by_role("button", name="Moves as Python").click()
     expect(page.locator(".lk-code")).to_contain_text(
