@@ -168,14 +168,15 @@ export class RequestCard {
   }
 
   _drawList() {
-    const { count, port } = this._player;
+    const { count, port, film } = this._player;
     const requests = [...this._listAfter(count).items, ...this._clicks].reverse();
-    const key = JSON.stringify(requests);
+    const key = JSON.stringify([requests, Boolean(film.offer)]);
     if (key === this._listKey) return;
     this._listKey = key;
-    const hint = port
+    const liveHint = film.offer
       ? "Choose a node, and click a request to send it there."
-      : "This is a recording. Run the cell to send requests.";
+      : "The requests of this run appear here.";
+    const hint = port ? liveHint : "This is a recording. Run the cell to send requests.";
     const emptyRow = html("li", { class: "lk-no-requests" }, hint);
     setChildren(this._list, requests.length ? requests.map(requestRow) : emptyRow);
     this._list.tabIndex = requests.length ? 0 : -1; // so that the keyboard can scroll it
