@@ -202,7 +202,6 @@ def test_node_fault_forms_send_their_settings(
 def test_a_link_is_cut_one_way_and_made_lossy(live_page: Page):
     inspect(live_page)  # This keeps the menu open after a fault.
     live_page.click(".lk-node[data-node=n2] .lk-name")
-    live_page.get_by_role("button", name="More…").click()
     live_page.select_option("[aria-label='A link of n2']", "n2>n4")
     live_page.select_option("[aria-label=Direction]", "there")
     live_page.click(".lk-inspector .lk-danger")
