@@ -155,7 +155,7 @@ def _exact_durations(start: float, end: float) -> list[float]:
 
 
 def _without_defaults(cls: type, arguments: Mapping[str, Any]) -> dict[str, Any]:
-    """Return those arguments of a constructor that have to be passed."""
+    """Return the arguments of a constructor that differ from its defaults."""
     parameters = inspect.signature(cls).parameters
     # `==` would take False for 0, which is another value in a trace.
     return {
