@@ -251,11 +251,25 @@ def test_a_function_in_a_formula_is_set_apart_from_its_argument(host: Host, page
     assert argument.evaluate("element => element.getBoundingClientRect().left") > name_end + 1
 
 
+def test_the_film_has_a_ring_and_commits_a_write_within_seconds(host: Host, page: Page) -> None:
+    page.set_viewport_size({"width": 1366, "height": 650})
+    page.emulate_media(reduced_motion="no-preference")
+    page.clock.install(time=0)
+    page.clock.pause_at(3_600_000)
+    page.goto(host.url)
+    film = page.frame_locator(".film")
+    expect(film.locator(".lk-play")).to_be_attached()
+    page.clock.run_for(4000)
+    expect(film.locator("[data-disc]")).to_have_count(5)
+    expect(film.locator(".lk-replies")).to_contain_text("Done")
+
+
 def test_on_a_phone_the_site_leads_to_the_book(host: Host, page: Page) -> None:
     page.set_viewport_size({"width": 390, "height": 700})
     for path in ("notebooks/index.html", "notebooks/01-first.html", "index.html"):
         page.goto(host.url + path)
         expect(page.locator("a[href*='lite/']:visible")).to_have_count(0)
+    expect(page.locator(".entrances")).to_be_in_viewport(ratio=1)
     page.get_by_role("link", name="Read the book").click()
     expect(page.get_by_text("Answer: (b) 40; measured: 42.")).to_be_visible()
     assert page.evaluate("document.documentElement.scrollWidth") <= 390

@@ -153,7 +153,7 @@ def start_from_the_landing_page(host: Host, page: Page) -> Workbench:
     lite.page.goto(host.url)
     host.sent.clear()
     lite.page.get_by_text("Start in your browser").click()
-    expect(lite.page.frame_locator("#labkit-waiting iframe").locator(".lk-play")).to_be_visible()
+    expect(lite.page.get_by_text("Python is starting in your browser")).to_be_visible()
     lite.wait(WELCOME)
     assert "Let everyone hear the rumour" in lite.run("opening")
     assert sum(size for _, size in host.sent) <= 16_000_000

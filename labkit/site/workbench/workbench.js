@@ -1,4 +1,4 @@
-/* Additions to JupyterLite's page: an animation while Python loads, export and import, the news of
+/* Additions to JupyterLite's page: a notice while Python loads, export and import, the news of
  * an update, and links to the book. */
 import { outcome } from "./update.js";
 import { exportWork, importWork, keepHandout } from "./work.js";
@@ -26,14 +26,10 @@ async function waitFor(condition) {
 }
 
 function showWaitingPanel() {
-  const panel = createElement("aside", { id: "labkit-waiting" });
+  const panel = createElement("div", { id: "labkit-waiting", role: "status" });
   const text = "Python is starting in your browser. The first visit downloads about 14 MB.";
   const hideButton = createElement("button", { onclick: () => panel.remove() }, "Hide");
-  const filmFrame = createElement("iframe", {
-    src: `${BOOK_URL}_media/film.html`,
-    title: "Meanwhile: five Raft servers elect a leader",
-  });
-  panel.append(createElement("p", { role: "status" }, text, hideButton), filmFrame);
+  panel.append(text, hideButton);
   document.body.append(panel);
   return panel;
 }
