@@ -118,6 +118,7 @@ bench-view: $(DEV) ## Measure the picture in headless Chromium: frames a second,
 notebooks: readme ## Execute the notebooks in solutions/, and regenerate what learners get; ONLY=quorums executes one unit or lab
 	@$(VENV)/bin/labkit release $(if $(ONLY),,--redraw)
 	@$(RUN) tests.notebooks.executor $(ONLY)
+	@$(RUN) tests.repo.playground_opening
 	@$(VENV)/bin/labkit release
 
 check-notebooks: $(DEV) ## Execute them, and compare with the outputs written; it takes ONLY too

@@ -7,13 +7,15 @@ from typing import Any
 import pytest
 
 from labkit.catalog import cells
-from labkit.protocols.sessions import Put
+from labkit.protocols.sessions import Get, Put
+from labkit.site import film
 from labkit.view.director import transcript
-from tests.harness.suites import COURSE
+from tests.repo.playground_opening import PLAYGROUND, opening_output
 
 pytestmark = pytest.mark.usefixtures("slow")
 
-SOURCES = {cell.id: cell.source for cell in cells.read(COURSE.root / COURSE.playground).cells}
+SOURCES = {cell.id: cell.source for cell in cells.read(PLAYGROUND).cells}
+WAITING_LOOP, SECOND_READ = re.findall(r"```python\n(.*?)```", SOURCES["next"], re.DOTALL)
 
 
 def run(source: str) -> dict[str, Any]:
@@ -22,20 +24,50 @@ def run(source: str) -> dict[str, Any]:
     return names
 
 
-def report_on(store: str) -> Any:
+def report_on(store: str, search: str = SOURCES["explore"]) -> Any:
     """Return the value of the cell that explores a store."""
-    definitions, _, call = SOURCES["explore"].rpartition("\n")
+    definitions, _, call = search.rpartition("\n")
     return eval(call, run(f"{store}\n{definitions}"))
 
 
-@pytest.mark.parametrize(("cell", "name"), [("raft", "servers"), ("paxos", "paxos")])
+@pytest.mark.parametrize(("cell", "name"), [("opening", "servers"), ("paxos", "paxos")])
 def test_a_replicated_log_opens_with_the_first_node_leading(cell: str, name: str) -> None:
     nodes = run(SOURCES[cell])[name].nodes.values()
     assert [node.id for node in nodes if node.role == "leader"] == ["n1"]
 
 
+def leaders(cluster: Any) -> list[str]:
+    return [id for id in cluster.ids if cluster.up(id) and cluster.nodes[id].role == "leader"]
+
+
+def test_the_stored_picture_shows_the_sites_film() -> None:
+    (output,) = cells.read(PLAYGROUND).cells[1].outputs
+    advice = "Run `python -m tests.repo.playground_opening`."
+    assert output.data["text/plain"] == opening_output().data["text/plain"], advice
+
+
+def test_the_film_continues_the_first_cluster_and_its_write_survives() -> None:
+    servers = run(SOURCES["opening"])["servers"]
+    filmed = film.run()
+    event_count = len(servers.trace)
+    assert servers.now == film.START
+    assert servers.trace.columns(0, event_count) == filmed.trace.columns(0, event_count)
+
+    (successor,) = leaders(filmed)
+    assert filmed.client("ann").call(successor, Get("x")).value == 1
+
+
+def test_four_candidates_split_the_vote_and_a_later_term_has_a_leader() -> None:
+    servers = run(SOURCES["opening"])["servers"]
+    for follower in ("n2", "n3", "n4", "n5"):
+        servers.expire_timer(follower)
+    servers.run(1.0)
+    assert "becomes leader in term 2" not in transcript(servers.trace)
+    assert "becomes leader in term 3" in transcript(servers.trace)
+
+
 def test_a_caption_tells_that_the_old_leaders_entry_is_overwritten() -> None:
-    servers = run(SOURCES["raft"])["servers"]
+    servers = run(SOURCES["opening"])["servers"]
     servers.partition({"n1", "n2"})
     servers.client("ann").invoke("n1", Put("x", 1))
     servers.run(1.0)
@@ -44,23 +76,30 @@ def test_a_caption_tells_that_the_old_leaders_entry_is_overwritten() -> None:
     assert "n1 deletes x = 1 from its log." in transcript(servers.trace)
 
 
-def test_a_caption_tells_how_a_paxos_server_catches_up() -> None:
+def test_an_interrupted_paxos_write_survives_and_the_old_leader_catches_up() -> None:
     paxos = run(SOURCES["paxos"])["paxos"]
-    paxos.crash("n2")
-    paxos.client("ann").call("n1", Put("x", 1))
-    paxos.restart("n2")
+    paxos.crash("n1")
+    paxos.run(1.0)
+    assert [operation.outcome for operation in paxos.history] == ["pending"]
+    (successor,) = leaders(paxos)
+    assert paxos.client("ann").call(successor, Get("x")).value == 1
+
+    paxos.restart("n1")
     paxos.run(0.5)
-    assert "n2 catches up to command 1." in transcript(paxos.trace)
+    assert "n1 catches up to command" in transcript(paxos.trace)
 
 
-def test_a_caption_tells_that_the_restarted_coordinator_presumes_an_abort() -> None:
+def test_two_phase_commit_opens_where_a_crash_blocks_it_until_the_restart() -> None:
     names = run(SOURCES["commit"])
     database = names["database"]
-    database.client("ann").invoke("n1", names["Transact"]("x", "1"))
-    database.run(until=lambda cluster: bool(cluster.nodes["n1"].votes))
+    database.crash("n1")
+    database.run(2.0)
+    assert all(database.nodes[id].log == {1: "yes"} for id in ("n2", "n3", "n4"))
+
     database.restart("n1")
     database.run(1.0)
     assert "n1 has no record of a commit" in transcript(database.trace)
+    assert database.client("ann").call("n1", names["Transact"]("x", "2")).result == "commit"
 
 
 def test_a_read_at_a_server_that_is_cut_off_waits_and_then_gets_the_latest_value() -> None:
@@ -89,13 +128,31 @@ def test_the_slider_loses_copies_but_no_requests() -> None:
     assert [client.call(node, names["Get"]("x")).value for node in ("n1", "n2")] == [2, 1]
 
 
-def test_explore_finds_the_stale_read_and_the_suggested_edit_removes_it() -> None:
+def repaired_store() -> str:
     store = SOURCES["store"]
-    assert report_on(store).counterexample
-
-    (loop,) = re.findall(r"```python\n(.*?)```", SOURCES["next"], re.DOTALL)
     indentation = " " * 8
     store = store.replace("def put", "async def put")
-    store = re.sub(r" +self\.broadcast.*\n", textwrap.indent(loop, indentation), store)
-    store = store.replace("\n    @on(Get)", f"{indentation}return Done()\n\n    @on(Get)")
-    assert report_on(store).counterexample is None
+    store = re.sub(r" +self\.broadcast.*\n", textwrap.indent(WAITING_LOOP, indentation), store)
+    return store.replace("\n    @on(Get)", f"{indentation}return Done()\n\n    @on(Get)")
+
+
+def test_the_suggested_edit_passes_the_search_until_that_reads_twice() -> None:
+    assert report_on(SOURCES["store"]).counterexample
+    assert report_on(repaired_store()).counterexample is None
+
+    last_read = 'scenario.call("ann", "n2"'
+    search = SOURCES["explore"].replace(last_read, f"{SECOND_READ}    {last_read}")
+    assert report_on(repaired_store(), search).counterexample
+
+
+def test_after_the_edit_a_write_waits_while_reads_get_the_new_value_and_then_the_old() -> None:
+    names = run(f"{repaired_store()}\n{SOURCES['play']}")
+    replicas = names["replicas"]
+    reader = replicas.client("ann")
+    reader.call("n1", Put("x", 1))
+    names["loss"].value = 1.0
+    replicas.client("bob").invoke("n1", Put("x", 2), timeout=None)
+    replicas.run(10.0)
+
+    assert list(replicas.history)[-1].outcome == "pending"
+    assert [reader.call(node, Get("x")).value for node in ("n1", "n2")] == [2, 1]
