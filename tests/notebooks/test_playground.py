@@ -4,6 +4,7 @@ import re
 import textwrap
 from typing import Any
 
+import networkx as nx
 import pytest
 
 from labkit.catalog import cells
@@ -114,6 +115,50 @@ def test_a_read_at_a_server_that_is_cut_off_waits_and_then_gets_the_latest_value
     quorums.heal()
     quorums.run(1.0)
     assert list(quorums.trace.select("ok"))[-1].data.value == "1"
+
+
+def settled_grid(source: str = SOURCES["tree"]) -> Any:
+    grid = run(source)["grid"]
+    assert leaders(grid) == list(grid.ids)
+    grid.run(1.0)
+    assert leaders(grid) == ["n1"]
+    return grid
+
+
+def assert_shortest_paths(grid: Any, graph: nx.Graph, root: str) -> None:
+    assert leaders(grid) == [root]
+    distances = nx.shortest_path_length(graph, root)
+    for id in set(graph) - {root}:
+        node = grid.nodes[id]
+        assert graph.has_edge(id, node.parent)
+        assert node.hops == distances[id] == distances[node.parent] + 1
+
+
+def test_the_tree_finds_shortest_paths_again_after_a_cut_and_after_its_root_crashes() -> None:
+    grid = settled_grid()
+    graph = nx.Graph(grid.trace.graph())
+    assert_shortest_paths(grid, graph, "n1")
+
+    grid.link("n1", "n2", cut=True)
+    graph.remove_edge("n1", "n2")
+    grid.run(1.0)
+    assert_shortest_paths(grid, graph, "n1")
+
+    grid.crash("n1")
+    graph.remove_node("n1")
+    grid.run(0.5)
+    assert not leaders(grid)
+    grid.run(1.5)
+    assert_shortest_paths(grid, graph, "n2")
+
+
+def test_without_a_bound_on_hops_the_nodes_count_to_infinity() -> None:
+    grid = settled_grid(SOURCES["tree"].replace("len(GRAPH) - 1", 'float("inf")'))
+    grid.crash("n1")
+    grid.run(5.0)
+    assert not leaders(grid)
+    assert grid.nodes["n2"].root == "n1"
+    assert grid.nodes["n2"].hops > 40
 
 
 def test_the_slider_loses_copies_but_no_requests() -> None:

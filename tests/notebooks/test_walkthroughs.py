@@ -30,12 +30,13 @@ from tests.notebooks.executor import (
     read,
     tidy,
 )
+from tests.repo.playground_opening import PLAYGROUND
 
 # These units are about real sockets and real databases, and show no animation.
 WITHOUT_CLUSTER = ("sockets", "real-systems")
 UNITS = read_course(REPOSITORY).units
 SOLVED_UNITS = [unit.solved for unit in UNITS]
-LEARNERS = {unit.name: unit.notebook for unit in UNITS}
+LEARNERS = {unit.name: unit.notebook for unit in UNITS} | {"playground": PLAYGROUND}
 LABS_WITH_STARTERS = [lab for lab in STAGED_LABS if lab != "raft-log"]
 # `submit` repeats all runs of the `check` above it. These labs make them even outside the audit:
 # one's answer is a program, and the other's is data.
@@ -147,10 +148,11 @@ def test_every_animation_can_be_read(
 
 
 # tests/end_to_end runs the first unit, and building the site runs two more. The project differs
-# most from its solved notebook: it hands out a program with a bug.
+# most from its solved notebook: it hands out a program with a bug. The playground has no solved
+# notebook at all.
 @pytest.mark.usefixtures("subprocesses")
 @pytest.mark.notebook
-@pytest.mark.parametrize("unit", sampled(list(LEARNERS)[1:], always=["project"]))
+@pytest.mark.parametrize("unit", sampled(list(LEARNERS)[1:], always=["project", "playground"]))
 def test_run_all_in_a_learners_copy_gives_no_error(unit: str) -> None:
     executed = execute(LEARNERS[unit])
     assert not complaints(executed)
