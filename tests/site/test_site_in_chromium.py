@@ -158,6 +158,7 @@ def start_from_the_landing_page(host: Host, page: Page) -> Workbench:
     assert "Let everyone hear the rumour" in lite.run("opening")
     assert sum(size for _, size in host.sent) <= 16_000_000
     expect(lite.page.locator("#labkit-waiting")).to_have_count(0)
+    assert lite.page.evaluate("jupyterapp.shell.leftCollapsed")
     return lite
 
 

@@ -129,6 +129,8 @@ await keepHandout(app).catch((error) => {
 /* Without this request, the browser may delete the learner's work when its disk is full. */
 navigator.storage?.persist?.();
 if (new URL(location.href).searchParams.has("path")) {
+  await waitFor(() => app.shell.currentWidget?.sessionContext);
+  app.shell.collapseLeft(); /* The file browser would take a fifth of a laptop's screen. */
   await waitFor(() => app.shell.currentWidget?.sessionContext?.session?.kernel?.status === "idle");
 }
 waitingPanel.remove();
