@@ -129,8 +129,10 @@ await keepHandout(app).catch((error) => {
 /* Without this request, the browser may delete the learner's work when its disk is full. */
 navigator.storage?.persist?.();
 if (new URL(location.href).searchParams.has("path")) {
-  await waitFor(() => app.shell.currentWidget?.sessionContext);
-  app.shell.collapseLeft(); /* The file browser would take a fifth of a laptop's screen. */
-  await waitFor(() => app.shell.currentWidget?.sessionContext?.session?.kernel?.status === "idle");
+  const isReady = () => app.shell.currentWidget?.sessionContext?.session?.kernel?.status === "idle";
+  /* JupyterLite selects the notebook in its file browser, which takes a fifth of a laptop's screen. */
+  await waitFor(() => document.querySelector(".jp-DirListing-item.jp-mod-selected") || isReady());
+  app.shell.collapseLeft();
+  await waitFor(isReady);
 }
 waitingPanel.remove();
