@@ -15,12 +15,7 @@ from labkit.engine.trace.descriptions import count_of, id_list, partition_text
 from labkit.engine.trace.state import STATE_CHANGING_KINDS, ClusterState, Event
 from labkit.engine.trace.trace import COLUMNS
 from labkit.view.parts import inner, inner_state
-
-# The roles that are drawn as a leader or as a candidate.
-LEADER_ROLES = frozenset({"leader", "primary", "coordinator", "master"})
-CANDIDATE_ROLES = frozenset(
-    {"candidate", "precandidate", "pre-candidate", "proposer", "campaigning"}
-)
+from labkit.view.roles import CANDIDATE_ROLES, LEADER_ROLES, role_of
 
 Columns = dict[str, list[Any]]
 
@@ -45,8 +40,7 @@ class SceneNode:
 
     @property
     def role(self) -> str | None:
-        role = self.attributes.get(self.drawn.get("role", "role"))
-        return role if isinstance(role, str) else None
+        return role_of(self.id, self.attributes, self.drawn)
 
     @property
     def term(self) -> int | None:

@@ -6,7 +6,7 @@ import { appendTo } from "../data/indexes.js";
 import { REPAIR_KINDS, SIGNS } from "../base/kinds.js";
 import { clamp, upperBound } from "../base/numbers.js";
 import { flightEnd } from "../data/scene.js";
-import { isLeaderRole } from "../data/trace.js";
+import { isLeaderRole } from "../data/roles.js";
 
 /** @import { LightCone, Relation } from "../data/causality.js" */
 /** @import { MomentKind, Trace } from "../data/trace.js" */

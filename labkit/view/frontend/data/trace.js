@@ -7,6 +7,7 @@
 import { Film } from "./film.js";
 import { INJECTED_KINDS, STEP_BEGINNING_KINDS, TRANSIT_KINDS } from "../base/kinds.js";
 import { upperBound } from "../base/numbers.js";
+import { isLeaderRole, roleOf } from "./roles.js";
 import { World } from "./world.js";
 
 /** @import { EventKind } from "../base/kinds.js" */
@@ -18,16 +19,6 @@ import { World } from "./world.js";
 const MIN_CHECKPOINT_INTERVAL = 256;
 
 const COLUMNS = /** @type {const} */ (["time", "kind", "node", "peer", "id", "due", "data"]);
-
-const LEADER_ROLES = new Set(["leader", "primary", "coordinator", "master"]);
-
-/**
- * Return whether a node with this role is drawn as a leader.
- * @param {string | null} role
- */
-export function isLeaderRole(role) {
-  return typeof role === "string" && LEADER_ROLES.has(role.toLowerCase());
-}
 
 /**
  * Remove a prefix such as "raft." from the attribute, timer and message names in an event's data.
@@ -162,9 +153,9 @@ export class Trace {
       this._indexMessage(seq);
       this._indexParticipants(seq);
       if (this._beginsStep(seq)) this.steps.push(seq);
-      this._indexRolesAndMoments(seq);
 
       this._latestWorld.apply(this, seq);
+      this._indexRolesAndMoments(seq);
       this._checkpointIfDue(seq + 1);
     }
     this.now = Math.max(now ?? this.now, this.time.at(-1) ?? 0);
@@ -398,9 +389,9 @@ export class Trace {
   /** @param {number} seq A state change. */
   _indexRole(seq) {
     const id = this.node[seq];
-    const role = this.data[seq][this.drawn[id]?.role ?? "role"];
     const spans = this.roleSpans.get(id);
-    if (typeof role !== "string" || !spans) return;
+    if (!spans) return;
+    const role = roleOf(id, this._latestWorld.nodes.get(id).state, this.drawn[id]);
     const lastSpan = spans.at(-1);
     if (lastSpan?.role === role) return;
 

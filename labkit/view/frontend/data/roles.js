@@ -1,0 +1,46 @@
+/* Reads a node's role from its attributes, by the rules that labkit/view/roles.py explains. */
+
+/** @import { Values } from "../types.d.ts" */
+
+const LEADER_ROLES = ["leader", "primary", "coordinator", "master"];
+const CANDIDATE_ROLES = ["candidate", "precandidate", "pre-candidate", "proposer", "campaigning"];
+const KNOWN_ROLES = [...LEADER_ROLES, ...CANDIDATE_ROLES, "follower", "backup"];
+
+const ATTRIBUTES_WITH_ROLES = LEADER_ROLES.flatMap((role) =>
+  [`is_${role}`, role, `${role}_id`, `current_${role}`].map((name) => ({ name, role }))
+);
+
+/** @param {string | null} role */
+export function isLeaderRole(role) {
+  return LEADER_ROLES.includes(role?.toLowerCase());
+}
+
+/** @param {string | null} role */
+export function isCandidateRole(role) {
+  return CANDIDATE_ROLES.includes(role?.toLowerCase());
+}
+
+/**
+ * Return the role that a node states, or else the one that its other attributes imply.
+ * @param {string} id
+ * @param {Values} attributes
+ * @param {{role?: string}} [drawn]
+ * @returns {string | null}
+ */
+export function roleOf(id, attributes, drawn = {}) {
+  if ("role" in drawn || "role" in attributes) {
+    const role = attributes[drawn.role ?? "role"];
+    return typeof role === "string" ? role : null;
+  }
+  for (const role of [attributes.state, attributes.status]) {
+    if (typeof role === "string" && KNOWN_ROLES.includes(role.toLowerCase())) return role;
+  }
+
+  const identity = id.replace(/'+$/, "");
+  for (const { name, role } of ATTRIBUTES_WITH_ROLES) {
+    const value = attributes[name];
+    if (value === false) return null;
+    if (value === true || value === identity) return role;
+  }
+  return null;
+}

@@ -1,0 +1,44 @@
+"""Reads a node's role from its attributes. The frontend's roles.js does the same for the player."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+# The roles that are drawn as a leader or as a candidate.
+LEADER_ROLES = ("leader", "primary", "coordinator", "master")
+CANDIDATE_ROLES = ("candidate", "precandidate", "pre-candidate", "proposer", "campaigning")
+# An attribute such as `state` can hold anything, so only these values make it a role.
+_KNOWN_ROLES = (*LEADER_ROLES, *CANDIDATE_ROLES, "follower", "backup")
+
+# The attributes that say who leads, or whether this node does, each with the role that it names.
+ROLE_BY_ATTRIBUTE = {
+    name: role
+    for role in LEADER_ROLES
+    for name in (f"is_{role}", role, f"{role}_id", f"current_{role}")
+}
+
+
+def role_of(node: str, attributes: Mapping[str, Any], drawn: Mapping[str, Any]) -> str | None:
+    """Return the role that a node states, or else the one that its other attributes imply.
+
+    Example:
+        >>> role_of("n1", {"primary": "n1"}, {}), role_of("n2", {"primary": "n1"}, {})
+        ('primary', None)
+    """
+    if "role" in drawn or "role" in attributes:
+        role = attributes.get(drawn.get("role", "role"))
+        return role if isinstance(role, str) else None
+    for name in ("state", "status"):
+        role = attributes.get(name)
+        if isinstance(role, str) and role.lower() in _KNOWN_ROLES:
+            return role
+
+    identity = node.rstrip("'")  # A twin such as n1' has the id of its original.
+    for name, role in ROLE_BY_ATTRIBUTE.items():
+        value = attributes.get(name)
+        if value is False:  # A node that has stepped down may still name itself as the last leader.
+            return None
+        if value is True or value == identity:
+            return role
+    return None
