@@ -9,7 +9,7 @@ from labkit.check import Evidence, Violation
 from labkit.protocols.multi_paxos import MultiPaxos
 from labkit.protocols.sessions import Put
 from labkit.view import Replay
-from labkit.view.director import Director, Focus, Records, story, tables
+from labkit.view.director import Director, Focus, Records, story, tables, transcript
 from labkit.view.director.drawing_rows import elements_after
 from labkit.view.layout.cards import line_of_tables
 from labkit.view.layout.cast import demand_of
@@ -91,7 +91,8 @@ def texts(row: dict) -> dict:
         ({"a": {}, "b": {}, "store": {}}, {"a": {}, "store": {}}),
         ({"resps": [], "n": 0, "val": 18}, {None: {"val": "18"}}),
         ({"helper": Helper()}, {"helper.seen": {"a": "✓"}}),
-        ({"a": {"x": {"version": 2, "value": "v"}}}, {"a": {"x": "v"}}),
+        ({"a": {"x": {"version": 2, "value": "v"}}}, {"a": {"x": "v @ 2"}}),
+        ({"a": {"x": ((2, "n1"), "v")}}, {"a": {"x": "v @ (2, n1)"}}),
     ],
 )
 def test_a_card_shows_the_first_two_collections_that_are_not_about_machines(attributes, expected):
@@ -193,6 +194,29 @@ def test_records_that_differ_only_in_a_hidden_field_state_their_whole_values():
     [cell] = last_elements(cluster, "n2")[0]["cells"]
     assert cell["text"] == "a"
     assert "n2" in cell["whole"]
+
+
+@pytest.mark.parametrize(("count", "is_whole"), [(1, True), (2, True), (4, False)])
+def test_long_records_take_the_room_of_empty_columns_but_hide_no_other_record(count, is_whole):
+    record = {"name": "Ann Smith", "city": "Amsterdam", "age": 31}
+    [row] = last_elements(booted(users=dict.fromkeys(range(count), record)))
+    demand = demand_of(row, is_live=True)
+    line = line_of_tables({"cells 1": demand}, max_width=500, height=28)
+    [room] = line.rooms
+    _, _, width, _ = room["box"]
+    assert line.width <= 500
+    assert room["columns"] == count
+    assert (width / count > demand.item_width) == is_whole
+
+
+def test_a_caption_has_room_for_the_values_of_a_record():
+    class Directory(Store):
+        @on(Write)
+        def write(self, msg, sender):
+            self.data[msg.key] = {"name": "Ann Smith", "city": "Amsterdam"}
+            return msg
+
+    assert "Amsterdam" in transcript(diverged(Directory).trace)
 
 
 def test_a_still_draws_the_tables_and_describes_them():
