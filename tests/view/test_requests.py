@@ -8,9 +8,9 @@ import pytest
 from labkit import Cluster, Message, Node, on
 from labkit.errors import LabkitError
 from labkit.protocols import two_phase_commit
-from labkit.protocols.sessions import Get, Put, execute_once
+from labkit.protocols.sessions import Done, Get, Put, execute_once
 from labkit.view import Replay, pictures
-from labkit.view.director import Caption, say
+from labkit.view.director import Caption, say, transcript
 from labkit.view.director.drawing_rows import elements_after
 from labkit.view.director.your_requests import addressed
 from labkit.view.live import LiveView
@@ -78,6 +78,45 @@ def test_a_request_in_the_past_keeps_the_earlier_requests_and_replaces_the_later
 
     assert listed(view.recording()) == ["Put x=1 to n1: Done", "Get x to n1: waiting"]
     assert [operation.to for operation in cluster.history] == ["n1", "n2"]
+
+
+class Careless(Node):
+    @on(Put)
+    async def put(self, msg, sender):
+        if msg.key == "late":
+            await self.sleep(1.0)
+            return Done()
+        if msg.key == "sent":
+            self.send(sender, Done())
+        if msg.key == "broken":
+            raise ValueError("a bug")
+
+
+@pytest.mark.parametrize(
+    ("key", "sentence", "last_reply"),
+    [
+        ("x", "n1 receives your Put x=1, and has not replied yet.", "no reply yet"),
+        ("late", "n1 receives your Put late=1, and has not replied yet.", "Done"),
+        ("sent", "Done from n1 is not a reply to your Put sent=1.", "no reply yet"),
+    ],
+)
+def test_a_request_that_has_arrived_says_that_it_has_no_reply_yet(key, sentence, last_reply):
+    cluster = Cluster(Careless, size=1)
+    cluster.client("you-1").invoke("n1", Put(key, 1), timeout=None)
+    cluster.run(0.5)
+    assert listed(Replay(cluster)) == [f"Put {key}=1 to n1: no reply yet"]
+    assert sentence in transcript(cluster.trace)
+    cluster.run(1.0)
+    assert listed(Replay(cluster)) == [f"Put {key}=1 to n1: {last_reply}"]
+
+
+@pytest.mark.parametrize("program", [Store, Careless])
+def test_a_handler_that_replies_or_raises_gets_no_advice_on_replying(program):
+    cluster = Cluster(program, size=1, raise_errors=False)
+    cluster.link(duplicate=1.0)
+    cluster.client("you-1").invoke("n1", Put("broken", 1), timeout=None)
+    cluster.run(0.5)
+    assert "A handler replies" not in transcript(cluster.trace)
 
 
 def test_a_request_never_crashes_a_node_that_has_no_handler_for_it():

@@ -12,6 +12,7 @@ from labkit.check.runs.steps import Envelope, Step, StepReader
 from labkit.engine.data.kinds import EVENTS, TRANSIT_KINDS, EventKind
 from labkit.engine.trace.trace import Event, Trace
 from labkit.view.director.caption import NarratedKind, NarratedStep, RunState, SendRecord
+from labkit.view.layout.you import is_yours
 from labkit.view.parts import inner, inner_message, inner_state
 
 # The `NarratedStep.kind` for each `Step.cause`.
@@ -252,6 +253,7 @@ class NarratedSteps:
             changed=changed,
             sent=[self._send_record(envelope, _as_sent(envelope)) for envelope in sent],
             notes=notes,
+            has_failed=any(isinstance(part, Step) and part.error for part in responses),
         )
 
     def _wants(self, envelope: Envelope) -> bool:
@@ -262,13 +264,14 @@ class NarratedSteps:
         return self._wanted_by_type[message_type]
 
     def _add_arrival(self, envelope: Envelope, time: float) -> bool:
-        """Record that a message has arrived, and return whether its class is wanted."""
+        """Record that a message has arrived, and return whether it is wanted or the reader's."""
         self._reader.forget(envelope)  # A live run may go on for millions of messages.
         message_type = _type_of(envelope)
         self._run.heard[envelope.receiver, envelope.sender] = time
         self.arrivals.times.append(time)
         self.arrivals.types.append(message_type)
-        return self._wanted_by_type.get(message_type, False)
+        is_readers = is_yours(envelope.sender) or is_yours(envelope.receiver)
+        return is_readers or self._wanted_by_type.get(message_type, False)
 
     def _add_loss(self, drop: Event) -> None:
         envelope = drop.data

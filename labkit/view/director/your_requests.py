@@ -21,6 +21,10 @@ MAX_QUOTED_REPLY_LENGTH = 60
 # Unlike "you", this fits the verbs of a sentence that was written for any client.
 YOUR_CLIENT = "your client"
 _SERIAL_FIELDS = ("serial", "number", "seq", "request_id")
+# A trace does not tell a handler that has returned nothing from one that will reply later. So these
+# two texts must be true of both.
+NO_REPLY_YET = "no reply yet"
+HOW_TO_REPLY = ("A handler replies by returning a message, or later with “self.answer”.",)
 
 
 class YourRequests:
@@ -35,6 +39,7 @@ class YourRequests:
         self._items: list[dict[str, str]] = []
         self._latest_indexes: dict[str, int] = {}  # of the items, by client
         self._latest_requests: dict[str, Mapping[str, Any]] = {}  # by client
+        self._unanswered: dict[str, list[int]] = {}  # the ids of a request's messages, by client
         self._elements: list[ElementData] = []
 
     def read(self, step: NarratedStep) -> Row | None:
@@ -44,25 +49,61 @@ class YourRequests:
             self._latest_indexes[step.node] = len(self._items)
             self._latest_requests[step.node] = plain(request)
             self._items.append(_item(to, request_text(plain(request)), "waiting", "waiting"))
-        elif step.kind == "ok" and step.node in self._latest_indexes:
-            index = self._latest_indexes[step.node]
-            item = self._items[index]
+            self._unanswered[step.node] = [flight.id for flight in step.sent]
+            return self._row(step)
+        if step.node not in self._unanswered:
+            return None
+        if step.kind == "ok":
+            del self._unanswered[step.node]
             reply = reply_text(plain(step.data), self._latest_requests[step.node], self._run.nodes)
-            self._items[index] = _item(item["to"], item["request"], reply, "answered")
+            self._set_reply(step.node, reply, "answered")
+        elif step.flight:  # A message that a node sends with `send` is not a reply.
+            self._set_reply(step.node, NO_REPLY_YET, "waiting")
         else:
             return None
+        return self._row(step)
+
+    def read_delivery(self, step: NarratedStep) -> Row | None:
+        """Return the card's next row if a node receives a request, and sends nothing back."""
+        client = step.sender
+        is_request = step.flight and step.flight.id in self._unanswered.get(client, ())
+        if not is_request or any(flight.receiver == client for flight in step.sent):
+            return None
+        self._set_reply(client, NO_REPLY_YET, "waiting")
+        return self._row(step)
+
+    def delivery_caption(self, step: NarratedStep) -> Caption:
+        """Caption a step for which `read_delivery` has returned a row."""
+        request = self._request_label(step.sender)
+        words = ("{} receives your {}, and has not replied yet.", step.node, request)
+        return Caption(words, HOW_TO_REPLY, nodes=[step.node])
+
+    def _request_label(self, client: str) -> str:
+        item = self._items[self._latest_indexes[client]]
+        return _label(item["request"], self._latest_requests[client]["$"])
+
+    def _set_reply(self, client: str, reply: str, state: str) -> None:
+        index = self._latest_indexes[client]
+        item = self._items[index]
+        self._items[index] = _item(item["to"], item["request"], reply, state)
+
+    def _row(self, step: NarratedStep) -> Row:
         previous = self._elements
         items = self._items[-MAX_LISTED_REQUESTS:]
         self._elements = [{"kind": "records", "items": items, "count": len(self._items)}]
         return [step.seq, YOU, differences(previous, self._elements)]
 
     def caption(self, step: NarratedStep) -> Caption:
-        """Caption the request or the reply that was read last. Neither counts as a repetition."""
+        """Caption a step for which `read` has returned a row."""
         item = self._items[self._latest_indexes[step.node]]
         to = item["to"]
-        request = _label(item["request"], self._latest_requests[step.node]["$"])
+        request = self._request_label(step.node)
+        if step.kind == "deliver":
+            name = step.message["$"]
+            words = ("{} from {} is not a reply to your {}.", name, step.sender, request)
+            return Caption(words, HOW_TO_REPLY, nodes=[YOU, step.sender])
         caption = Caption(("You send {} to {}.", request, to), nodes=[YOU, to])
-        caption.key = f"{YOU} {step.seq}"
+        caption.key = f"{YOU} {step.seq}"  # so that it never counts as a repetition
         if step.kind == "invoke":
             caption.chapter = ("Request: {}", request)
             caption.labels = {flight.id: request for flight in step.sent}
