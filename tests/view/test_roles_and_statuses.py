@@ -98,7 +98,10 @@ def test_two_leaders_of_multi_paxos_show_their_ballots():
     leaders = [node for node in cluster.nodes.values() if node.role == "leader"]
     assert len(leaders) == 2
     for leader in leaders:
-        assert statuses(cluster, leader.id)[-1] == f"leader, ballot {leader.n}"
+        assert statuses(cluster, leader.id)[-2:] == [
+            f"tries ballot {leader.n}",
+            f"leader, ballot {leader.n}",
+        ]
 
 
 def test_a_validator_shows_only_the_current_rounds_vote_and_then_its_decision():
