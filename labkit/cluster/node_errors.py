@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 from typing import Any, NamedTuple
 
@@ -29,15 +30,18 @@ class NodeErrors:
 
     Attributes:
         is_enabled: Whether exceptions are reported at all.
+        latest_time: The virtual time of the latest exception, whether or not it was reported.
     """
 
     def __init__(self, is_enabled: bool):
         self.is_enabled = is_enabled
+        self.latest_time = -math.inf
         self._depth = 0
         self._failures: list[_Failure] = []
 
     def add(self, node: str, time: float, traceback: str, error: BaseException) -> None:
         """Note that an exception has crashed a node."""
+        self.latest_time = time
         if self.is_enabled and self._depth > 0:
             self._failures.append(_Failure(node=node, time=time, traceback=traceback, error=error))
 

@@ -23,7 +23,7 @@ import threading
 from asyncio import events
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import copy_context
 from functools import partial
 from heapq import heapify, heappop, heappush
@@ -179,6 +179,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         task_owners: The tasks of each process that has started any, until they are abandoned.
         is_simulated: False if the nodes run on a real network, with real clocks and randomness.
         tidy_up: Called between batches of steps. The cluster compacts its trace here.
+        surroundings: Returns a further context for `prepared`. A notebook's cluster has one.
         steps_taken: The number of steps so far.
         step_cpu_limit: The seconds of CPU time after which the watchdog interrupts a step.
         standstill_limit: The number of consecutive steps at one instant that stops the run.
@@ -194,6 +195,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         self.task_owners: set[Tasks] = set()
         self.is_simulated = True
         self.tidy_up: Callable[[], None] = lambda: None
+        self.surroundings: Callable[[], AbstractContextManager[None]] = nullcontext
         self.steps_taken = 0
         self.step_cpu_limit = STEP_CPU_LIMIT
         self.standstill_limit = STANDSTILL_LIMIT
@@ -389,7 +391,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
             sys.set_asyncgen_hooks(None, self.finalize)
             if gc_was_enabled:  # Only the thread that will enable it again may disable it.
                 gc.disable()
-            with isolation():
+            with self.surroundings(), isolation():
                 yield
         except KeyboardInterrupt as interrupt:
             self.cease_running()  # It may have struck as `running` was entered or left.

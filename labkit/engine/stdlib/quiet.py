@@ -2,6 +2,8 @@
 
 Nothing vanishes without a word, though. `noticing` tells a caller whether the program printed or
 reached a breakpoint, so that its report can say where to see that: in one run that is made `aloud`.
+
+A live view gets the output of its nodes by `listening`.
 """
 
 from __future__ import annotations
@@ -11,7 +13,7 @@ import io
 import logging
 import sys
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import Any, TextIO
@@ -28,6 +30,9 @@ MAX_CHARACTERS_ALOUD = 50_000
 # This module prints the exceptions of nodes. They are not the program's output.
 _CLUSTER_MODULE = "labkit.cluster.node_errors"
 _DEFAULT_LOG_FORMAT = logging.Formatter(logging.BASIC_FORMAT)
+
+# Is called with a process, and a text that it has printed or logged.
+Listener = Callable[[Any, str], None]
 
 
 @dataclass
@@ -62,12 +67,26 @@ class _ThreadState(threading.local):
         notices: One record for each `noticing`.
         quiet_seeds: One seed for each `quietly`.
         is_aloud: Whether the thread is in `aloud`.
+        listener: That of the innermost `listening`.
+        is_only_to_listeners: Whether the thread is in `only_to_listeners`.
     """
 
     def __init__(self) -> None:
         self.notices: list[Muted] = []
         self.quiet_seeds: list[int] = []
         self.is_aloud = False
+        self.listener: Listener | None = None
+        self.is_only_to_listeners = False
+
+    @contextmanager
+    def having(self, name: str, value: Any) -> Iterator[None]:
+        """Return a context in which an attribute has another value."""
+        outer_value = getattr(self, name)
+        try:
+            setattr(self, name, value)
+            yield
+        finally:
+            setattr(self, name, outer_value)
 
 
 _thread = _ThreadState()
@@ -108,7 +127,7 @@ def quietly(seed: int = 0) -> Iterator[None]:
     try:
         with (
             _no_breakpoints.applied(),
-            _logs_to_stderr.applied(),
+            _redirected_logs.applied(),
             _streams(sink, sink),
             debuggers.suspended(),
         ):
@@ -129,17 +148,29 @@ def without_crashed_nodes() -> AbstractContextManager[None]:
 def aloud() -> Iterator[None]:
     """Let even a search print, log and stop at breakpoints. Endless output is cut short."""
     budget = _Budget()
-    was_aloud = _thread.is_aloud
-    _thread.is_aloud = True
-    try:
-        with (
-            debuggers.session(),
-            _logs_to_stderr.applied(),
-            _streams(_Bounded(sys.stdout, budget), _Bounded(sys.stderr, budget)),
-        ):
-            yield
-    finally:
-        _thread.is_aloud = was_aloud
+    with (
+        _thread.having("is_aloud", True),
+        debuggers.session(),
+        _redirected_logs.applied(),
+        _streams(_Bounded(sys.stdout, budget), _Bounded(sys.stderr, budget)),
+    ):
+        yield
+
+
+@contextmanager
+def listening(listener: Listener) -> Iterator[None]:
+    """Give a `listener` a copy of what nodes print or log."""
+    with (
+        _thread.having("listener", listener),
+        _redirected_logs.applied(),
+        _streams(_Tap(sys.stdout), _Tap(sys.stderr)),
+    ):
+        yield
+
+
+def only_to_listeners() -> AbstractContextManager[None]:
+    """Return a context in which the output that a listener gets is not printed as well."""
+    return _thread.having("is_only_to_listeners", True)
 
 
 def ignore_breakpoints_for_good() -> None:
@@ -208,20 +239,40 @@ def _crashed_caller() -> Any:
     return None if process is None or process.alive else process
 
 
-class _CrashFilter:
-    """Passes on all text, except that of a node which has crashed."""
+class _Filter:
+    """Stands in for a stream. A subclass decides what `write` passes on."""
 
     def __init__(self, stream: TextIO):
         self._stream = stream
-
-    def write(self, text: str) -> int:
-        return len(text) if _crashed_caller() else self._stream.write(text)
 
     def writelines(self, lines: Iterable[str]) -> None:
         self.write("".join(lines))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._stream, name)
+
+
+class _CrashFilter(_Filter):
+    """Passes on all text, except that of a node which has crashed."""
+
+    def write(self, text: str) -> int:
+        return len(text) if _crashed_caller() else self._stream.write(text)
+
+
+class _Tap(_Filter):
+    """Gives the text of nodes to the thread's listener."""
+
+    def write(self, text: str) -> int:
+        listener = _thread.listener
+        if listener and isinstance(text, str) and (process := calling_process()):
+            listener(process, text)
+            if _thread.is_only_to_listeners:
+                return len(text)
+        return self._stream.write(text)
+
+    def flush(self) -> None:
+        if not _thread.is_only_to_listeners:  # A kernel's stream waits for another thread here.
+            self._stream.flush()
 
 
 @dataclass
@@ -276,31 +327,43 @@ def _note_breakpoint(*arguments: Any, **options: Any) -> None:
 def _redirecting(call_real_handlers: Function) -> Function:
     def call_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
         if _thread.quiet_seeds or _thread.is_aloud:
-            _log_to_stderr(logger, record)
+            # A handler keeps the stream that it was created with, which no redirection reaches.
+            sys.stderr.write(_log_line(logger, record))
+        elif _thread.listener and (process := calling_process()):
+            _thread.listener(process, _log_line(logger, record))
+            handle = _call_other_handlers if _thread.is_only_to_listeners else call_real_handlers
+            with _thread.having("listener", None):  # It would get a printed record twice.
+                handle(logger, record)
         else:
             call_real_handlers(logger, record)
 
     return call_handlers
 
 
-def _log_to_stderr(logger: logging.Logger, record: logging.LogRecord) -> None:
-    """Write a record to the current `sys.stderr`, in the format that the user has chosen.
+def _call_other_handlers(logger: logging.Logger, record: logging.LogRecord) -> None:
+    """Pass a record to the handlers that do not print it, such as one that writes a file."""
+    for handler in logger.handlers:
+        if type(handler) is not logging.StreamHandler and record.levelno >= handler.level:
+            handler.handle(record)
+    if logger.propagate and logger.parent is not None:
+        _call_other_handlers(logger.parent, record)
 
-    A handler keeps the stream that it was created with, so a redirection would not reach it.
-    """
+
+def _log_line(logger: logging.Logger, record: logging.LogRecord) -> str:
+    """Return a record's text, in the format that the user has chosen."""
     handlers = logger.handlers or logging.root.handlers
     formatter = (handlers and handlers[0].formatter) or _DEFAULT_LOG_FORMAT
     try:
         text = formatter.format(record)
     except Exception as error:  # `logging` reports such a mistake too, and never raises it.
         text = f"Logging error: cannot format {record.msg!r} with its arguments: {error}"
-    sys.stderr.write(f"{text}\n")
+    return f"{text}\n"
 
 
 _no_breakpoints = Patches(
     lambda: [Patch(owner, name, _note_breakpoint) for owner, name in _entries_to_debuggers()]
 )
-_logs_to_stderr = Patches(Functions({"logging.Logger.callHandlers": _redirecting}).patches)
+_redirected_logs = Patches(Functions({"logging.Logger.callHandlers": _redirecting}).patches)
 _log_filter = Functions({"logging.Logger.handle": for_nodes(lambda *_: None, _crashed_caller)})
 _crash_filters = Patches(
     lambda: [
