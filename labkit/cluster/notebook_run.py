@@ -60,7 +60,11 @@ class KeptCode:
 
     def replaced_names(self) -> list[str]:
         """Return the names that mean something else in the notebook than to the nodes."""
-        return [entry.name for entry in self._definitions if entry.is_replaced]
+        return [
+            entry.name
+            for entry in self._definitions
+            if entry.is_replaced and entry.name in entry.namespace
+        ]
 
 
 class NotebookRun:

@@ -185,8 +185,8 @@ def test_requests_restarts_and_rewinds_use_the_earlier_code(notebook, cells, is_
 @pytest.mark.parametrize(
     ("cells", "advice"),
     [
-        ([STORE], "`Store`. To start the new code, run this view's cell."),
-        (["FACTOR = 3"], "`FACTOR`. To start the new code, run this view's cell."),
+        ([STORE], "earlier code. To start the new code, run this view's cell."),
+        (["FACTOR = 3"], "`FACTOR` has a new definition"),
         ([MESSAGES], "run the cell that defines `Store`, then this view's cell."),
         ([STORE, MESSAGES], "run the cell that defines `Store`, then this view's cell."),
         ([MESSAGES, HELPERS, STORE], "run this view's cell."),
@@ -201,11 +201,16 @@ def test_the_notice_names_the_cells_that_start_the_new_code(notebook, cells, adv
 
 def test_variables_and_what_precedes_the_view_are_not_earlier_code(notebook):
     counting_store = store_that_starts_with("global boots; boots += 1")
-    notebook.run("boots = other = 0", counting_store, "class Store(Store): pass", CREATE)
+    notebook.run("boots = other = 0", counting_store, CREATE)
     notebook.run("FACTOR = 0.5", SHOW, "FACTOR = 0.5; other = 1; cluster.restart('n1')")
     notebook.put()
     assert notebook.texts() == ["got 0.5"]
     assert notebook.names["boots"] == 2
+    assert notebook.console()["notice"] == ""
+
+
+def test_a_class_may_extend_an_earlier_one_of_its_name(notebook):
+    notebook.run("class Base(Base): pass", STORE, CREATE + SHOW)
     assert notebook.console()["notice"] == ""
 
 
