@@ -67,7 +67,7 @@ class _ThreadState(threading.local):
         notices: One record for each `noticing`.
         quiet_seeds: One seed for each `quietly`.
         is_aloud: Whether the thread is in `aloud`.
-        listener: That of the innermost `listening`.
+        listener: The argument of the innermost `listening`.
         is_only_to_listeners: Whether the thread is in `only_to_listeners`.
     """
 
