@@ -6,36 +6,33 @@ import asyncio
 from functools import cache
 from typing import Any
 
-import anywidget
 import traitlets
 
 from labkit.debugger.live import take_over
 from labkit.debugger.on_demand import StepsOnDemand
 from labkit.errors import LabkitError
-from labkit.view import assets
 from labkit.view.kernel import main_loop
 from labkit.view.take_over import Offer
+from labkit.view.widget import Widget
 
 # The kernel keeps this many replays, which is more than a unit has. Each holds its whole trace.
 MAX_OFFERS = 20
 
 
-class Bridge(anywidget.AnyWidget):
+class Bridge(Widget):
     """Tells the browser which replays the kernel has, traces their steps, and takes them over.
 
     Args:
         loop: The kernel's event loop.
     """
 
-    _esm = traitlets.Unicode().tag(sync=True)
     offered = traitlets.List(traitlets.Unicode()).tag(sync=True)
 
     def __init__(self, loop: asyncio.AbstractEventLoop):
         self._loop = loop
         self._offers: dict[str, Offer] = {}  # by key, oldest first
         self._steps: dict[str, StepsOnDemand] = {}  # of the offers that have asked, by key
-        super().__init__(_esm=assets.script("bridge.js"))
-        self.on_msg(self._on_message)
+        super().__init__("bridge.js", loop)
 
     def add(self, key: str, offer: Offer) -> None:
         """Keep an `offer` under a `key`, and forget the oldest one if there are too many."""
@@ -48,10 +45,6 @@ class Bridge(anywidget.AnyWidget):
     def _forget(self, key: str) -> None:
         self._offers.pop(key, None)
         self._steps.pop(key, None)
-
-    def _on_message(self, widget: Any, message: dict[str, Any], buffers: Any) -> None:
-        # This may be called on another thread.
-        self._loop.call_soon_threadsafe(self.answer, message)
 
     def answer(self, request: dict[str, Any]) -> None:
         """Reply to a `request` with the steps or the live view that it asks for, or an error."""

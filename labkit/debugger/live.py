@@ -22,7 +22,7 @@ from labkit.engine.stdlib.quiet import quietly
 from labkit.engine.trace.trace import Trace
 from labkit.view import assets
 from labkit.view.director import Director
-from labkit.view.fallback import Fallback, WidgetWithFallback
+from labkit.view.fallback import Fallback
 from labkit.view.kernel import main_loop, shell
 from labkit.view.live import OUTCOME_DELAY, LiveView
 from labkit.view.player_faults import PlayerFault
@@ -61,7 +61,7 @@ def _shared_move_count(moves: list[RerunMove], other_moves: list[RerunMove]) -> 
     return min(len(moves), len(other_moves))
 
 
-class SessionView(LiveView, WidgetWithFallback):
+class SessionView(LiveView):
     """A live view with a panel that steps a session and offers what can happen next.
 
     Args:
@@ -82,22 +82,27 @@ class SessionView(LiveView, WidgetWithFallback):
         **options: Any,
     ):
         self._session = session
+        self._opened_by = opened_by
         case = session.case
         if case.counterexample is None:
             first_run = session.rerun.copy(len(session.rerun.moves), session.now)
         else:
             first_run = case.rerun_to_violation()
         super().__init__(first_run, loop, speed=speed, at=session.now, **options)
-        self.header = self.header | {
-            "steered": opened_by,
-            "is_of_failure": case.counterexample is not None,
-        }
-        self._css += assets.steering_style()
         session.on_move = self._follow_session
 
         _open_views.append(self)
         if len(_open_views) > MAX_OPEN_VIEWS:
             _open_views[0].close()
+
+    def open(self) -> None:
+        """Send the widget to the page, as a session's view from its first message on."""
+        self.header = self.header | {
+            "steered": self._opened_by,
+            "is_of_failure": self._session.case.counterexample is not None,
+        }
+        self._css = assets.style() + assets.steering_style()
+        super().open()
 
     def __repr__(self) -> str:
         return repr(self._session)
@@ -242,7 +247,7 @@ def show(session: Session) -> None:
     _name_in_notebook(session)
     session.shown_in_cell = shell().execution_count
     view = SessionView(session, loop, opened_by="cell", layout="compact")
-    Fallback(view, Card(f"<p>{_CLOSED_NOTICE}</p>", _CLOSED_NOTICE))
+    Fallback(view, Card(view.still(), _CLOSED_NOTICE))
 
 
 def take_over(offer: Offer, moment: dict[str, Any], loop: asyncio.AbstractEventLoop) -> LiveView:

@@ -2,60 +2,63 @@
 
 It is a second output below the widget, because a notebook's file stores no widget state, and
 because JupyterLab shows an error instead of a widget's own HTML when it cannot load the widget.
-Style rules show exactly one of the two outputs.
+Style rules show it until the widget works, which `frontend/widgets/output.js` decides.
 """
 
 from __future__ import annotations
 
-import uuid
+import sys
 from typing import Any
 
-import anywidget
-
 from labkit.display import Card
-from labkit.view.widget_recovery import start_widget_recovery
+from labkit.view.widget import Widget
 
-NOTICE = (
-    '<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">'
-    "This is a saved copy. Run the cell to bring it to life. If it stays, this page cannot load "
-    "widgets: run <code>labkit doctor</code>.</p>"
-)
+_ADVICE = "This is a saved copy. Run the cell to bring it to life."
+if sys.platform != "emscripten":  # The browser edition always has widgets, and has no terminal.
+    _ADVICE += " If that does not help, run <code>labkit doctor</code>."
+NOTICE = f'<p class="labkit-notice" style="font-size:12px;opacity:.8;margin:.3em 0">{_ADVICE}</p>'
+
 # A widget that fails to load still has its CSS classes, so the selectors look at its content.
-_ERROR = ".jupyter-widgets-error-widget"
+_WORKING = ".labkit-shown"
+_SENTENCE = ".labkit-connection"
 _OUTPUT = ".jp-OutputArea-child"
-_HAS_WIDGET = f":has(.labkit-widget > *):not(:has({_ERROR}))"
-_FAILED_WIDGET_OUTPUT = f"{_OUTPUT}:not({_HAS_WIDGET}):has(+ {_OUTPUT} .labkit-fallback)"
-_UNNEEDED_FALLBACK_OUTPUT = f"{_OUTPUT}{_HAS_WIDGET} + {_OUTPUT}:has(.labkit-fallback)"
-_JUPYTERLAB_STYLE = f"{_FAILED_WIDGET_OUTPUT},{_UNNEEDED_FALLBACK_OUTPUT}{{display:none}}"
 # VS Code puts every widget on white, even in a dark theme, where our text is light.
 _VS_CODE_STYLE = (
     ".cell-output-ipywidget-background:has(.labkit-widget){background:transparent!important}"
 )
 
 
-class WidgetWithFallback(anywidget.AnyWidget):
-    """A widget that the style rules of a `Fallback` can find.
-
-    Its CSS classes are part of the message that creates it. A page that missed a later update would
-    hide the working widget behind its static version.
-
-    Attributes:
-        css_class: The class that no other widget has.
-    """
-
-    def __init__(self, **traits: Any):
-        self.css_class = f"labkit-{uuid.uuid4().hex}"
-        super().__init__(_dom_classes=("labkit-widget", self.css_class), **traits)
+def fallback_style(widget_id: str) -> str:
+    """Return the style rules for a static version, whose attribute `data-live` is `widget_id`."""
+    widget = f".labkit-{widget_id}"
+    fallback = f'[data-live="{widget_id}"]'
+    hidden_elements = [
+        # In JupyterLab: the output of a widget that has failed, or that of an unneeded fallback.
+        f"{_OUTPUT}:not(:has({_WORKING},{_SENTENCE})):has(+ {_OUTPUT} [data-live])",
+        f"{_OUTPUT}:has({_WORKING}) + {_OUTPUT}:has([data-live])",
+        # Other hosts lay out their outputs differently, so there the widget is found by its id.
+        f"{widget}:has(.jupyter-widgets-error-widget)",
+        f"body:has({widget} > {_WORKING}) {fallback}",
+        # The widget's own sentence replaces the general notice, and ipywidgets' broken chain.
+        f"body:has({widget} > {_SENTENCE}) {fallback} .labkit-notice",
+        f"{widget}.jupyter-widgets-disconnected::before",
+    ]
+    return f"{','.join(hidden_elements)}{{display:none}}{_VS_CODE_STYLE}"
 
 
 class Fallback:
-    """Displays `widget` in the current cell, followed by its static version `card`."""
+    """Displays `widget` in the current cell, followed by its static version `card`.
 
-    def __init__(self, widget: WidgetWithFallback, card: Card):
+    The widget is closed when that cell is run again, unless it `is_reusable`: then the notebook may
+    hold it in a variable, and display it again.
+    """
+
+    def __init__(self, widget: Widget, card: Card, *, is_reusable: bool = False):
         from IPython.display import display
 
-        start_widget_recovery()
-        self._css_class = widget.css_class
+        if not is_reusable:
+            widget.close_with_cell()
+        self._widget_id = widget.widget_id
         bundle: Any = widget._repr_mimebundle_()
         data, metadata = bundle if isinstance(bundle, tuple) else (bundle, {})
         display(data | {"text/plain": ""}, metadata=metadata, raw=True)  # type: ignore[no-untyped-call]
@@ -72,18 +75,11 @@ class Fallback:
         """
         data = self._bundle(card)
         self._display_handle.update(data, raw=True)
-        return {"marker": self._css_class, "data": data}
+        return {"marker": self._widget_id, "data": data}
 
     def _bundle(self, card: Card) -> dict[str, str]:
-        # Other hosts lay out their outputs differently, so there the widget is found by its name.
-        widget = f".{self._css_class}"
-        other_hosts_style = (
-            f"body:has({widget} > *):not(:has({widget} {_ERROR})) "
-            f'[data-widget="{self._css_class}"]{{display:none}}'
-            f"{widget}:has({_ERROR}){{display:none}}"
-        )
         html = (
-            f'<div class="labkit-fallback" data-widget="{self._css_class}">'
-            f"<style>{_JUPYTERLAB_STYLE}{_VS_CODE_STYLE}{other_hosts_style}</style>{card.html}</div>"
+            f'<div class="labkit-fallback" data-live="{self._widget_id}">'
+            f"<style>{fallback_style(self._widget_id)}</style>{card.html}</div>"
         )
         return {"text/html": html, "text/plain": card.text}

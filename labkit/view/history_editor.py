@@ -12,8 +12,8 @@ from labkit.check.histories.diagram import figure, picture
 from labkit.check.histories.verdict import SIGNS, UNKNOWN
 from labkit.display import Card, markup
 from labkit.errors import LabkitError
-from labkit.view import assets
-from labkit.view.fallback import NOTICE, Fallback, WidgetWithFallback
+from labkit.view.fallback import NOTICE, Fallback
+from labkit.view.widget import Widget
 
 __all__ = ["HistoryEditor", "still"]
 
@@ -80,7 +80,7 @@ _STATIC_EDITOR = """
 """
 
 
-class HistoryEditor(WidgetWithFallback):
+class HistoryEditor(Widget):
     """A widget for editing a history by mouse, by keyboard or as text.
 
     Attributes:
@@ -89,16 +89,15 @@ class HistoryEditor(WidgetWithFallback):
         error: Why the text is not a valid history, or "" if it is.
     """
 
-    _esm = traitlets.Unicode().tag(sync=True)
-    _css = traitlets.Unicode().tag(sync=True)
     text = traitlets.Unicode().tag(sync=True)
     verdicts: Any = traitlets.List().tag(sync=True)
     error = traitlets.Unicode().tag(sync=True)
 
     def __init__(self, text: str = START):
         super().__init__(
+            "history_editor.js",
+            loop=None,
             text=text.strip("\n"),
-            _esm=assets.script("history_editor.js"),
             _css=" ".join(STYLE.split()),
         )
 
@@ -117,7 +116,7 @@ class HistoryEditor(WidgetWithFallback):
         except LabkitError as error:
             static_picture = markup("<p>{{ error }}</p>", error=str(error))
         html = markup(_STATIC_EDITOR, picture=static_picture, text=self.text, notice=NOTICE)
-        Fallback(self, Card(str(html), self.text))
+        Fallback(self, Card(str(html), self.text), is_reusable=True)
 
 
 def verdicts(text: str) -> list[dict[str, Any]]:

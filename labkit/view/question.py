@@ -11,8 +11,8 @@ from typing import Any
 import traitlets
 
 from labkit.display import COLOURS, Card, markup
-from labkit.view import assets
-from labkit.view.fallback import NOTICE, Fallback, WidgetWithFallback
+from labkit.view.fallback import NOTICE, Fallback
+from labkit.view.widget import Widget
 
 _STYLE = """
 .labkit-question{font:14px/1.5 system-ui,sans-serif;max-width:44rem;border-left:4px solid #0072b2;
@@ -121,7 +121,7 @@ class Question:
             return False
 
 
-class QuestionPanel(WidgetWithFallback):
+class QuestionPanel(Widget):
     """The answered questions of a cell, followed by the open one.
 
     It displays itself in the cell that creates it. All state is in the kernel, so the panel
@@ -134,8 +134,6 @@ class QuestionPanel(WidgetWithFallback):
         full_screen: Whether to offer the full screen.
     """
 
-    _esm = traitlets.Unicode().tag(sync=True)
-    _css = traitlets.Unicode().tag(sync=True)
     content = traitlets.Dict().tag(sync=True)
     full_screen = traitlets.Bool().tag(sync=True)
 
@@ -148,7 +146,8 @@ class QuestionPanel(WidgetWithFallback):
         full_screen: bool = True,
     ):
         super().__init__(
-            _esm=assets.script("ask.js"),
+            "ask.js",
+            loop,
             _css=STYLE,
             content={"version": 0, "cards": []},
             full_screen=full_screen,
@@ -157,7 +156,6 @@ class QuestionPanel(WidgetWithFallback):
         self._on_reset = on_reset
         self._question: Question | None = None
         self._fallback = Fallback(self, Card("", ""))
-        self.on_msg(lambda _, message, buffers: loop.call_soon_threadsafe(self._receive, message))
 
     def show(
         self, cards: Sequence[Card], question: Question | None = None, *, reset: str = ""
@@ -186,7 +184,8 @@ class QuestionPanel(WidgetWithFallback):
             "fallback": self._fallback.update(static_version),
         }
 
-    def _receive(self, message: dict[str, Any]) -> None:
+    def answer(self, message: dict[str, Any]) -> None:
+        """Handle the learner's answer, or a click on the button that starts again."""
         if message.get("version") != self.content["version"]:
             return  # a repeated click, or one on an earlier question
         if message.get("reset"):

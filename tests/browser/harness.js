@@ -28,7 +28,7 @@ window.FakeModel = class {
 
     /** The widget's traits. */
     this.values = {
-      header: { ...header, story: { plan: story.plan }, run: "test" },
+      header: { ...header, story: { plan: story.plan } },
       speed,
       _css: window.labkitStyle,
       views: options.views ?? ["cluster", "table", "spacetime"],
@@ -60,18 +60,25 @@ window.FakeModel = class {
     this.saved = { ...this.values };
   }
 
-  on(_event, listener) {
-    this.listeners.add(listener);
+  on(event, listener) {
+    if (event === "msg:custom") this.listeners.add(listener);
   }
 
   off(_event, listener) {
     this.listeners.delete(listener);
   }
 
-  send(message) {
-    this.sent.push(message);
-    if (!this.answering || message.run !== this.run) return;
+  send({ ticket, ...message }) {
+    if (!["connect", "ping"].includes(message.type)) this.sent.push(message);
+    if (!this.answering) return;
+    if (message.run === this.run) this.handle(message);
+    const delay = this.slow ? SLOW_REPLY_DELAY : REPLY_DELAY;
+    setTimeout(() => this.emit({ type: "acknowledged", ticket }), delay);
+  }
 
+  /* --- The fake kernel --- */
+
+  handle(message) {
     if (message.type === "advance") this.advance(message);
     if (message.type === "fork") {
       setTimeout(() => this.answerFork(message), REPLY_DELAY);
@@ -79,8 +86,6 @@ window.FakeModel = class {
       setTimeout(() => this.answer(message), this.slow ? SLOW_REPLY_DELAY : REPLY_DELAY);
     }
   }
-
-  /* --- The fake kernel --- */
 
   /** Return how many events are revealed. */
   length() {

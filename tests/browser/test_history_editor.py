@@ -7,13 +7,14 @@ from labkit.view.history_editor import HistoryEditor
 from tests.browser.conftest import import_bundle
 
 HOST = """state => {
-  const listeners = [];
+  const listeners = {};
   window.model = {
     get: name => state[name], set: (name, value) => { state[name] = value; },
-    on: (_, listener) => listeners.push(listener), off: () => {},
+    on: (event, listener) => { listeners[event] = listener; }, off: () => {},
+    send: ({ticket}) => setTimeout(listeners["msg:custom"], 0, {type: "acknowledged", ticket}),
     save_changes: async () => {
       Object.assign(state, await judge(state.text));
-      listeners.forEach(listener => listener());
+      listeners["change:verdicts change:error"]();
     },
   };
   editor.render({ model, el: document.body });
@@ -33,6 +34,7 @@ def editor(page: Page) -> Page:
     page.evaluate(
         HOST, {name: getattr(kernel, name) for name in ("text", "verdicts", "error", "_css")}
     )
+    page.wait_for_selector(".op")
     return page
 
 

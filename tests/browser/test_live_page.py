@@ -335,20 +335,27 @@ def test_a_removed_view_cleans_up_its_listeners_and_elements(live_page: Page):
     live_page.click(".lk-play")
     live_page.evaluate("() => view.dispose()")
     assert live_page.evaluate("[view.el.childElementCount, view.model.listeners.size]") == [0, 0]
-    assert sent_messages(live_page, "bye")
     before = len(sent_messages(live_page, "advance"))
     live_page.wait_for_timeout(200)
     assert len(sent_messages(live_page, "advance")) == before
 
 
-def test_the_recording_replaces_the_view_when_the_kernel_is_silent(page: Page):
+def test_a_view_whose_kernel_is_silent_stays_and_says_so(page: Page):
     page.clock.install()
     open_widget(page)
     page.evaluate("() => { view.model.answering = false; }")
     page.click(".lk-play")
     page.clock.run_for(8000)
-    expect(page.locator(".lk-alert")).to_contain_text("The kernel is busy or disconnected")
-    expect(page.locator(".labkit-live")).to_have_count(0)
+    expect(page.get_by_text("Waiting for the kernel")).to_be_visible()
+    expect(page.locator(".lk-node").first).to_be_visible()
+
+
+def test_a_view_whose_host_refuses_a_message_becomes_a_recording(live_page: Page):
+    live_page.evaluate("() => { view.model.send = () => { throw new Error('Cannot send'); }; }")
+    live_page.click(".lk-play")
+    expect(live_page.get_by_text("no longer live")).to_be_visible()
+    expect(live_page.locator(".lk-clock")).to_have_text("0.850 s")
+    expect(live_page.locator(".lk-play")).to_have_attribute("aria-label", "Start again")
 
 
 def test_the_scene_is_a_pure_function_of_trace_and_time(live_page: Page):

@@ -26,8 +26,10 @@ _MOUNT = """async ({script, values}) => {
     get: (name) => values[name],
     on: (event, listener) => event === "msg:custom" && listeners.add(listener),
     off: (_, listener) => listeners.delete(listener),
-    async send(request) {
+    async send({ticket, ...request}) {
+      if (request.type === "connect") return;
       window.deliver(await window.answer(JSON.stringify(request)));
+      window.deliver(JSON.stringify([{type: "acknowledged", ticket}]));
     },
   };
   widget.default.render({model, el: document.querySelector(".labkit-widget")});

@@ -116,7 +116,8 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     expect(explanation).to_be_visible()
 
     page.evaluate("() => jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
-    expect(page.get_by_text("This is a saved copy.")).to_be_visible()
+    expect(page.get_by_text("The kernel has stopped or restarted")).to_be_visible()
+    expect(page.locator(".labkit-fallback .picture")).to_be_visible()
     expect(view.box).to_be_hidden()
 
 

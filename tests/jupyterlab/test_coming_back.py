@@ -62,10 +62,10 @@ def test_predictions_survive_a_reload_and_a_restart_and_work_when_reopened_witho
     assert "Correct: 3." in (lab.root / path).read_text()
 
     page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
-    page.get_by_role("button", name="Reset this prediction").first.click()
-    expect(visible(page, "The kernel has not replied")).to_have_count(1)
+    expect(visible(page, "The kernel has stopped")).to_have_count(4)
+    expect(visible(page, "You predicted 10.")).to_have_count(1)
     lab.run_all(page)
-    expect(visible(page, "The kernel has not replied")).to_have_count(0)
+    expect(visible(page, "The kernel has stopped")).to_have_count(0)
     lab.wait_idle(page)
     resets = page.get_by_role("button", name="Reset this prediction")
     expect(resets).to_have_count(2)

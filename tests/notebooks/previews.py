@@ -21,7 +21,7 @@ def load_ipython_extension(shell: Any) -> None:
 
 
 def _remember(view: LiveView) -> None:
-    _views[view.header["run"]] = view, view.recording().document["now"]
+    _views[view.widget_id] = view, view.recording().document["now"]
 
 
 def _still_of_preview(recording: Replay) -> str | None:

@@ -27,11 +27,13 @@ class ShownReplay:
         recording: What its player was given, as JSON.
         offer: What it can be taken over from.
         key: The key of that offer, or "" if there is none.
+        stands_in_for_live_view: Whether it is the static version of a live view.
     """
 
     recording: str
     offer: take_over.Offer | None = None
     key: str = ""
+    stands_in_for_live_view: bool = False
 
 
 # By the id of the live view or else by the replay itself, in the order of their appearance. A live
@@ -48,7 +50,7 @@ def load_ipython_extension(_shell: Any) -> None:
     def noted_player_data(replay: Replay) -> dict[str, Any]:
         nonlocal latest
         data = player_data(replay)
-        latest = ShownReplay(recording=json.dumps(data))
+        latest = ShownReplay(recording=json.dumps(data), stands_in_for_live_view=bool(replay.live))
         _shown[replay.live or replay] = latest
         return data
 
@@ -87,8 +89,7 @@ def _replays() -> Iterator[dict[str, Any]]:
 
 
 def _take_over_problem(shown: ShownReplay, recording: dict[str, Any]) -> str | None:
-    stands_in_for_live_view = recording["run"] is not None
-    if stands_in_for_live_view:
+    if shown.stands_in_for_live_view:
         return None
     if shown.offer is None or shown.key not in kernel_bridge().offered:
         return "it has no button for taking over"

@@ -10,7 +10,17 @@ from tests.harness.suites import REPOSITORY
 PAGE = (REPOSITORY / "docs" / "architecture.md").read_text("utf-8")
 NAMED_PATHS = {REPOSITORY / path for path in re.findall(r"`(labkit/[\w./]+)`", PAGE)}
 # A folder of the frontend imports only from those before it.
-FRONTEND_LAYERS = ["base", "data", "picture", "charts", "views", "player", "live", "entry"]
+FRONTEND_LAYERS = [
+    "base",
+    "data",
+    "picture",
+    "charts",
+    "views",
+    "player",
+    "live",
+    "widgets",
+    "entry",
+]
 # This leaves out the imports of types, which are in comments.
 JAVASCRIPT_IMPORT = re.compile(r'^(?:import|export) [^;]*?"(?:\.\./)+(\w+)/', re.MULTILINE)
 

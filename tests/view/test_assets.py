@@ -15,7 +15,6 @@ BUNDLES = [
     "history_editor.js",
     "widget.js",
     "replay.js",
-    "widget_recovery.js",
     "loader.js",
     "host.js",
     "verdict.js",

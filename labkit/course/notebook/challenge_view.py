@@ -18,7 +18,6 @@ from labkit.course.notebook.challenge_game import Game, Rehearsal
 from labkit.engine.trace.descriptions import join_names
 from labkit.view import assets
 from labkit.view.director import Director
-from labkit.view.fallback import WidgetWithFallback
 from labkit.view.layout import Cast
 from labkit.view.live import ADVANCE_BUDGET_SECONDS, ADVANCE_PARTS, LiveView
 
@@ -63,7 +62,7 @@ def rehearsed_cast(attempt: Attempt, rehearsal: Rehearsal) -> Cast:
     return cast
 
 
-class ChallengeView(LiveView, WidgetWithFallback):
+class ChallengeView(LiveView):
     """The live view of a challenge.
 
     Args:

@@ -23,7 +23,7 @@ from labkit.engine.trace.descriptions import join_names
 from labkit.errors import BudgetExceeded, LabkitError
 from labkit.explore.counterexamples.counterexample_view import ended
 from labkit.view import Replay
-from labkit.view.fallback import NOTICE, Fallback
+from labkit.view.fallback import Fallback
 from labkit.view.kernel import main_loop
 
 # An attack that fails is judged to the end of its run. A run that never comes to rest is shown for
@@ -259,7 +259,7 @@ def show(rematch: Rematch, replayed: Replayed) -> None:
     except LabkitError as error:
         print(ended(f"There is no live view of this code. The cause: {error}"))
         return
-    Fallback(view, Card(f"<p>Here you can attack your fix by hand.</p>{NOTICE}", ""))
+    Fallback(view, Card(f"<p>Here you can attack your fix by hand.</p>{view.still()}", ""))
 
 
 class RematchGame(Game):

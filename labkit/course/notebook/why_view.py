@@ -27,7 +27,8 @@ from labkit.explore.counterexamples.counterexample_view import (
     with_code,
 )
 from labkit.view import assets
-from labkit.view.fallback import NOTICE, Fallback, WidgetWithFallback
+from labkit.view.fallback import NOTICE, Fallback
+from labkit.view.widget import Widget
 
 # The shortest time between two updates of the page, in seconds. A run may take only milliseconds.
 _UPDATE_INTERVAL = 0.5
@@ -142,7 +143,7 @@ class _ShownNote(NamedTuple):
     text: str
 
 
-class WhyPanel(WidgetWithFallback):
+class WhyPanel(Widget):
     """The listing as a widget, which displays itself in the cell that creates it.
 
     Args:
@@ -150,19 +151,16 @@ class WhyPanel(WidgetWithFallback):
         loop: The kernel's main loop, on which a note's run is made once the search is over.
     """
 
-    _esm = traitlets.Unicode().tag(sync=True)
-    _css = traitlets.Unicode().tag(sync=True)
     header = traitlets.Unicode().tag(sync=True)
     rows = traitlets.List(traitlets.Unicode()).tag(sync=True)
     footer = traitlets.Unicode().tag(sync=True)
 
     def __init__(self, search: RemovalSearch, loop: asyncio.AbstractEventLoop):
-        super().__init__(_esm=assets.script("why.js"), _css=assets.why_style())
+        super().__init__("why.js", loop, _css=assets.why_style())
         self._search = search
         self._shown_note_count = -1
         self._updated_at = 0.0
         self._fallback = Fallback(self, message_card("Searching for what each line prevents."))
-        self.on_msg(lambda _, message, buffers: loop.call_soon_threadsafe(self._send_run, message))
         self.update()
 
     def update(self) -> None:
@@ -189,7 +187,8 @@ class WhyPanel(WidgetWithFallback):
         self.rows = []
         self._fallback.update(card)
 
-    def _send_run(self, message: dict[str, Any]) -> None:
+    def answer(self, message: dict[str, Any]) -> None:
+        """Send the run of the note that the learner has opened."""
         note = self._search.notes[message["note"]]
         html = message_card("This run could not be shown. Run the cell again.").html
         try:

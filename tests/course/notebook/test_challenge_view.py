@@ -405,5 +405,5 @@ def test_a_page_needs_only_the_first_message_to_show_a_challenge(monkeypatch) ->
     view = ViewWithoutKernel(Game(COUNTING))
     states = [call.kwargs["data"]["state"] for call in create_comm.call_args_list]
     (state,) = (state for state in states if "header" in state)
-    assert state["_dom_classes"] == ("labkit-widget", view.css_class)
+    assert state["_dom_classes"] == ("labkit-widget", f"labkit-{view.widget_id}")
     assert state["header"]["is_challenge"] and assets.challenge_style() in state["_css"]

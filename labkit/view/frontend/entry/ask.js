@@ -4,16 +4,11 @@
  */
 import { html } from "../base/dom.js";
 import { fullScreenButton, isFullScreen, toggleFullScreen } from "../base/full_screen.js";
-import { joinNotebook } from "../base/notebook.js";
+import { defineWidget } from "../widgets/output.js";
 import { playBeforeAnswer } from "../base/prediction.js";
 import { bringIntoView } from "../base/scrolling.js";
 
 /** @import { WidgetModel } from "../types.d.ts" */
-
-/** The milliseconds without a reply after which the learner is told so. */
-const REPLY_TIMEOUT_MILLISECONDS = 4000;
-const NO_REPLY_TEXT = "The kernel has not replied. If it is busy, please wait. " +
-  "If it was restarted, run this cell again.";
 
 /**
  * @typedef {object} Question
@@ -68,8 +63,6 @@ const NO_REPLY_TEXT = "The kernel has not replied. If it is busy, please wait. "
 class QuestionPanel {
   /** @type {string[]} The HTML of the cards on the page. */
   _shownCards = [];
-  /** @type {ReturnType<typeof setTimeout> | undefined} */
-  _replyTimer;
   /** @type {Question | undefined} The question to whose answer the kernel has yet to reply. */
   _answeredQuestion;
   /** @type {(() => void) | undefined} Stops waiting for the end of a prediction's run. */
@@ -84,14 +77,11 @@ class QuestionPanel {
     this.root = root;
     this.cards = html("div", { "aria-live": "polite" });
     this.controls = html("div");
-    this.status = html("p", { role: "status" });
-    root.append(html("style", {}, model.get("_css")), this.cards, this.controls, this.status);
+    root.append(html("style", {}, model.get("_css")), this.cards, this.controls);
   }
 
   draw() {
     const { cards, question, reset, fallback } = this.model.get("content");
-    clearTimeout(this._replyTimer);
-    this.status.textContent = "";
     this.stopWaiting?.();
     if (this._answeredQuestion?.hasRun) this.stopWaiting = playBeforeAnswer(this.root);
     const hadCards = this._shownCards.length > 0;
@@ -161,16 +151,7 @@ class QuestionPanel {
     for (const control of this.controls.querySelectorAll("button, input")) {
       control.setAttribute("disabled", "");
     }
-    const showNoReply = () => {
-      this.status.textContent = NO_REPLY_TEXT;
-    };
-    clearTimeout(this._replyTimer);
-    this._replyTimer = setTimeout(showNoReply, REPLY_TIMEOUT_MILLISECONDS);
-    try {
-      this.model.send({ version: this.model.get("content").version, ...message });
-    } catch {
-      showNoReply(); // A restart of the kernel has closed the connection.
-    }
+    this.model.send({ version: this.model.get("content").version, ...message });
   }
 
   /**
@@ -246,25 +227,19 @@ function offerFullScreen(root) {
   });
 }
 
-export default {
-  /**
-   * @param {{model: Model, el: HTMLElement}} widget
-   * @returns {() => void} A function that removes the panel.
-   */
-  render({ model, el }) {
-    const root = html("div", { class: "labkit-questions", tabindex: "-1" });
-    el.append(root);
-    joinNotebook(root);
+/** @param {Model} model */
+function createPanel(model) {
+  const root = html("div", { class: "labkit-questions", tabindex: "-1" });
+  const panel = new QuestionPanel(model, root);
+  if (model.get("full_screen")) offerFullScreen(root);
+  const draw = () => panel.draw();
+  model.on("change:content", draw);
+  draw();
+  const close = () => {
+    model.off("change:content", draw);
+    panel.stopWaiting?.();
+  };
+  return { element: root, close };
+}
 
-    const panel = new QuestionPanel(model, root);
-    if (model.get("full_screen")) offerFullScreen(root);
-    const draw = () => panel.draw();
-    model.on("change:content", draw);
-    draw();
-    return () => {
-      model.off("change:content", draw);
-      panel.stopWaiting?.();
-      root.remove();
-    };
-  },
-};
+export default defineWidget(createPanel, { drawnFrom: "content" });

@@ -3,12 +3,12 @@
  * their button, puts the live view in a replay's place, and passes on the questions of a replay's
  * debugger. Its Python side is labkit/debugger/bridge.py, an anywidget that is never displayed.
  */
+import { Connection } from "../widgets/connection.js";
 import { forgetEarlierOutputs } from "../base/scrolling.js";
+import { applyWorkarounds } from "../widgets/workarounds.js";
 
-/** @import { BridgeModel, BridgeReply, Values } from "../types.d.ts" */
-
-/** The statuses of a JupyterLab kernel after which it has lost its replays. */
-const LOST_STATUSES = ["restarting", "autorestarting", "terminating", "dead"];
+/** @import { Status } from "../widgets/connection.js" */
+/** @import { BridgeModel, BridgeReply, HostModel, Values } from "../types.d.ts" */
 
 /**
  * Send a message to the player in a replay's iframe (see offer.js and kernel.js).
@@ -30,36 +30,37 @@ function tell(replay, status) {
 class Bridge {
   /** @type {Map<string, (reply: BridgeReply) => void>} What to do with each request's reply. */
   _waiting = new Map();
-  /** @type {Set<HTMLElement>} The elements of the live views. */
-  _liveViews = new Set();
   /** @type {string[]} The keys of the replays that the kernel has. */
   _keys = [];
 
-  /** @param {BridgeModel} model */
+  /** @param {HostModel} model */
   constructor(model) {
-    this.model = model;
-    model.on("change:offered", () => this._offer(model.get("offered")));
-    model.on("msg:custom", (reply) => {
+    this._connection = new Connection(model, (status) => this._onStatus(status));
+    /** @type {BridgeModel} */
+    this.model = this._connection;
+    this.model.on("change:offered", () => this._offer(this.model.get("offered")));
+    this.model.on("msg:custom", (reply) => {
       this._waiting.get(reply.request)?.(reply);
       this._waiting.delete(reply.request);
     });
     globalThis.addEventListener("message", this._receive);
-    model.widget_manager.kernel?.statusChanged?.connect(this._checkKernel);
-    this._offer(model.get("offered"));
   }
 
-  /** Remove the buttons, and put the recordings back in the place of their live views. */
+  /** Remove the buttons. */
   close() {
     globalThis.removeEventListener("message", this._receive);
-    this.model.widget_manager.kernel?.statusChanged?.disconnect(this._checkKernel);
+    this._connection.close();
     this._offer([]);
-    for (const element of this._liveViews) element.remove();
   }
 
-  /** @type {(kernel: unknown, status: string) => void} */
-  _checkKernel = (_kernel, status) => {
-    if (LOST_STATUSES.includes(status)) this.close();
-  };
+  /**
+   * No button appears until the kernel has been heard.
+   * @param {Status} status
+   */
+  _onStatus(status) {
+    if (status === "lost") this.close();
+    else if (status === "answered" && !this._keys.length) this._offer(this.model.get("offered"));
+  }
 
   /** @param {string[]} keys */
   _offer(keys) {
@@ -124,12 +125,13 @@ class Bridge {
       const manager = this.model.widget_manager;
       const view = await manager.create_view(await manager.get_model(model));
       forgetEarlierOutputs();
-      // The replay's style sheet hides the recording for as long as the live view is there.
+      // The replay's style sheet hides the recording for as long as the live view is shown.
       replay.append(view.el);
-      // The live view is laid out in the next frame.
-      requestAnimationFrame(() => view.el.scrollIntoView({ block: "nearest" }));
-      this._liveViews.add(view.el);
-      tell(replay, { isAvailable: true });
+      view.el.addEventListener("labkit-shown", () => {
+        // The live view is laid out in the next frame.
+        requestAnimationFrame(() => view.el.scrollIntoView({ block: "nearest" }));
+        tell(replay, { isAvailable: true });
+      });
     } catch (failure) {
       tell(replay, { isAvailable: true, error: /** @type {Error} */ (failure).message });
     }
@@ -138,10 +140,11 @@ class Bridge {
 
 export default {
   /**
-   * @param {{model: BridgeModel}} widget
+   * @param {{model: HostModel}} widget
    * @returns {() => void} A function that ends the bridge.
    */
   initialize({ model }) {
+    applyWorkarounds(model);
     const bridge = new Bridge(model);
     return () => bridge.close();
   },

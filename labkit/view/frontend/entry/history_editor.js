@@ -5,7 +5,7 @@
        Bob:     R(x)nil  R(x)1
 */
 import { classes, focusedElement, html, setChildren } from "../base/dom.js";
-import { joinNotebook } from "../base/notebook.js";
+import { defineWidget } from "../widgets/output.js";
 
 /** @import { WidgetModel } from "../types.d.ts" */
 
@@ -153,6 +153,13 @@ class Editor {
     this._textArea.value = widget.get("text");
     root.append(this._rows, this._tools, this._verdicts, this._textArea);
     this.draw();
+  }
+
+  /** Without a kernel, the verdicts could not follow a change. The text can still be copied. */
+  freeze() {
+    this._rows.inert = true;
+    this._tools.style.display = "none";
+    this._textArea.readOnly = true;
   }
 
   get _operations() {
@@ -498,18 +505,17 @@ function dropdown(label, options, currentValue, onpick) {
   return select;
 }
 
-export default {
-  /** @param {{model: Model, el: HTMLElement}} widget */
-  render({ model, el }) {
-    const root = html("div", { class: "labkit-editor" }, html("style", {}, model.get("_css")));
-    el.append(root);
-    joinNotebook(root);
-    const editor = new Editor(model, root);
-    const redraw = () => editor.draw();
-    model.on("change:verdicts change:error", redraw);
-    return () => {
-      model.off("change:verdicts change:error", redraw);
-      root.remove();
-    };
-  },
-};
+/** @param {Model} model */
+function createEditor(model) {
+  const root = html("div", { class: "labkit-editor" }, html("style", {}, model.get("_css")));
+  const editor = new Editor(model, root);
+  const redraw = () => editor.draw();
+  model.on("change:verdicts change:error", redraw);
+  return {
+    element: root,
+    close: () => model.off("change:verdicts change:error", redraw),
+    outliveKernel: () => editor.freeze(),
+  };
+}
+
+export default defineWidget(createEditor);

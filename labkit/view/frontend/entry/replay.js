@@ -153,8 +153,8 @@ async function main() {
     if (data?.labkit === "skip") player.skipToEnd();
   });
 
-  // If the live view of this run is on the host page, it hides this recording (see widget.js).
-  if (isInIframe) window.parent.postMessage({ labkit: "replay", run: recording.run }, "*");
+  // A kernel that can take this replay over answers (see bridge.js).
+  if (isInIframe) window.parent.postMessage({ labkit: "replay" }, "*");
 }
 
 main();

@@ -3,7 +3,7 @@
  * Its Python side is labkit/course/notebook/why_view.py.
  */
 import { html } from "../base/dom.js";
-import { joinNotebook } from "../base/notebook.js";
+import { defineWidget } from "../widgets/output.js";
 
 /** @import { WidgetModel } from "../types.d.ts" */
 
@@ -11,7 +11,7 @@ import { joinNotebook } from "../base/notebook.js";
 /** @typedef {WidgetModel<{header: string, rows: string[], footer: string}, Run>} Model */
 
 const WAITING_TEXT = "Making this run again, which takes seconds, or half a minute in the " +
-  "largest labs. If the kernel was restarted, run this cell again.";
+  "largest labs.";
 const SEARCHING_TEXT = "This run opens when the search ends. Interrupt the kernel to see it now.";
 
 class Listing {
@@ -93,11 +93,7 @@ class Listing {
   _requestRun() {
     if (this._isWaiting || this._openNote === undefined) return;
     this._isWaiting = true;
-    try {
-      this.model.send({ note: Number(this._openNote) });
-    } catch {
-      // A restart of the kernel has closed the connection. The text says what to do then.
-    }
+    this.model.send({ note: Number(this._openNote) });
   }
 
   /** Strike out the code that the open note removes, and that of the note under the pointer. */
@@ -120,28 +116,16 @@ function noteButtonOf({ target }) {
   return target instanceof Element ? target.closest("button[data-note]") : null;
 }
 
-export default {
-  /**
-   * @param {{model: Model, el: HTMLElement}} widget
-   * @returns {() => void} A function that removes the listing.
-   */
-  render({ model, el }) {
-    const root = html("div", { class: "labkit-why" });
-    el.append(root);
-    joinNotebook(root);
+/** @param {Model} model */
+function createListing(model) {
+  const root = html("div", { class: "labkit-why" });
+  const listing = new Listing(model, root);
+  const draw = () => listing.draw();
+  const changes = "change:header change:rows change:footer";
+  model.on(changes, draw);
+  model.on("msg:custom", (run) => listing.showRun(run));
+  draw();
+  return { element: root, close: () => model.off(changes, draw) };
+}
 
-    const listing = new Listing(model, root);
-    const draw = () => listing.draw();
-    /** @param {Run} run */
-    const showRun = (run) => listing.showRun(run);
-    const changes = ["change:header", "change:rows", "change:footer"];
-    for (const change of changes) model.on(change, draw);
-    model.on("msg:custom", showRun);
-    draw();
-    return () => {
-      for (const change of changes) model.off(change, draw);
-      model.off("msg:custom", showRun);
-      root.remove();
-    };
-  },
-};
+export default defineWidget(createListing, { drawnFrom: "header" });

@@ -353,21 +353,7 @@ export class ChallengeSession extends Session {
     super(model, root);
     root.classList.add("lk-challenge");
     this.panel = new ChallengePanel(this);
-    model.on("comm_live_update", this._giveWayToSavedCopy);
   }
-
-  /** @override */
-  close() {
-    this.model.off("comm_live_update", this._giveWayToSavedCopy);
-    super.close();
-  }
-
-  /** No move is answered after a restart of the kernel. An empty widget shows its fallback. */
-  _giveWayToSavedCopy = () => {
-    this.player.dispose();
-    const { host } = /** @type {ShadowRoot} */ (this.root.getRootNode());
-    host.remove();
-  };
 
   get _player() {
     return /** @type {ChallengePlayer} */ (this.player);
@@ -511,7 +497,6 @@ export class ChallengeSession extends Session {
     } else if (message.type === "refused") {
       this._requests = [];
       this.isPressWaiting = false;
-      this._pull(); // The port waits for events, or takes the kernel to be gone.
     }
     super._receive(message);
   }

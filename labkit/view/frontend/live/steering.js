@@ -191,6 +191,7 @@ export class SteeredSession extends Session {
   close() {
     clearTimeout(this._restTimer);
     this._stopWatching();
+    this.panel.element.remove();
     super.close();
   }
 

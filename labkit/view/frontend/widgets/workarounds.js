@@ -1,7 +1,9 @@
 /*
- * Works around two faults of JupyterLab's widget manager. Its Python side is
- * labkit/view/widget_recovery.py, an anywidget that is never displayed.
+ * Works around one fault of anywidget, and two of JupyterLab's widget manager. All three rely on
+ * internals. Where those differ, an affected widget keeps its static version (see output.js).
  */
+
+/** @import { HostModel } from "../types.d.ts" */
 
 const VIEW_TYPE = "application/vnd.jupyter.widget-view+json";
 const STATE_TYPE = "application/vnd.jupyter.widget-state+json";
@@ -20,7 +22,7 @@ const RECHECK_MILLISECONDS = 250;
  * @property {(options: object) => void} setData Renders the output again.
  */
 
-/** @typedef {{_anywidget_id?: string, _dom_classes?: string[]}} SavedTraits */
+/** @typedef {{_dom_classes?: string[]}} SavedTraits */
 /** @typedef {Record<string, {state: Record<string, {state: SavedTraits}>}>} SavedWidgets */
 
 /**
@@ -38,6 +40,7 @@ const RECHECK_MILLISECONDS = 250;
  * @property {Signal<() => void>} restored
  * @property {(id: string) => boolean} has_model
  * @property {(id: string) => Promise<{views: object}>} get_model
+ * @property {boolean} [isWatchedByLabkit] Kept here, since each widget has a copy of this module.
  */
 
 /**
@@ -70,35 +73,47 @@ function dropSavedWidgets(notebook) {
   const saved = notebook.getMetadata("widgets")?.[STATE_TYPE];
   if (!saved) return;
   const keptWidgets = Object.entries(saved.state).filter(([, { state }]) =>
-    !state._anywidget_id?.startsWith("labkit.") && !state._dom_classes?.includes("labkit-widget")
+    !state._dom_classes?.includes("labkit-widget")
   );
   const state = Object.fromEntries(keptWidgets);
   notebook.setMetadata("widgets", { [STATE_TYPE]: { ...saved, state } });
 }
 
-export default {
-  /**
-   * @param {{model: {widget_manager?: Manager}}} widget
-   * @returns {(() => void) | undefined} A function that ends the recovery.
-   */
-  initialize({ model }) {
-    const manager = model.widget_manager;
-    const context = manager?.context;
-    if (!context?.saveState) return undefined;
+/** @param {Manager} manager */
+function watchManager(manager) {
+  const { context } = manager;
+  if (!context?.saveState || manager.isWatchedByLabkit) return;
+  manager.isWatchedByLabkit = true;
 
-    const onRestored = () => {
-      setTimeout(() => renderLostWidgets(manager), RECHECK_MILLISECONDS);
-    };
-    /** @type {(sender: unknown, state: string) => void} The manager's own listener runs first. */
-    const onSave = (_sender, state) => {
-      if (state === "started") dropSavedWidgets(context.model);
-    };
-    manager.restored.connect(onRestored);
-    context.saveState.connect(onSave);
-    if (manager.restoredStatus) onRestored();
-    return () => {
-      manager.restored.disconnect(onRestored);
-      context.saveState.disconnect(onSave);
-    };
-  },
-};
+  const onRestored = () => {
+    setTimeout(() => renderLostWidgets(manager), RECHECK_MILLISECONDS);
+  };
+  manager.restored.connect(onRestored);
+  if (manager.restoredStatus) onRestored();
+  // The manager's own listener runs first.
+  context.saveState.connect((_sender, state) => {
+    if (state === "started") dropSavedWidgets(context.model);
+  });
+}
+
+/**
+ * anywidget holds messages back until a widget's script has loaded, and drops all of them for good
+ * if that took over two seconds. It has loaded now, so they can go straight to ipywidgets' handler.
+ * @param {HostModel} model
+ */
+async function bypassLoadingTimeout(model) {
+  const widget = await model.widget_manager.get_model(model.get("widget_id"));
+  const anywidgetPrototype = Object.getPrototypeOf(widget);
+  const handleMessage = Object.getPrototypeOf(anywidgetPrototype)._handle_comm_msg;
+  widget.comm.on_msg(handleMessage.bind(widget));
+}
+
+/** @param {HostModel} model The model of a widget whose script has just loaded. */
+export async function applyWorkarounds(model) {
+  try {
+    watchManager(model.widget_manager);
+    await bypassLoadingTimeout(model);
+  } catch (error) {
+    console.warn("labkit cannot recover widgets that load slowly in this host.", error);
+  }
+}
