@@ -158,7 +158,8 @@ class Editor {
   /** Without a kernel, the verdicts could not follow a change. The text can still be copied. */
   freeze() {
     this._rows.inert = true;
-    this._tools.style.display = "none";
+    this._rows.style.opacity = "0.7";
+    this._tools.remove();
     this._textArea.readOnly = true;
   }
 

@@ -32,7 +32,8 @@ const LOST = "The kernel has stopped or restarted, so this is no longer live. " 
   "Run the cells up to this one again.";
 
 // The sentence stands both inside and outside of shadow roots, so no one style sheet reaches it.
-const SENTENCE_STYLE = "margin:4px 0;padding:4px 10px;border-left:3px solid #e69f00;" +
+const QUIET_STYLE = "margin:4px 0;font:12px system-ui,sans-serif;opacity:.8";
+const WARNING_STYLE = "margin:4px 0;padding:4px 10px;border-left:3px solid #e69f00;" +
   "border-radius:4px;font:13px/1.4 system-ui,sans-serif;" +
   "background:linear-gradient(#e69f0024,#e69f0024),var(--lk-page,transparent)";
 
@@ -40,7 +41,7 @@ class Output {
   /** @type {Content | null} Null once it has been removed. */
   _content = null;
   _isShown = false;
-  _sentence = html("div", { class: "labkit-connection", role: "status", style: SENTENCE_STYLE });
+  _sentence = html("div", { class: "labkit-connection", role: "status" });
 
   /**
    * @param {HostModel} model
@@ -53,7 +54,7 @@ class Output {
     this._content = createContent(this._connection);
     this._content.element.hidden = true;
     element.append(this._content.element);
-    this._say(CONNECTING);
+    this._say(CONNECTING, QUIET_STYLE);
   }
 
   /** Put the content in the place of the static version. */
@@ -95,11 +96,15 @@ class Output {
     }
   }
 
-  /** @param {string} text */
-  _say(text) {
+  /**
+   * @param {string} text
+   * @param {string} [style]
+   */
+  _say(text, style = WARNING_STYLE) {
     const content = this._isShown ? this._content : null;
     const parent = content?.sentenceParent ?? content?.element ?? this._element;
     parent.append(this._sentence);
+    this._sentence.style.cssText = style;
     this._sentence.textContent = text;
   }
 
