@@ -37,6 +37,10 @@ const WARNING_STYLE = "margin:4px 0;padding:4px 10px;border-left:3px solid #e69f
   "border-radius:4px;font:13px/1.4 system-ui,sans-serif;" +
   "background:linear-gradient(#e69f0024,#e69f0024),var(--lk-page,transparent)";
 
+// Until it is shown, content has its real width, so that its layout does not jump afterwards. It
+// lies beside the screen, where no animation plays.
+const OFFSTAGE_STYLE = "height:0;overflow:hidden;visibility:hidden;translate:-200vw";
+
 class Output {
   /** @type {Content | null} Null once it has been removed. */
   _content = null;
@@ -52,7 +56,7 @@ class Output {
     this._element = element;
     this._connection = new Connection(model, (status) => this._onStatus(status));
     this._content = createContent(this._connection);
-    this._content.element.hidden = true;
+    this._content.element.style.cssText = OFFSTAGE_STYLE;
     element.append(this._content.element);
     this._say(CONNECTING, QUIET_STYLE);
   }
@@ -65,7 +69,7 @@ class Output {
     this._sentence.remove();
 
     const { element } = this._content;
-    element.hidden = false;
+    element.removeAttribute("style");
     element.classList.add("labkit-shown");
     // The widget gets all keys but those that run its cell or save.
     element.setAttribute("data-lm-suppress-shortcuts", "true");
