@@ -18,6 +18,7 @@ import { applyWorkarounds } from "./workarounds.js";
  * @property {HTMLElement} element
  * @property {HTMLElement} [sentenceParent] Holds a sentence about the kernel. By default the
  *   element does.
+ * @property {() => boolean} [isReady] Whether it has what it needs, if that is more than its traits.
  * @property {() => void} close
  * @property {() => void} [outliveKernel] Takes away whatever needs the kernel. Content without this
  *   method gives way to its static version.
@@ -95,8 +96,10 @@ class Output {
       this._say(this._isShown ? WAITING : NOT_CONNECTED);
     } else if (this._isShown) {
       this._sentence.remove();
+    } else if (this._content.isReady?.() ?? true) {
+      this.show();
     } else if (status === "answered") {
-      this.show(); // The content has everything that it has asked for.
+      this._say(NOT_CONNECTED); // The kernel has failed to send what the content asked for.
     }
   }
 
