@@ -134,6 +134,8 @@ def test_a_challenge_and_a_replay_fit_a_zoomed_window_and_escape_leaves_them(lab
     lab.wait_idle(page)
     view = ChallengePage(page)
     replay = page.locator(".labkit-replay iframe:visible")
+    replay.wait_for()
+    page.keyboard.press("Shift")  # A new output is held in view until the reader does something.
     for zoom in (1.25, 1.5):
         page.set_viewport_size({"width": round(1366 / zoom), "height": round(650 / zoom)})
         for output in (view.box, replay):
