@@ -116,7 +116,8 @@ def test_a_challenge_is_met_by_keyboard_and_its_impossible_goal_is_explained(lab
     expect(explanation).to_be_visible()
 
     page.evaluate("() => jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
-    expect(page.get_by_text("This is a saved copy.")).to_be_visible()
+    expect(page.get_by_text("The kernel has stopped or restarted")).to_be_visible()
+    expect(page.locator(".labkit-fallback .picture")).to_be_visible()
     expect(view.box).to_be_hidden()
 
 
@@ -133,6 +134,8 @@ def test_a_challenge_and_a_replay_fit_a_zoomed_window_and_escape_leaves_them(lab
     lab.wait_idle(page)
     view = ChallengePage(page)
     replay = page.locator(".labkit-replay iframe:visible")
+    replay.wait_for()
+    page.keyboard.press("Shift")  # A new output is held in view until the reader does something.
     for zoom in (1.25, 1.5):
         page.set_viewport_size({"width": round(1366 / zoom), "height": round(650 / zoom)})
         for output in (view.box, replay):
