@@ -182,7 +182,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         surroundings: Returns a further context for `prepared`. A notebook's cluster has one.
         steps_taken: The number of steps so far.
         step_cpu_limit: The seconds of CPU time after which the watchdog interrupts a step.
-        standstill_limit: The number of consecutive steps at one instant that stops the run.
+        standstill_limit: The number of consecutive steps at one instant that stops the run, not
+            counting as many as were already pending.
         last_number: The number of the newest heap entry. A message's id is its entry's number.
     """
 
@@ -282,6 +283,8 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         run_batch = self._run_batch if stop is None else partial(self._run_batch_until, stop)
         steps = 0
         steps_at_this_instant = 0
+        # With a fixed latency, all that is pending in a large cluster may be due at one instant.
+        backlog = len(self.heap)
         try:
             while steps < max_steps:
                 batch_start_time = self.now
@@ -301,12 +304,13 @@ class VirtualLoop(asyncio.AbstractEventLoop):
                     steps_at_this_instant += batch_steps
                 else:
                     steps_at_this_instant = 0
+                    backlog = len(self.heap)
                 if len(self.heap) > PENDING_LIMIT:
                     return (
                         f"over {PENDING_LIMIT:,} messages and timers are pending: a message "
                         "storm or timer leak"
                     )
-                if steps_at_this_instant >= self.standstill_limit:
+                if steps_at_this_instant >= backlog + self.standstill_limit:
                     return (
                         f"{steps_at_this_instant:,} steps ran without virtual time advancing "
                         "(either nodes are replying to one another without delay, or a sleep, "

@@ -20,6 +20,7 @@ from labkit.explore import (
     Twins,
     explore,
 )
+from labkit.explore.runs.runaway import MAX_STEPS_PER_INSTANT
 
 
 class Toll(Message):
@@ -150,3 +151,11 @@ def test_a_run_that_uses_up_its_steps_names_the_setting(make_part):
     message = make_part(10).run(Driver, 0).violation.message
     assert "the 10 steps that the check allows with `steps=`" in message
     assert make_part(100).run(Driver, 0).violation is None
+
+
+@pytest.mark.usefixtures("slow")
+def test_many_messages_that_arrive_at_one_instant_are_no_endless_run():
+    size = 70
+    assert size * (size - 1) > 2 * MAX_STEPS_PER_INSTANT
+    part = Part("any", "Any", 1, wait, (), size=size, latency=0.01)
+    assert part.run(Driver, 0).violation is None
