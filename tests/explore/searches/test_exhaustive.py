@@ -490,3 +490,45 @@ def test_a_clock_keeps_running_while_its_node_is_down():
         restarts=1,
     )
     assert [choice.do for choice in report.counterexample.schedule] == ["timer", "crash", "restart"]
+
+
+# --- duplicates
+
+
+class Deposit(Message):
+    pass
+
+
+class Account(Node):
+    """Ignores a copy of n1's deposit, unless a crash has separated its two writes."""
+
+    def start(self):
+        if self.id == "n1" and "has_sent" not in self.disk:
+            self.disk["has_sent"] = True
+            self.send("n2", Deposit())
+
+    @on(Deposit)
+    def deposit(self, msg, sender):
+        if "is_booked" not in self.disk:
+            self.disk["balance"] = self.disk.get("balance", 0) + 1
+            self.disk["is_booked"] = True
+        assert self.disk["balance"] == 1
+
+
+def test_a_copy_can_follow_a_message_whose_handler_crashed_midway():
+    schedule = search(Account, crashes=1, duplicates=1).counterexample.schedule
+    assert [choice.do for choice in schedule] == ["duplicate", "restart", "deliver"]
+
+
+def test_a_message_of_a_node_to_itself_is_not_duplicated():
+    class Saver(Node):
+        def start(self):
+            self.balance = 0
+            self.send(self.id, Deposit())
+
+        @on(Deposit)
+        def deposit(self, msg, sender):
+            self.balance += 1
+            assert self.balance == 1
+
+    assert search(Saver, duplicates=1).outcome == "holds"
