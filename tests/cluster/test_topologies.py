@@ -88,6 +88,15 @@ def test_a_missing_link_has_no_weight_and_cannot_be_cut():
         cluster.link("n1", "n3", cut=True)
 
 
+@pytest.mark.parametrize("topology", [None, nx.path_graph(3)])
+@pytest.mark.parametrize("ends", [("c1", "n1"), ("n1", "c1")])
+def test_a_clients_link_can_be_cut_before_its_first_request(topology, ends):
+    cluster = Cluster(Node, size=3, topology=topology)
+    cluster.client("c1")
+    cluster.link(*ends, cut=True)
+    assert cluster.network.links.obstacle("c1", "n1") == "cut"
+
+
 def test_a_program_may_have_a_weight_of_its_own():
     class Thrower(Node):
         def start(self):
