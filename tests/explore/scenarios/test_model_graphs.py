@@ -68,9 +68,10 @@ def test_a_lab_and_its_adversary_cannot_disagree_about_links(links):
         Exercise("Lab", ("Driver",), (adversary,), model=SystemModel())
 
 
-def test_an_attack_cannot_bring_a_graph_of_its_own():
-    model = SystemModel(topology=ring, faults=(Delays(),))
-    with pytest.raises(LabkitError, match="the cluster has none"):
+@pytest.mark.parametrize("links", [{"topology": ring}, {"fifo": True}])
+def test_an_attack_cannot_bring_links_of_its_own(links):
+    model = SystemModel(**links, faults=(Delays(),))
+    with pytest.raises(LabkitError, match="the cluster was made without it"):
         Part("any", "Any", 1, lambda s: s.attack(model, 1), ()).run(Driver, 0)
 
 
