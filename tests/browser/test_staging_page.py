@@ -1,5 +1,6 @@
 """A lecturer stages a run with the menus of nodes and links, with this process as the kernel."""
 
+import networkx as nx
 import pytest
 from playwright.sync_api import Page, expect
 
@@ -86,3 +87,16 @@ def test_a_fault_under_click_to_advance_reaches_the_notebooks_cluster(page: Page
     page.locator(".lk-inspector").get_by_role("button", name="Crash").click()
     expect(page.locator(".lk-words")).to_contain_text("n1 crashes")
     assert not cluster.up("n1")
+
+
+def test_the_menus_offer_no_missing_link_and_no_reordering_of_a_fifo_link(page: Page, monkeypatch):
+    cluster = Cluster(TimedStore, topology=nx.path_graph(4), fifo=True)
+    cluster.run(0.5)
+    show(page, view_of(cluster), monkeypatch)
+    inspect(page)
+    page.locator("[data-node=n2]").first.press("Enter")
+    links = page.get_by_label("A link of n2")
+    expect(links.locator("option")).to_have_text(["Link…", "to n1", "to n3"])
+    links.select_option("n2>n3")
+    expect(page.locator(".lk-inspector")).to_contain_text("duplicated")
+    expect(page.locator(".lk-inspector")).not_to_contain_text("reordered")

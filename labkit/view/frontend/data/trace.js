@@ -109,6 +109,7 @@ export class Trace {
     this.seed = header.seed;
     this.nodes = [...(header.nodes ?? [])];
     this.edges = header.edges ?? null;
+    this.isFifo = header.fifo ?? false;
     this.marks = [...(header.marks ?? [])].sort((a, b) => a.time - b.time);
     this.drawn = header.drawn ?? {};
     this.verdict = header.verdict ?? null;
