@@ -194,7 +194,10 @@ def _findings(result: Audit) -> Iterator[tuple[str, bool]]:
 
     if result.reference_failures:
         checks = lab.folder.relative_to(course.root) / "checks.py"
-        advice = f"The mistake may also be in {checks}: compare its names with the notebook's."
+        advice = (
+            f"The mistake may also be in {checks}: compare its names with the notebook's, and its "
+            "system model with what your algorithm assumes, such as FIFO links."
+        )
         yield f"your own solution fails. {advice}", False
     if problems:
         return

@@ -60,6 +60,13 @@ def test_parts_and_the_statement_follow_the_labs_model():
         assert words in contract(exercise)
 
 
+def test_a_part_reaches_the_largest_of_many_graphs():
+    model = SystemModel(clusters=(3, 4, 5, 6, 11), topology=ring)
+    exercise = Exercise("Lab", ("Driver",), (Part("any", "Any", 1, wait, ()),), model=model)
+    part = exercise.part("any")
+    assert len(part.run(Driver, part.runs - 1).trace.nodes) == 11
+
+
 @pytest.mark.parametrize("links", [{"topology": ring}, {"fifo": True}])
 def test_a_lab_and_its_adversary_cannot_disagree_about_links(links):
     adversary = Adversary(1, SystemModel(**links), wait, (), runs=1)
