@@ -20,6 +20,7 @@ from labkit.explore import (
     Twins,
     explore,
 )
+from labkit.explore.runs.runaway import MAX_STEPS_PER_INSTANT
 
 
 class Toll(Message):
@@ -74,9 +75,10 @@ def test_a_lab_and_its_adversary_cannot_disagree_about_links(links):
         Exercise("Lab", ("Driver",), (adversary,), model=SystemModel())
 
 
-def test_an_attack_cannot_bring_a_graph_of_its_own():
-    model = SystemModel(topology=ring, faults=(Delays(),))
-    with pytest.raises(LabkitError, match="the cluster has none"):
+@pytest.mark.parametrize("links", [{"topology": ring}, {"fifo": True}])
+def test_an_attack_cannot_bring_links_of_its_own(links):
+    model = SystemModel(**links, faults=(Delays(),))
+    with pytest.raises(LabkitError, match="the cluster was made without it"):
         Part("any", "Any", 1, lambda s: s.attack(model, 1), ()).run(Driver, 0)
 
 
@@ -157,3 +159,11 @@ def test_a_run_that_uses_up_its_steps_names_the_setting(make_part):
     message = make_part(10).run(Driver, 0).violation.message
     assert "the 10 steps that the check allows with `steps=`" in message
     assert make_part(100).run(Driver, 0).violation is None
+
+
+@pytest.mark.usefixtures("slow")
+def test_many_messages_that_arrive_at_one_instant_are_no_endless_run():
+    size = 70
+    assert size * (size - 1) > 2 * MAX_STEPS_PER_INSTANT
+    part = Part("any", "Any", 1, wait, (), size=size, latency=0.01)
+    assert part.run(Driver, 0).violation is None
