@@ -108,6 +108,14 @@ def test_a_ring_of_links_or_of_arrows_runs_clockwise_from_the_top():
     assert of_links.graph["heads"].count("M") == 4
 
 
+def test_cards_on_a_ring_follow_the_links_of_a_ring():
+    def centres(order):
+        seats = floor_of(run(holding(), nx.cycle_graph(order, nx.DiGraph)), ring=True).seats
+        return [seats[f"n{number}"].centre for number in order]
+
+    assert centres([1, 4, 2, 5, 3]) == centres([1, 2, 3, 4, 5])
+
+
 def test_a_still_has_every_weight_and_direction_even_where_links_cross():
     graph = nx.DiGraph()
     graph.add_weighted_edges_from([((0, 0), (1, 1), 71), ((0, 1), (1, 0), 72)])

@@ -10,6 +10,7 @@ from itertools import product
 from labkit.engine.data.topology import Topology
 from labkit.view.layout import graphs, table
 from labkit.view.layout.cast import Cast, number
+from labkit.view.layout.discs import MAX_DISC_TEXT_WIDTH, MAX_LARGE_DISCS
 from labkit.view.layout.fitting import Column, fit_column
 from labkit.view.layout.plan import (
     NAME_SIZE,
@@ -24,8 +25,7 @@ from labkit.view.layout.plan import (
 from labkit.view.layout.spaces import MARGIN, NARROW, WIDE, Space, empty_floor, make_card
 from labkit.view.layout.text import clipped, text_width
 
-# A larger graph gets smaller discs, and all the height that a laptop's screen has.
-MAX_LARGE_DISCS = 12
+# With more than `MAX_LARGE_DISCS`, a graph gets small ones, and the height of a laptop's screen.
 LARGE_RADIUS = 19
 SMALL_RADIUS = 15
 LARGE_GRAPH_HEIGHT = 420
@@ -39,7 +39,6 @@ CLIENT_SIZE = 52  # the width and the height of an emblem with a name below it
 
 TEXT_HEIGHT = 17
 TEXT_GAP = 6  # from a disc, for the ring of its timer
-MAX_TEXT_WIDTH = 130
 TEXT_INSET = 30  # leaves room for texts beside the outer discs
 # Where a text is tried beside its disc, and a weight along its link, the best place first.
 TEXT_SIDES = (1 + 1j, 1j, -1j, 1, -1, -1 + 1j, -1 - 1j, 1 - 1j)
@@ -152,7 +151,8 @@ def _seat_discs(cast: Cast, floor: Floor, sheet: _Sheet, *, has_table: bool) -> 
     is_ring = all(degree == 2 for degree in degrees.values())
     for id, centre in centres.items():
         status_width = 0 if has_table else cast.status_widths[id]
-        width = min(MAX_TEXT_WIDTH, max(status_width, name_widths[id] if has_long_names else 0))
+        name_width = name_widths[id] if has_long_names else 0
+        width = min(MAX_DISC_TEXT_WIDTH, max(status_width, name_width))
         size = complex(width, line_count * TEXT_HEIGHT)
         x, y = _rounded(sheet.claim_beside(centre, size, prefers_outside=is_ring))
         half_leading = (line_count - 1) * TEXT_HEIGHT // 2
@@ -188,9 +188,8 @@ def _heads(topology: Topology, centres: graphs.Points, distance: int) -> str:
     if not topology.directed:
         return ""
     path = ""
-    for start, end in topology.edges:
-        if (end, start) in topology.edges:
-            continue
+    ways_back = {(end, start) for start, end in topology.edges}
+    for start, end in sorted(set(topology.edges) - ways_back):
         heading = graphs.unit(centres[end] - centres[start])
         corners = [centres[end] + (corner - distance) * heading for corner in HEAD_CORNERS]
         path += f"M{' '.join(f'{corner.real:.1f} {corner.imag:.1f}' for corner in corners)}z"

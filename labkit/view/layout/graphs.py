@@ -13,13 +13,15 @@ from bisect import bisect_left
 from collections.abc import Collection, Iterator, Sequence
 from functools import lru_cache
 from itertools import combinations, pairwise, product
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from labkit.engine.data.topology import Edge, Topology
 from labkit.view.layout.plan import Place
 
+if TYPE_CHECKING:
+    import networkx as nx
+
 Points = dict[str, complex]
-Neighbours = dict[str, list[str]]
 
 # Coordinates are rounded, so that every platform makes the same plan.
 DECIMALS = 4
@@ -110,22 +112,20 @@ def places(topology: Topology, order: tuple[str, ...], size: complex, radius: in
 
 def _by_links(topology: Topology, links: list[Edge], size: complex, radius: int) -> Points:
     """Draw a path, a ring or a tree as a textbook does, and any other graph by its distances."""
-    nodes = topology.nodes
-    neighbours = _neighbours(topology)
-    hops = {id: _hops_from(id, neighbours) for id in neighbours}
-    is_connected = len(hops[nodes[0]]) == len(nodes)
-    if is_connected and all(len(peers) <= 2 for peers in neighbours.values()):
-        chain = _chain(topology, neighbours)
+    import networkx as nx  # A picture without a graph should not wait for this import.
+
+    if chain := chain_order(topology):
         line = _fitted({id: complex(index) for index, id in enumerate(chain)}, size)
         suits_line = len(links) < len(chain) and _is_clear(line, links, radius)
         return line if suits_line else _on_ring(chain, size)
-    if is_connected and len(links) < len(nodes):
-        centre = min(hops, key=lambda id: max(hops[id].values()))
-        if len(neighbours[centre]) == len(links):  # a star
-            return _on_ring(neighbours[centre], size) | {centre: 0j}
+    graph = topology.graph().to_undirected()
+    if nx.is_tree(graph):
+        centre = min(nx.center(graph), key=topology.nodes.index)
+        if graph.degree(centre) == len(links):  # a star
+            return _on_ring([id for id in graph if id != centre], size) | {centre: 0j}
         # An algorithm usually starts at the first node. From the centre, a tree is least deep.
-        for is_sideways, root in product((False, True), (nodes[0], centre)):
-            tree = _as_tree(root, neighbours, size, radius, is_sideways=is_sideways)
+        for is_sideways, root in product((False, True), (topology.nodes[0], centre)):
+            tree = _as_tree(root, graph, size, radius, is_sideways=is_sideways)
             if _is_clear(tree, links, radius):
                 return tree
 
@@ -151,28 +151,18 @@ def _transposed(point: complex) -> complex:
     return complex(point.imag, point.real)
 
 
-def _neighbours(topology: Topology) -> Neighbours:
-    links = set(map(frozenset, topology.edges))
-    nodes = topology.nodes
-    return {id: [other for other in nodes if {id, other} in links] for id in nodes}
+def chain_order(topology: Topology | None) -> list[str]:
+    """Return the nodes along a path or a ring, following its first link, or [] for other graphs."""
+    if topology is None or not topology.edges:
+        return []
+    import networkx as nx
 
-
-def _hops_from(start: str, neighbours: Neighbours) -> dict[str, int]:
-    """Return how many links away each reachable node is, the nearest first."""
-    hops = {start: 0}
-    queue = [start]
-    for id in queue:
-        newcomers = [other for other in neighbours[id] if other not in hops]
-        hops |= dict.fromkeys(newcomers, hops[id] + 1)
-        queue += newcomers
-    return hops
-
-
-def _chain(topology: Topology, neighbours: Neighbours) -> list[str]:
-    """Return the nodes along a path or around a ring, in the direction of its first link."""
-    start = min(neighbours, key=lambda id: len(neighbours[id]))
-    second = max(neighbours[start], key=lambda id: (start, id) in topology.edges)
-    return list(_hops_from(start, neighbours | {start: [second]}))
+    graph = topology.graph().to_undirected()
+    if not nx.is_connected(graph) or any(degree > 2 for _, degree in graph.degree):
+        return []
+    start = min(graph, key=graph.degree)
+    # A directed graph lists the links that leave its first node before all others.
+    return list(nx.dfs_preorder_nodes(graph, start))
 
 
 def _max_distortion(node_count: int) -> float:
@@ -186,15 +176,14 @@ def _on_ring(order: Sequence[str], size: complex) -> Points:
     return {id: complex((x - 0.5) * width, (y - 0.5) * height) for id, (x, y) in seats}
 
 
-def _as_tree(
-    root: str, neighbours: Neighbours, size: complex, radius: int, *, is_sideways: bool
-) -> Points:
+def _as_tree(root: str, tree: nx.Graph, size: complex, radius: int, *, is_sideways: bool) -> Points:
     """Put the leaves side by side, and each other node above the middle of its children."""
     points: Points = {}
-    columns = iter(range(len(neighbours)))
+    columns = iter(range(len(tree)))
 
     def place(id: str, parent: str | None, depth: int) -> float:
-        xs = [place(child, id, depth + 1) for child in neighbours[id] if child != parent]
+        children = [other for other in tree if other in tree[id] and other != parent]
+        xs = [place(child, id, depth + 1) for child in children]
         x = (xs[0] + xs[-1]) / 2 if xs else next(columns)
         points[id] = complex(depth, x) if is_sideways else complex(x, depth)
         return x
@@ -231,8 +220,9 @@ def _fitted(points: Points, size: complex, distortion: float | None = None) -> P
 @lru_cache(maxsize=16)  # All floors share it.
 def _by_distances(topology: Topology) -> Points:
     """Return the layout with the fewest crossings out of several, turned to fill a wide box."""
-    neighbours = _neighbours(topology)
-    hops = {id: _hops_from(id, neighbours) for id in neighbours}
+    import networkx as nx
+
+    hops = dict(nx.all_pairs_shortest_path_length(topology.graph().to_undirected()))
     links = visible_links(topology)
     layouts = [_minimize_stress(hops, random.Random(seed)) for seed in range(STRESS_STARTS)]
     points = min(layouts, key=lambda layout: _count_crossings(layout, links))
