@@ -191,3 +191,9 @@ def test_gossip_shows_disagreement_but_distances_do_not(cost, is_gossip):
     cells = [cell for row in rows for cell in row["cells"]]
     assert any("gap" in cell or "colour" in cell for cell in cells) == is_gossip
     assert [cell["head"] for cell in rows[-1]["cells"]] == footage.nodes
+
+
+def test_rows_of_dots_are_coloured_as_if_there_were_no_graph():
+    program = holding(**{f"n{number}": number for number in range(1, 42)})
+    on_graph = story(run(program, nx.path_graph(41)).trace)
+    assert on_graph["carries"] == story(run(program, size=41).trace)["carries"]
