@@ -161,10 +161,10 @@ def test_a_misspelt_option_is_refused():
         Cluster(holding(), size=2).view(arrows="hled")
 
 
-@pytest.mark.parametrize("name", ["nexthop", "next_hop.m1", "known"])
+@pytest.mark.parametrize("name", ["nexthop", "next_hop.m1", "known", ["up", "down"]])
 def test_a_declaration_that_draws_nothing_is_reported_with_the_picture(name):
     program = type("Mistaken", (Router,), {"drawn": {"arrows": name}})
-    assert "`arrows` names" in Replay(run(program, size=2)).still().svg
+    assert Replay(run(program, size=2)).still().svg.count("`arrows` names") == 1
     assert story(run(Router, size=2).trace)["problems"] == []
 
 

@@ -13,6 +13,8 @@ from labkit.view.director.templates import short
 # "pointer"s at each other are a loop, which must show. A "minor" arrow is drawn only on request.
 ArrowKind = Literal["pointer", "member", "minor"]
 
+_ADVICE = "It needs a node's id, a list or set of ids, or a dict whose values are ids."
+
 
 def as_names(arrows: str | Sequence[str]) -> Sequence[str]:
     """Return the option `arrows` as a sequence."""
@@ -102,14 +104,13 @@ class Arrows:
         return order[:-1] if set(order[1:]) == set(self._trace.nodes) else []
 
     def problems(self) -> list[str]:
-        """Return a sentence for each name that has drawn nothing, and seems to be a mistake."""
+        """Explain the first name that seems to be a mistake. A submission may declare hundreds."""
         if not self.changes:  # No node has started yet.
             return []
-        problems = []
         for name in self.names:
             if attribute_of(name, self._attributes) is None:
-                problems.append(f"{missing_attribute(name, self._attributes)}.")
-            elif name in self._useless_values and name not in self._working_names:
+                return [f"{missing_attribute(name, self._attributes)}."]
+            if name in self._useless_values and name not in self._working_names:
                 value = short(self._useless_values[name])
-                problems.append(f"`arrows` names {name!r}, but that finds no node's id in {value}.")
-        return problems
+                return [f"`arrows` names {name!r}, which draws nothing for {value}. {_ADVICE}"]
+        return []
