@@ -8,7 +8,7 @@ import pytest
 
 from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.view import Replay
-from labkit.view.director import story
+from labkit.view.director import say, story
 from labkit.view.pictures import Footage
 from labkit.view.pictures.floor import Floor
 from labkit.view.pictures.graph import HEAD_PATH, weight_boxes
@@ -197,3 +197,9 @@ def test_rows_of_dots_are_coloured_as_if_there_were_no_graph():
     program = holding(**{f"n{number}": number for number in range(1, 42)})
     on_graph = story(run(program, nx.path_graph(41)).trace)
     assert on_graph["carries"] == story(run(program, size=41).trace)["carries"]
+
+
+def test_a_caption_leads_with_the_arrow_that_has_turned():
+    footage = footage_of(run(holding(n2="n1"), size=2), arrows="held")
+    headlines = [say(caption["words"]) for caption in footage.story["captions"]]
+    assert "n2's “held” is now n1." in headlines

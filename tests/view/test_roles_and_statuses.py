@@ -90,6 +90,17 @@ def test_the_captions_of_a_failover_say_what_each_node_believes():
     assert "n3 now regards n2 as the leader." in captions
 
 
+def test_nodes_that_step_down_together_share_one_caption():
+    class Modest(Failover):
+        def start(self):
+            self.leader = self.id
+            self.after(1.0, self.switch)
+
+    cluster = Cluster(Modest, size=3)
+    cluster.run(2.0)
+    assert "n1 and n3 no longer regard themselves as the leader." in transcript(cluster.trace)
+
+
 def test_two_leaders_of_multi_paxos_show_their_ballots():
     cluster = Cluster(MultiPaxos, size=3, seed=1)
     cluster.run(0.6)
