@@ -3,6 +3,8 @@
 import networkx as nx
 from playwright.sync_api import Page, expect
 
+from labkit import Message, Node
+from labkit.explore import SystemModel, explore
 from labkit.view import Replay
 from tests.view.test_graph_pictures import Router, run
 
@@ -23,3 +25,25 @@ def test_arrows_follow_the_pointer_the_faults_and_the_timeline(page: Page, tmp_p
     expect(page.locator(".lk-pointer.lk-minor")).to_have_attribute("data-arrow", "n3>n4")
     page.locator(".lk-timeline").press("Home")
     expect(page.locator(".lk-pointer")).to_have_count(0)
+
+
+class Hello(Message):
+    pass
+
+
+class Shortcut(Node):
+    def start(self):
+        if self.id == "n3":
+            self.after(0.01, self.greet)
+
+    def greet(self):
+        self.send("n1", Hello())
+
+
+def test_an_exception_marks_its_node_and_not_the_peers_that_it_mentions(page: Page, tmp_path):
+    model = SystemModel(topology=nx.path_graph(4))
+    example = explore(Shortcut, None, model=model, runs=1, workers=1).counterexample
+    assert "its peers are n2, n4" in example.violation.message
+    page.goto(example.view().save(tmp_path / "failure.html").as_uri())
+    page.get_by_text("Picture", exact=True).click()
+    expect(page.locator(".lk-marked[data-disc]")).to_have_attribute("data-disc", "n3")

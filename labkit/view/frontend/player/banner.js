@@ -3,7 +3,7 @@ import { html, setChildren } from "../base/dom.js";
 import { formatSeconds } from "../base/words.js";
 
 /** @import { Trace } from "../data/trace.js" */
-/** @import { Emphasis, Mark, Scene } from "../types.d.ts" */
+/** @import { Emphasis, Scene } from "../types.d.ts" */
 
 /**
  * Find the nodes and messages that the scene's violation, or else its outcome, is about.
@@ -21,7 +21,7 @@ export function findMarked(trace, scene) {
     };
   }
 
-  const nodes = new Set(nodesInMark(trace, scene.mark));
+  const nodes = new Set(nodesInMark(trace, scene));
   /** @type {Set<number>} */
   const flights = new Set();
   for (let seq = scene.step[0]; seq < scene.count; seq += 1) {
@@ -48,9 +48,14 @@ function nodesInOutcome(trace, time) {
  * Return the nodes that a mark's label mentions, or else those that it lists, or else the two
  * parties of its event.
  * @param {Trace} trace
- * @param {Mark} mark
+ * @param {Scene} scene
  */
-function nodesInMark(trace, { seq, label, nodes = [] }) {
+function nodesInMark(trace, scene) {
+  const { seq, label, nodes = [] } = scene.mark;
+  // The text of an exception may mention any node, such as all peers of the one that raised it.
+  const failedNode = scene.nodes.find(({ error }) => error?.seq >= scene.step[0]);
+  if (nodes.includes(failedNode?.id)) return nodes;
+
   const mentionedIds = idsMentionedIn(trace, label);
   if (mentionedIds.length) return mentionedIds;
   if (nodes.length) return nodes;
