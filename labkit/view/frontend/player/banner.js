@@ -53,7 +53,7 @@ function nodesInOutcome(trace, time) {
 function nodesInMark(trace, scene) {
   const { seq, label, nodes = [] } = scene.mark;
   // The text of an exception may mention any node, such as all peers of the one that raised it.
-  const failedNode = scene.nodes.find(({ error }) => error?.seq >= scene.step[0]);
+  const failedNode = scene.nodes.find(({ record }) => record.error?.seq >= scene.step[0]);
   if (nodes.includes(failedNode?.id)) return nodes;
 
   const mentionedIds = idsMentionedIn(trace, label);
