@@ -8,7 +8,7 @@ import pytest
 
 from labkit import Cluster, LabkitError, Message, Node, on
 from labkit.view import Replay
-from labkit.view.director import story
+from labkit.view.director import say, story
 from labkit.view.pictures import Footage
 from labkit.view.pictures.floor import Floor
 from labkit.view.pictures.graph import HEAD_PATH, weight_boxes
@@ -108,6 +108,14 @@ def test_a_ring_of_links_or_of_arrows_runs_clockwise_from_the_top():
     assert of_links.graph["heads"].count("M") == 4
 
 
+def test_cards_on_a_ring_follow_the_links_of_a_ring():
+    def centres(order):
+        seats = floor_of(run(holding(), nx.cycle_graph(order, nx.DiGraph)), ring=True).seats
+        return [seats[f"n{number}"].centre for number in order]
+
+    assert centres([1, 4, 2, 5, 3]) == centres([1, 2, 3, 4, 5])
+
+
 def test_a_still_has_every_weight_and_direction_even_where_links_cross():
     graph = nx.DiGraph()
     graph.add_weighted_edges_from([((0, 0), (1, 1), 71), ((0, 1), (1, 0), 72)])
@@ -153,10 +161,10 @@ def test_a_misspelt_option_is_refused():
         Cluster(holding(), size=2).view(arrows="hled")
 
 
-@pytest.mark.parametrize("name", ["nexthop", "next_hop.m1", "known"])
+@pytest.mark.parametrize("name", ["nexthop", "next_hop.m1", "known", ["up", "down"]])
 def test_a_declaration_that_draws_nothing_is_reported_with_the_picture(name):
     program = type("Mistaken", (Router,), {"drawn": {"arrows": name}})
-    assert "`arrows` names" in Replay(run(program, size=2)).still().svg
+    assert Replay(run(program, size=2)).still().svg.count("`arrows` names") == 1
     assert story(run(Router, size=2).trace)["problems"] == []
 
 
@@ -183,3 +191,15 @@ def test_gossip_shows_disagreement_but_distances_do_not(cost, is_gossip):
     cells = [cell for row in rows for cell in row["cells"]]
     assert any("gap" in cell or "colour" in cell for cell in cells) == is_gossip
     assert [cell["head"] for cell in rows[-1]["cells"]] == footage.nodes
+
+
+def test_rows_of_dots_are_coloured_as_if_there_were_no_graph():
+    program = holding(**{f"n{number}": number for number in range(1, 42)})
+    on_graph = story(run(program, nx.path_graph(41)).trace)
+    assert on_graph["carries"] == story(run(program, size=41).trace)["carries"]
+
+
+def test_a_caption_leads_with_the_arrow_that_has_turned():
+    footage = footage_of(run(holding(n2="n1"), size=2), arrows="held")
+    headlines = [say(caption["words"]) for caption in footage.story["captions"]]
+    assert "n2's “held” is now n1." in headlines
