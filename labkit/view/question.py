@@ -39,7 +39,6 @@ _STYLE = """
   margin-bottom:.4em}
 .labkit-questions .reset{font:12px system-ui,sans-serif;color:inherit;opacity:.8;background:none;
   border:0;padding:4px 0;margin-left:15px;text-decoration:underline;cursor:pointer}
-.labkit-questions [role=status]:empty{display:none}
 .labkit-questions [data-rendered]{padding:0;overflow:visible}
 .labkit-questions{position:relative;outline:0}
 .labkit-questions>.lk-full-screen{position:absolute;top:2px;left:0;width:26px;height:26px;
