@@ -55,7 +55,7 @@ async function refreshCache(paths) {
 }
 
 async function updateStorage() {
-  const status = document.querySelector("#labkit-waiting [role=status]");
+  const status = document.querySelector("#labkit-waiting");
   status?.firstChild.replaceWith("The site has changed, so this start takes a little longer.");
   const { written, removed, outdated, news } = await planUpdate(await storedFiles());
   await refreshCache(outdated);

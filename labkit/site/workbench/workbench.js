@@ -113,6 +113,8 @@ function openGuide(event) {
   open(`${BOOK_URL}${path}.html${anchor}`, "labkit-book");
 }
 
+/* JupyterLite removes the path from the address once it has opened the notebook. */
+const opensNotebook = new URL(location.href).searchParams.has("path");
 const waitingPanel = showWaitingPanel();
 addEventListener("click", openGuide, true);
 const app = await waitFor(() => Reflect.get(globalThis, "jupyterapp"));
@@ -128,7 +130,7 @@ await keepHandout(app).catch((error) => {
 });
 /* Without this request, the browser may delete the learner's work when its disk is full. */
 navigator.storage?.persist?.();
-if (new URL(location.href).searchParams.has("path")) {
+if (opensNotebook) {
   const isReady = () => app.shell.currentWidget?.sessionContext?.session?.kernel?.status === "idle";
   /* JupyterLite selects the notebook in its file browser, which takes a fifth of a laptop's screen. */
   await waitFor(() => document.querySelector(".jp-DirListing-item.jp-mod-selected") || isReady());
