@@ -61,7 +61,7 @@ def test_the_console_ends_at_the_moment_shown_and_forgets_an_abandoned_future(pa
     put.click()
     expect(console).to_have_text("0.010 sn1<put 1>", timeout=PATIENCE_MILLISECONDS)
     put.press("Home")
-    expect(console).to_have_text("Nothing printed yet.")
+    expect(console).to_have_text("Nothing was printed up to this moment.")
     put.click()
     expect(console).to_have_text("0.010 sn1<put 2>", timeout=PATIENCE_MILLISECONDS)
 

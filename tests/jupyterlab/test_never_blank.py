@@ -13,11 +13,15 @@ from labkit.course import challenge, draw_history, predict
 from labkit.debugger import debug
 from tests.debugger.programs import failure
 from tests.view.election import Raft
+class Talker(Raft):
+    def start(self):
+        print("booted")
+        super().start()
 editor = draw_history("Ann: W(x)1")
 """
 CELLS = {
     "setup": SETUP,
-    "view": "cluster = Cluster(Raft, size=3, seed=7)\ncluster.run(0.6)\ncluster.view()",
+    "view": "cluster = Cluster(Talker, size=3, seed=7)\ncluster.run(0.6)\ncluster.view()",
     "question": "predict('Which is larger?', 10, 20, answer=20)",
     "editor": "editor",
     "challenge": "challenge('split the vote')",
@@ -124,6 +128,7 @@ def test_clicks_wait_for_a_busy_kernel_and_the_pictures_outlive_a_restart(lab, n
     expect_pictures_that_say(notebook, "The kernel has stopped or restarted")
     expect(view.locator(".lk-node.lk-down")).to_have_count(2)
     expect(view.locator(".lk-play")).not_to_have_attribute("aria-label", "Pause")
+    expect(view.get_by_role("log")).to_contain_text("booted")
     expect(notebook.locator(".lk-steering")).to_have_count(0)
     expect(output(notebook, "editor").get_by_role("textbox")).not_to_be_editable()
 

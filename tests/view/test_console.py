@@ -187,6 +187,7 @@ def test_requests_restarts_and_rewinds_use_the_earlier_code(notebook, cells, is_
     [
         ([STORE], "earlier code. To start the new code, run this view's cell."),
         (["FACTOR = 3"], "`FACTOR` has a new definition"),
+        ([STORE, "FACTOR = 3"], "`FACTOR` have new definitions"),
         ([MESSAGES], "run the cell that defines `Store`, then this view's cell."),
         ([STORE, MESSAGES], "run the cell that defines `Store`, then this view's cell."),
         ([MESSAGES, HELPERS, STORE], "run this view's cell."),

@@ -92,6 +92,11 @@ export class RequestCard {
     this._list.scrollTop = 0; // In a reversed column, this is the bottom.
   }
 
+  /** Do not start playback for the clicks so far. One slow frame can show a click and its effect. */
+  cancelPlayback() {
+    this._wantsToPlay = false;
+  }
+
   /** Move the cursor past the requests just sent. A click before them would replace them. */
   _keepUp() {
     const player = this._player;
