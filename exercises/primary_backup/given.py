@@ -2,11 +2,74 @@
 
 # Run this cell: it defines the messages and the class Member. Click here to read them.
 from labkit import Cluster, Message, Node, on
-from labkit.course import earlier
 
-Store, Client, Get, Put, Append, Request, Reply = earlier(
-    "rpc", "Store", "Client", "Get", "Put", "Append", "Request", "Reply"
-)
+
+class Get(Message):  # from a user to a client: read a key
+    key: str
+
+
+class Put(Message):  # set the key's value
+    key: str
+    value: str
+
+
+class Append(Message):  # add this to the end of the key's value
+    key: str
+    value: str
+
+
+class Request(Message):  # from a client to the server
+    client: str
+    number: int
+    command: Get | Put | Append
+    done: int = 0  # this client will never retry a request up to this number
+
+
+class Reply(Message):  # from the server to a client, and from the client to its user
+    number: int
+    answer: str  # the key's value just after the command
+
+
+class Store:
+    """Executes each request at most once. Unlike your Store, it never forgets a reply."""
+
+    def __init__(self):
+        self.data = {}  # key -> value
+        self.answers = {}  # client -> {number: answer}
+
+    def apply(self, request):
+        answers = self.answers.setdefault(request.client, {})
+        if request.number not in answers:
+            answers[request.number] = self.execute(request.command)
+        return Reply(number=request.number, answer=answers[request.number])
+
+    def execute(self, command):
+        if isinstance(command, Put):
+            self.data[command.key] = command.value
+        elif isinstance(command, Append):
+            self.data[command.key] = self.data.get(command.key, "") + command.value
+        return self.data.get(command.key, "")
+
+
+class Client(Node):
+    """Numbers a user's commands, and sends each to `self.server()` until a reply arrives."""
+
+    def start(self):
+        self.number = self.disk.get("number", 0)
+
+    def server(self):
+        return "server"
+
+    @on(Get, Put, Append)
+    async def ask(self, msg, user):
+        self.number += 1
+        self.disk["number"] = self.number
+        request = Request(client=self.id, number=self.number, command=msg)
+        while True:
+            try:
+                return await self.call(self.server(), request, timeout=0.2)
+            except TimeoutError:
+                pass
 
 
 class Ping(Message):  # a heartbeat from a server to the view service, 20 times per second

@@ -1,25 +1,73 @@
 """The given cells of sharded-store.ipynb. `labkit release` generates this file."""
 
+from hashlib import sha256
 from typing import Any
 
 from msgspec import json
 
 from labkit import Cluster, Message, Node, on
-from labkit.course import check, debug, earlier, why
+from labkit.course import check, debug, why
+from labkit.protocols.raft.nodes.part import RaftPart as Raft
 
-Raft = earlier("raft-log", "Raft")
-Controller, Config, GetConfig, Join, Leave, Move, NOBODY, SHARDS, shard_of = earlier(
-    "shards",
-    "Controller",
-    "Config",
-    "GetConfig",
-    "Join",
-    "Leave",
-    "Move",
-    "NOBODY",
-    "SHARDS",
-    "shard_of",
-)
+SHARDS = 10
+
+
+def shard_of(key):
+    """The shard that a key is in, from 0 to 9."""
+    return int.from_bytes(sha256(key.encode()).digest()[:8]) % SHARDS
+
+
+class Join(Message):  # from the administrator: give this server its share of the shards
+    server: str
+
+
+class Leave(Message):  # this server will be switched off: give its shards to the others
+    server: str
+
+
+class Move(Message):  # assign one shard to the given server
+    shard: int
+    to: str
+
+
+class GetConfig(Message):  # any node asks the controller for a configuration
+    number: int | None = None  # None means the latest configuration
+
+
+class Config(Message):  # the controller's reply to all of these
+    number: int  # 1, 2, 3, ...
+    servers: list[str]  # the servers that have joined and not left
+    owners: list[str | None]  # indexed by shard
+
+
+NOBODY = Config(number=0, servers=[], owners=[None] * SHARDS)  # before the first server joins
+
+
+class Controller(Node):
+    """Deals the shards out in turn. Unlike your Controller, it moves more of them than it must."""
+
+    def start(self):
+        self.configs = self.disk.get("configs", [NOBODY])
+
+    @on(Join, Leave, Move)
+    def change(self, msg, sender):
+        last = self.configs[-1]
+        servers, owners = last.servers, list(last.owners)
+        if isinstance(msg, Move):
+            owners[msg.shard] = msg.to
+        elif isinstance(msg, Join) != (msg.server in servers):
+            servers = sorted(set(servers) ^ {msg.server})
+            owners = ((servers or [None]) * SHARDS)[:SHARDS]
+        if (servers, owners) != (last.servers, last.owners):
+            self.configs.append(Config(number=last.number + 1, servers=servers, owners=owners))
+            self.disk["configs"] = self.configs
+        return self.configs[-1]
+
+    @on(GetConfig)
+    def get_config(self, msg, sender):
+        is_known = msg.number is not None and msg.number < len(self.configs)
+        return self.configs[msg.number if is_known else -1]
+
 
 GROUPS = {"a": ("a1", "a2", "a3"), "b": ("b1", "b2", "b3"), "c": ("c1", "c2", "c3")}
 
@@ -73,7 +121,7 @@ class Elsewhere(Message):  # the reply from a server that is not the leader
 
 
 class Log(Raft):
-    """Your Raft, as a part of a server."""
+    """Raft, as a part of a server."""
 
     def apply(self, index, entry):
         self.server.carry_out(index, *entry.split(" ", 1))
