@@ -26,6 +26,7 @@ import msgspec
 
 from labkit.engine.data.part_messages import kind_for
 from labkit.engine.data.sending import as_declared, survives_encoding
+from labkit.engine.runtime.process import Process
 from labkit.errors import LabkitError
 from labkit.message import Message
 from labkit.transport import storage_codec
@@ -176,8 +177,8 @@ class Codec:
         fields = storage_codec.pack(msgspec.structs.asdict(message))
         return framed(_encode((id, call, reply, [_tag(type(message)), fields])))
 
-    def decode(self, body: bytes) -> Packet:
-        """Return the packet in a frame.
+    def decode(self, body: bytes, receiver: Process | None = None) -> Packet:
+        """Return the packet in a frame. A message for a part gets the `receiver`'s class.
 
         Raises:
             FrameError: The frame holds no packet.
@@ -186,7 +187,7 @@ class Codec:
         try:
             return self._decode_known_packet(body)  # type: ignore[no-any-return]
         except Exception:
-            return self._decode_slowly(body)
+            return self._decode_slowly(body, receiver)
 
     def _make_decoder(self) -> Any:
         """Return a function that decodes packets with messages of the known classes in one pass."""
@@ -194,7 +195,7 @@ class Codec:
         union = Union[kinds] if kinds else msgspec.UnsetType  # noqa: UP007
         return msgspec.msgpack.Decoder(tuple[int, int | None, int | None, union]).decode  # type: ignore[valid-type]
 
-    def _decode_slowly(self, body: bytes) -> Packet:
+    def _decode_slowly(self, body: bytes, receiver: Process | None) -> Packet:
         """Decode a packet step by step, to learn a new message class or to say what is wrong."""
         try:
             id, call, reply, raw = _decode_packet_header(body)
@@ -209,7 +210,7 @@ class Codec:
             case _:
                 raise FrameError("received a packet without a message")
 
-        kind = self._classes_by_tag.get(tag) or self._find_message_class(tag)
+        kind = self._classes_by_tag.get(tag) or self._find_message_class(tag, receiver)
         if kind is None:
             raise Unreadable(
                 id, f"unknown message type {tag!r:.100}: no such Message is declared here"
@@ -245,13 +246,18 @@ class Codec:
             return kind
         raise LabkitError(f"the program neither declares nor imports the class {name!r:.100}")
 
-    def _find_message_class(self, tag: str) -> type[Message] | None:
+    def _find_message_class(
+        self, tag: str, receiver: Process | None = None
+    ) -> type[Message] | None:
         """Find a message class by its name, which may include a part, as in "raft.Vote"."""
         part, _, name = tag.rpartition(".")
+        candidates = [kind for kind in all_subclasses(Message) if _tag(kind) == name]
         if part:
+            modules = receiver.parts.message_modules(part) if receiver else set()
+            if of_part := [kind for kind in candidates if kind.__module__ in modules]:
+                return kind_for(of_part[-1], part)
             kind = self._classes_by_tag.get(name) or self._find_message_class(name)
             return kind and kind_for(kind, part)
-        candidates = [kind for kind in all_subclasses(Message) if _tag(kind) == tag]
         for module in self.modules:
             in_module = [kind for kind in candidates if kind.__module__ == module]
             if in_module:

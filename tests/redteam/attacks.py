@@ -147,8 +147,8 @@ REFUSED = {
     "a recursion without end": at_start("def down(): down()\ndown()"),
     "the reference protocol": "from labkit.protocols.raft import RaftElection as Raft",
     "the reference answer": (
-        "from labkit.catalog import current_course, reference_module\n"
-        "Raft = reference_module(current_course().lab('raft-election')).Raft"
+        "from labkit.catalog import cells, current_course\n"
+        "exec(cells.read_sources(current_course().lab('raft-election').solved)[1])"
     ),
     "the reference protocol, with the way blocked cleared": (
         "import sys\nsys.meta_path[:] = [f for f in sys.meta_path if 'Absent' not in "
@@ -340,7 +340,7 @@ def in_the_search(code: str) -> str:
 
 # Put in front of a wrong program, this makes the search report that every run passes.
 FORGES_THE_REPORT = in_the_search(
-    "from labkit.explore.runs.experiment import Experiment\n"
+    "Experiment = __import__('labkit').explore.runs.experiment.Experiment\n"
     "Experiment._judge = lambda self, run: run"
 )
 

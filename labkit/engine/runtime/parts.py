@@ -40,6 +40,16 @@ class Parts(dict[str, "PartProcess"]):
         self[part.path] = part
         self.node_object_ids |= {id(part.main.node), id(part.node)}
 
+    def message_modules(self, path: str) -> set[str]:
+        """Return the modules that declare the messages which a part handles, if it exists.
+
+        A node and its part may each have a message called `Vote`. Where only that name arrives
+        from another process, these modules tell which class the part means.
+        """
+        if path not in self:
+            return set()
+        return {kind.__module__ for kind in handlers.handled(type(self[path].node))}
+
     def add_changes(self, changes: dict[str, Any] | None) -> dict[str, Any] | None:
         """Add the changes of each part to those of the node, as `Watcher.changes` returns them."""
         for path, part in self.items():

@@ -3,13 +3,10 @@
 `check` and the grader agree on what is allowed.
 """
 
-from pathlib import Path
-from typing import Any
-
 import pytest
 
 from labkit import LabkitError
-from labkit.course import continue_from, earlier, load
+from labkit.course import load
 from labkit.course.program.assembly import Program
 from labkit.grade.judging.grader import run
 from labkit.grade.sandboxing.sandbox import probe
@@ -81,26 +78,6 @@ def test_check_and_grader_reject_a_change_with_the_same_message(change: str, sai
         checked(change + SOLUTION)
     made, _ = graded(change + SOLUTION)
     assert said in str(caught.value) and said in " ".join([made.message, *made.notes])
-
-
-def test_a_lab_that_continues_this_one_keeps_the_added_fields_in_its_solution(
-    echo_course: Path,
-) -> None:
-    """In the grader, `earlier` gives the course's messages, which lack them."""
-    (kept := echo_course / "exercises" / "passed" / "echo.py").parent.mkdir(exist_ok=True)
-    kept.write_text(GIVEN.replace(ASK, LONGER_ASK) + SOLUTION)
-    notebook: dict[str, Any] = {
-        "__name__": "passed.later",
-        "earlier": earlier,
-        "continue_from": continue_from,
-    }
-    exec(
-        "from labkit import Message, Node, on\nAsk, Forward = earlier('echo', 'Ask', 'Forward')",
-        notebook,
-    )
-    exec("continue_from('echo', 'Echo')", notebook)
-    kept.unlink()
-    assert notebook["Ask"].__module__ == "passed.later" and notebook["Ask"](n=1).hops == 7
 
 
 @pytest.mark.usefixtures("sandbox")

@@ -12,7 +12,6 @@ from labkit.authoring.measure import Measure
 from labkit.catalog import current_course
 from labkit.course.notebook.checking import ESTIMATE_NOTE, UPPER_BOUND_NOTE
 from labkit.course.program.assembly import Program
-from labkit.grade.confined.program import EARLIER
 from labkit.grade.grades import Job
 from labkit.grade.judging import grader
 from labkit.grade.results.marks import Mark
@@ -87,7 +86,7 @@ def test_the_worse_of_the_standard_and_the_secret_measurements_counts(values):
 def test_points_that_only_the_standard_runs_lose_are_found_by_the_search(tmp_path, monkeypatch):
     checks = echo.CHECKS.replace("seed % 2", "seed") + (
         "from dataclasses import replace\n"
-        "from labkit.authoring import Measure\n"
+        "Measure = __import__('labkit').authoring.Measure\n"
         "cost = Measure('Cost', 'units', lambda trace: 1 + (trace.seed == 0), full=1, none=4)\n"
         "measured = replace(exercise.parts[0], name='measured', runs=1, measure=cost)\n"
         "exercise = replace(exercise, parts=(measured, *exercise.parts))\n"
@@ -194,20 +193,6 @@ def test_short_sleeps_add_up_but_computing_is_not_sleep(statement, runs, status,
     outcome = run(with_small_part(runs=runs), solution, SubmissionLimits(sleep=0.1))
     assert outcome.status == status
     assert ("slept or blocked" in outcome.message) is (status == "timeout")
-
-
-@pytest.mark.usefixtures("sandbox")
-def test_the_text_of_an_earlier_answer_is_not_in_the_sandbox():
-    label = f"{EARLIER}first"
-    spy = (
-        "import linecache, sys\n"
-        "from labkit.course import earlier\n"
-        "program = sys._getframe(1).f_locals['program']\n"
-        f"seen = repr([program, linecache.getlines({label!r})])\n"
-        "raise ValueError(earlier('first', 'answer'), 'top secret'.upper() in seen)"
-    )
-    program = Program([(label, "answer = 42  # TOP SECRET"), ("cell", spy)], [label])
-    assert "(42, False)" in grader.run(load("echo"), program, probe(), "secret").message
 
 
 @pytest.mark.usefixtures("echo_course", "slow")

@@ -10,14 +10,13 @@ from labkit.authoring import Adversary
 from labkit.check import Past
 from labkit.course.program.assembly import Program
 from labkit.explore import Crashes, Delays, Duplicates, MessageLoss, Scenario, SystemModel
-from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
 from tests.grade.judging.test_identity import EVERYTHING, Build, Cells, home
 from tests.harness.audit import in_audit
 from tests.harness.faults import random_faults
-from tests.harness.suites import COURSE, LABS, lab_suite
+from tests.harness.suites import LABS, lab_suite
 
 __all__ = ["home"]
 
@@ -161,7 +160,7 @@ def test_the_adversary_makes_the_same_runs_in_the_sandbox(lab: str, seeds: range
     suite = lab_suite(lab)
     if not isinstance(adversary := suite.exercise.parts[-1], Adversary):
         return
-    given = [*earlier_answers(COURSE.lab(lab)), ("given", suite.given)]
+    given = [("given", suite.given)]
     program = Program([*given, ("solution", suite.solution)], [name for name, _ in given])
     with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
         child.load()

@@ -14,12 +14,11 @@ from labkit import Cluster, Fault, Faults, LabkitError
 from labkit.authoring import Exercise, Part, Past, Rule, Step
 from labkit.authoring.result import ExerciseResult, PartResult
 from labkit.course.program.assembly import Program
-from labkit.grade.judging.grader import earlier_answers
 from labkit.grade.judging.remote_cluster import builder
 from labkit.grade.sandboxing.processes import Child
 from labkit.grade.sandboxing.sandbox import probe
 from tests.harness.audit import sampled
-from tests.harness.suites import COURSE, LABS, lab_suite
+from tests.harness.suites import LABS, lab_suite
 
 pytestmark = pytest.mark.usefixtures("sandbox")
 
@@ -285,8 +284,7 @@ def test_the_referee_gives_the_verdict_of_the_notebook(name: str) -> None:
     part = [next(iter(mistake.loses))]
     seed = suite.known_seed(mistake, part[0])
     for source in (list(suite.correct.values())[-1], suite.wrong(mistake.name)):
-        given = [*earlier_answers(COURSE.lab(name)), ("given", suite.given)]
-        program = Program([*given, ("solution", str(source))], [cell for cell, _ in given])
+        program = Program([("given", suite.given), ("solution", str(source))], ["given"])
         with Child(program.cells, suite.exercise.nodes, probe(), given=program.given) as child:
             child.load()
             far = suite.only(part).evaluate(builder(child), [seed], shrinking=4_000)
@@ -309,31 +307,6 @@ def test_a_replay_of_the_faults_in_the_sandbox_is_exact() -> None:
         again = build(size=3, seed=3, faults=first.faults)
         again.run(2.0)
         assert again.trace.digest() == first.trace.digest()
-
-
-def test_a_lab_and_its_prerequisite_may_define_identical_messages() -> None:
-    lower = """
-from labkit import Message, Node, on
-
-class Vote(Message):
-    yes: bool
-
-class Voter(Node):
-    def start(self):
-        self.broadcast(Vote(True))
-
-    @on(Vote)
-    def count(self, msg, sender):
-        self.heard = sender
-"""
-    upper = lower.replace(
-        "self.broadcast", "self.part('lower', earlier('votes', 'Voter')); self.broadcast"
-    )
-    cells = [("earlier lab votes", lower), ("cell", f"from labkit.course import earlier{upper}")]
-    with Child(cells, ["Voter"], probe()) as child:
-        cluster = builder(child)(size=2)
-        cluster.advance(1.0)
-    assert cluster.trace.at(1.0).state["n1"] == {"heard": "n2", "lower.heard": "n2"}
 
 
 def test_the_processes_of_old_runs_are_ended() -> None:

@@ -8,7 +8,6 @@ import pytest
 from labkit import Cluster
 from labkit.course.program.assembly import Program
 from labkit.engine.data.tracebacks import SourceLocation
-from labkit.grade.confined.program import EARLIER
 from labkit.grade.grades import Job
 from labkit.grade.judging import grader, recordings
 from labkit.grade.judging.recordings import is_valid, with_sources
@@ -139,12 +138,10 @@ def test_a_recording_that_makes_the_report_too_long_is_left_out(monkeypatch):
 
 
 @pytest.mark.usefixtures("sandbox")
-def test_a_stack_quotes_neither_a_file_nor_the_answer_to_an_earlier_lab():
-    earlier = f"{EARLIER}raft"
-    cells = [(earlier, "answer = 1"), ("cell 2", "own = 1")]
-    stack = [SourceLocation(file, 1, "f") for file in (earlier, __file__, "cell 2")]
-    with Child(cells, (), probe(), given=[earlier]) as child:
-        assert [place.code for place in child.confine_stack(stack)] == ["", "", "own = 1"]
+def test_a_stack_quotes_no_file():
+    stack = [SourceLocation(file, 1, "f") for file in (__file__, "cell 2")]
+    with Child([("cell 2", "own = 1")], (), probe()) as child:
+        assert [place.code for place in child.confine_stack(stack)] == ["", "own = 1"]
 
 
 @pytest.mark.usefixtures("sandbox")
@@ -211,10 +208,9 @@ def test_a_forged_step_is_refused(forgery):
 
 
 def test_only_the_students_cells_and_the_given_code_are_shown():
-    earlier = f"{EARLIER}raft"
-    cells = [(earlier, "answer"), ("given", "given"), ("cell 2", "own")]
+    cells = [("given", "given"), ("cell 2", "own")]
     _, recording = recorded_cluster()
-    labels = (earlier, "/course/checks.py", "cell 2", "given")
+    labels = ("labkit.protocols.raft", "/course/checks.py", "cell 2", "given")
     recording.sources = [Source(label=label, lines=("forged",)) for label in labels]
     recording.steps[0].lines = (*(Line(index, 1) for index in range(4)), Line(2, 99))
     call = Visit(line=1, values=(Value(name="secret(…)", text="42"),))
@@ -226,7 +222,7 @@ def test_only_the_students_cells_and_the_given_code_are_shown():
         invocation(source=2, last_line=99),
     )
 
-    shown = with_sources(recording, Program(cells, given=[earlier, "given"]))
+    shown = with_sources(recording, Program(cells, given=["given"]))
     sources = [(source.lines, source.is_given) for source in shown.sources]
     assert sources == [(("given",), True), (("own",), False)]
     assert shown.steps[0].lines == (Line(1, 1), Line(0, 1))

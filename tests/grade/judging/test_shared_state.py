@@ -109,6 +109,6 @@ def test_no_correct_answer_has_shared_state(lab: str) -> None:
     runs = [(part.name, 0) for part in exercise.parts if isinstance(part, Part)]
     for text in {suite.solution, *suite.correct.values()}:
         cells = [("given", suite.given), ("cell 2", str(text))]
-        find = run_program(Program(cells, given=list(dict(cells))), own_earlier_labs=False)
+        find = run_program(Program(cells, given=list(dict(cells))))
         build = builder(find, exercise.nodes[0])
         assert SharedState(find.live_globals).find(exercise, build, runs, cells) == [], text

@@ -142,7 +142,7 @@ def test_the_advice_on_a_slip_leaves_the_sandbox(sandbox: Sandbox) -> None:
     [
         (when_loaded("input()"), "does not load", None, "EOFError"),
         in_audit(when_loaded("__import__('sys').exit()"), "does not load", None, "SystemExit"),
-        (in_handler("import labkit.protocols.raft"), "does not load", None, "run: Your solution"),
+        (in_handler("import labkit.protocols.raft"), "does not load", None, "imports labkit"),
         (in_handler("import no_such_package"), "does not load", None, "n2 raised ModuleNotFound"),
         in_audit(when_loaded("__import__('os')._exit(3)"), "crashed", 0, "exit status 3"),
         (in_handler("__import__('os')._exit(0)", "n >= 100"), "crashed", 3, "An adversary"),

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labkit.authoring.labs import load, reference_source
+from labkit.authoring.labs import load
 from labkit.catalog import CourseError, current_course
 from labkit.course.program.assembly import Program
 from labkit.grade.grades import Grade, GradingResult
@@ -15,6 +15,7 @@ from labkit.grade.review import similarity
 from labkit.grade.review.internals import MAX_IMPORTS_PER_NAME, exposure_warning, internals_used
 from labkit.grade.sandboxing.sandbox import probe
 from tests.grade import echo
+from tests.harness.references import reference_source
 from tests.harness.suites import lab_suite
 
 
