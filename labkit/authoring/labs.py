@@ -1,4 +1,4 @@
-"""Loads the checks and the reference answer of a lab in the current course."""
+"""Loads the checks of a lab in the current course."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from types import ModuleType
 from weakref import WeakKeyDictionary
 
 from labkit.authoring.exercise import Exercise
-from labkit.catalog import CourseError, Lab, cells, current_course, import_file
+from labkit.catalog import CourseError, current_course, import_file
 
 _imported_content: WeakKeyDictionary[ModuleType, bytes] = WeakKeyDictionary()
 
@@ -43,15 +43,6 @@ def load(name: str) -> Exercise:
     return replace(exercise, name=name)
 
 
-def reference_source(lab: Lab) -> str:
-    """Return the code of the given cells and the solution cells of the solved notebook.
-
-    Raises:
-        CourseError: The solved notebook is missing.
-    """
-    return "\n\n\n".join(cells.read_sources(lab.solved))
-
-
 def imported_files() -> dict[Path, bytes]:
     """Return the course's files that this process has imported, with the content they had then.
 
@@ -63,7 +54,7 @@ def imported_files() -> dict[Path, bytes]:
         if not name.startswith(prefixes) or not module.__file__:
             continue
         file = Path(module.__file__)
-        with suppress(OSError):  # The module of a reference answer has no file.
+        with suppress(OSError):  # An update may have removed the file.
             if module not in _imported_content:
                 _imported_content[module] = file.read_bytes()
             files[file] = _imported_content[module]

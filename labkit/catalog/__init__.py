@@ -18,7 +18,6 @@ from labkit.catalog.importer import (
     current_course,
     find_course,
     import_file,
-    reference_module,
     use_course,
 )
 from labkit.catalog.stock import stock_folder
@@ -35,7 +34,6 @@ __all__ = [
     "find_course",
     "import_file",
     "read_course",
-    "reference_module",
     "stock_folder",
     "use_course",
 ]

@@ -7,7 +7,6 @@ They are ordinary namespace packages below the course's folder, such as `exercis
 from __future__ import annotations
 
 import importlib
-import linecache
 import os
 import sys
 import traceback
@@ -19,7 +18,6 @@ from importlib.util import module_from_spec
 from pathlib import Path
 from types import ModuleType
 
-from labkit.catalog import cells
 from labkit.catalog.course import FILE, SOLUTIONS, Course, CourseError, Lab, Unit, read_course
 from labkit.engine.data.course_modules import COURSE_PACKAGES, ROOT_ATTRIBUTE
 
@@ -27,8 +25,6 @@ from labkit.engine.data.course_modules import COURSE_PACKAGES, ROOT_ATTRIBUTE
 VARIABLE = "LABKIT_COURSE"
 # The line that generated code needs before it imports a course's module.
 COURSE_IMPORT = "import labkit.course  # finds the course's packages"
-# Ends the name of a reference answer's module. It is no identifier, as no `import` can find it.
-REFERENCE_SUFFIX = ".<reference>"
 
 
 def use_course(folder: str | Path) -> Course:
@@ -160,26 +156,6 @@ def import_file(owner: Unit | Lab, name: str) -> ModuleType:
             sys.path_importer_cache.pop(str(folder), None)
     with _explaining_errors(owner, owner.folder / f"{name}.py"):
         return importlib.import_module(f"{owner.package}.{name}")
-
-
-def reference_module(lab: Lab) -> ModuleType:
-    """Return the reference answer to a lab of the current course, as a module.
-
-    It consists of the given cells and the solution cells of the solved notebook, which run once.
-
-    Raises:
-        CourseError: The solved notebook is missing, or one of those cells fails.
-    """
-    make_course_importable()
-    name = lab.package + REFERENCE_SUFFIX
-    if name in sys.modules:
-        return sys.modules[name]
-
-    source = "\n\n\n".join(cells.read_sources(lab.solved)) + "\n"
-    filename = f"{lab.solved}.py"
-    linecache.cache[filename] = (len(source), None, source.splitlines(keepends=True), filename)
-    with _explaining_errors(lab, lab.solved):
-        return _execute_module(name, source, filename)
 
 
 def guarantees_module(unit: Unit) -> ModuleType:

@@ -6,7 +6,7 @@ import pytest
 from playwright.sync_api import Page, expect
 
 from labkit import Cluster
-from labkit.catalog import current_course, reference_module
+from labkit.catalog import current_course
 from labkit.protocols.load_balancing import shop
 from labkit.protocols.mutual_exclusion import Peterson
 from labkit.protocols.raft.nodes import log as raft_log
@@ -16,6 +16,7 @@ from labkit.view import Replay
 from labkit.view.director import story
 from tests.browser.conftest import open_widget
 from tests.harness.browser import drawn, inspect
+from tests.harness.references import reference_module
 from tests.view import test_course_captions as course
 
 banks = reference_module(current_course().lab("two-phase-commit"))

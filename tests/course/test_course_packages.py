@@ -9,12 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from labkit.catalog import Course, CourseError, cells, import_file, reference_module
+from labkit.catalog import Course, cells, import_file
 from labkit.course.program import ipython_startup
 from labkit.course.program.imports import imported_modules
 from labkit.engine.data.course_modules import is_course_module
 from labkit.explore.searches.pickling import pack
-from tests.harness.courses import replace_in
 from tests.harness.suites import COURSE
 
 
@@ -57,25 +56,16 @@ def test_another_course_on_the_search_path_is_not_merged_in(course: Course, monk
 
 
 @pytest.mark.usefixtures("subprocesses")
-def test_a_new_worker_finds_the_courses_code_and_a_reference_answer(course: Course) -> None:
+def test_a_new_worker_finds_the_courses_code(course: Course) -> None:
     lab = course.lab("first")
     (lab.folder / "helper.py").write_text("class Helper: pass")
     importlib.invalidate_caches()
-    packed = pack([import_file(lab, "helper").Helper, reference_module(lab).Replica])
+    packed = pack([import_file(lab, "helper").Helper])
     code = (
         "import sys; from labkit.explore.searches.pickling import unpack\n"
         "print(*(kind.__name__ for kind in unpack(sys.stdin.buffer.read())))"
     )
-    assert run_python(code, lab.folder, packed).split() == ["Helper", "Replica"]
-
-
-def test_a_reference_answer_that_failed_is_not_kept(course: Course) -> None:
-    lab = course.lab("first")
-    replace_in(lab.solved, "Replica(Node)", "Replica(Nod)")
-    with pytest.raises(CourseError, match=r"first\.ipynb\.py, line \d+: NameError"):
-        reference_module(lab)
-    replace_in(lab.solved, "Replica(Nod)", "Replica(Node)")
-    assert reference_module(lab).Replica is reference_module(lab).Replica
+    assert run_python(code, lab.folder, packed).split() == ["Helper"]
 
 
 @pytest.mark.usefixtures("slow")

@@ -34,6 +34,16 @@ def replace_in(file: Path, old: str, new: str) -> None:
     shutil.rmtree(file.parent / "__pycache__", ignore_errors=True)
 
 
+def save_answer(file: Path, source: str) -> None:
+    """Put code into the first solution cell of a saved notebook, and empty any others."""
+    saved = nbformat.read(file, as_version=4)
+    first_cell, *other_cells = [cell for cell in saved.cells if cells.role(cell) == "solution"]
+    first_cell.source = source
+    for cell in other_cells:
+        cell.source = ""
+    nbformat.write(saved, file)
+
+
 def snapshot(folder: Path) -> dict[Path, bytes]:
     """The content of every file in a folder, except compiled Python."""
     return {

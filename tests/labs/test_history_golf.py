@@ -7,11 +7,12 @@ import nbformat
 import pytest
 
 from labkit.authoring.exercise import builder
-from labkit.catalog import current_course, reference_module
+from labkit.catalog import current_course
 from labkit.check import History, consistent
 from labkit.check.checkers.litmus import MODELS
 from labkit.course.notebook.steps import check_step, find_step
 from labkit.view.history_editor import START
+from tests.harness.references import reference_module
 from exercises.history_golf.checks import exercise
 from exercises.history_golf.display import SQUARES, show_map
 

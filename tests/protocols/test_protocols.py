@@ -5,12 +5,13 @@ from itertools import combinations
 import pytest
 
 from labkit import Cluster
-from labkit.catalog import current_course, reference_module
+from labkit.catalog import current_course
 from labkit.protocols import abd
 from labkit.protocols.lease_lock import Add, LockServer, Worker
 from labkit.protocols.raft import RaftLog
 from labkit.protocols.sessions import Get, Put, Refused, Value
 from tests.harness.audit import in_audit
+from tests.harness.references import reference_module
 from tests.harness.suites import PROTOCOLS, protocol_suite
 from tests.protocols.nodes.lease_lock import Storage
 

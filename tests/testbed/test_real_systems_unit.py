@@ -8,9 +8,10 @@ from dataclasses import replace
 import pytest
 
 from labkit import LabkitError
-from labkit.catalog import current_course, reference_module
+from labkit.catalog import current_course
 from labkit.check import timeline
 from labkit.testbed import EngineError, Etcd, Valkey
+from tests.harness.references import reference_module
 from notebooks.support.real_systems import steps, trials
 from notebooks.support.real_systems.experiments import register_test
 from notebooks.support.real_systems.simulated import LocalReads, Simulated

@@ -41,7 +41,7 @@ def derived_class(base_module, base_file):
 @pytest.mark.parametrize(
     ("module", "file", "label", "is_given"),
     [
-        ("passed.first", "/course/passed/first.py", "passed/first.py", False),
+        ("mine.first", "/course/mine/first.py", "mine/first.py", False),
         ("exercises.first.given", "/course/first/given.py", "first/given.py", True),
     ],
 )
@@ -52,7 +52,7 @@ def test_a_class_may_span_several_sources(module, file, label, is_given):
     assert code_of(recording, recording.steps[1]) == ["self.double()", "self.count *= 2"]
 
 
-@pytest.mark.parametrize("module", ["exercises.first.<reference>", "exercises.first.checks"])
+@pytest.mark.parametrize("module", ["notebooks.support.first.steps", "exercises.first.checks"])
 def test_reference_answers_and_checks_are_followed_but_never_shown(module):
     recording = record_run(derived_class(module, "/course/hidden.py"))
     assert [source.label for source in recording.sources] == ["In [7]"]

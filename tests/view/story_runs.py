@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from labkit import Cluster, Message, Node
-from labkit.catalog import current_course, reference_module
+from labkit.catalog import current_course
 from labkit.protocols import (
     abd,
     bully,
@@ -27,6 +27,7 @@ from labkit.protocols.sessions import Put
 from labkit.protocols.shared_objects import FromTestAndSet
 from labkit.shared_memory import run_together
 from tests.harness.faults import random_faults
+from tests.harness.references import reference_module
 from tests.protocols.nodes import paxos
 from tests.protocols.nodes.failure_detector import EventuallyPerfect
 from tests.protocols.nodes.lease_lock import Storage

@@ -8,7 +8,8 @@ import textwrap
 from pathlib import Path
 from typing import Any
 
-from labkit.course.program.prerequisites import as_module
+from labkit.course.program.kernel import executed_cells
+from labkit.course.program.modules import as_module
 from labkit.errors import LabkitError, writable_suffix
 
 
@@ -41,12 +42,12 @@ def save_program(file: str | Path, *classes: type) -> None:
         OSError: The file cannot be written.
     """
     writable_suffix(file, {".py": "a Python program"})
-    notebook = sys._getframe(1).f_globals
+    cells = executed_cells(sys._getframe(1).f_globals)
     for cls in classes:
-        if not isinstance(cls, type) or not as_module([cls.__name__], notebook).strip():
+        if not isinstance(cls, type) or not any(cell.defines(cls.__name__) for cell in cells):
             raise LabkitError(
                 f"save_program: {cls!r} is not a class that a cell defines. Pass the class of "
                 "your node."
             )
-    text = as_module([cls.__name__ for cls in classes], notebook)
+    text = as_module([cls.__name__ for cls in classes], cells)
     Path(file).write_text(text, encoding="utf-8")

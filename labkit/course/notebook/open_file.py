@@ -43,7 +43,7 @@ def file_to_judge(
     reported = reported_notebook_path(notebook)
     if sealed.solved() or reported == lab.solved:
         return reported or lab.solved, []
-    files = _notebooks_of(lab, reported)
+    files = notebooks_of(lab, reported)
     if not files:
         return lab.notebook, []  # The caller reports that it is missing.
     if files == [reported or lab.notebook] and not was_renamed(notebook):
@@ -87,7 +87,8 @@ def has_unsaved_changes(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -
     return bool(executed) and executed != _normalized_statements(saved)
 
 
-def _notebooks_of(lab: Lab, reported: Path | None) -> list[Path]:
+def notebooks_of(lab: Lab, reported: Path | None) -> list[Path]:
+    """Return all of the learner's notebooks of a lab, including the one that the host reports."""
     files = [file for file in (reported, lab.notebook) if file and file.is_file()]
     for file in added_notebooks(current_course()):
         with suppress(OSError, CourseError):

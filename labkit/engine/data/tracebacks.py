@@ -146,8 +146,6 @@ def label_of(file: str) -> str:
         _, prompt = cell
         return str(prompt).replace("In[", "In [")  # as `check` and the prompts of Jupyter spell it
     path = PurePath(file)
-    if path.name.endswith(".ipynb.py"):  # the module that is made of a solved notebook
-        return f"the reference solution to {path.name.removesuffix('.ipynb.py')}"
     if not path.is_absolute():
         return file
     # The whole path would tell a reader of the saved notebook about its author's computer.

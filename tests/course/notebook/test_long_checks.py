@@ -1,6 +1,5 @@
 """A long check uses workers, which never change its result, and it can be interrupted."""
 
-import shutil
 import sys
 from collections.abc import Iterator
 
@@ -12,7 +11,6 @@ from labkit.course import check, load
 from labkit.course.notebook import checking, progress
 from tests.harness.audit import sampled
 from tests.harness.courses import Notebook, notebook, replace_in
-from tests.harness.kernels import kernel
 from tests.harness.pool import workers_at_once
 
 LAB_NAMES = [lab.name for lab in current_course().labs]
@@ -58,33 +56,6 @@ def test_workers_give_the_result_of_one_process(lab_name, seeds_given, monkeypat
         shared = session.run(call)
         monkeypatch.setenv("LABKIT_WORKERS", "1")
         assert shared == session.run(call)
-
-
-def test_a_kernel_builds_on_the_learners_earlier_lab_with_workers(
-    subprocesses, tmp_path, monkeypatch
-) -> None:
-    stock_course = current_course()
-    shutil.copy(stock_course.root / "course.toml", tmp_path)
-    for folder in ("exercises", "solutions", "notebooks"):
-        shutil.copytree(stock_course.root / folder, tmp_path / folder)
-    own_file = tmp_path / "exercises/passed/raft-log.py"
-    own_file.parent.mkdir(exist_ok=True)
-    own_file.write_text("\n".join(cells.read_sources(stock_course.lab("raft-log").solved)))
-    monkeypatch.setenv("LABKIT_COURSE", str(tmp_path))
-    monkeypatch.setenv("LABKIT_WORKERS", "2")
-
-    with kernel("installed", tmp_path) as running:
-        running.run("import labkit.course")
-        for source in cells.read_sources(stock_course.lab("replicated-store").solved):
-            running.run(source)
-        printed = running.run(
-            "import sys\n"
-            "from tests.harness.pool import workers_at_once\n"
-            "with workers_at_once() as seeds:\n"
-            "    result = labkit.course.check('replicated-store', part='adversary', seeds=3)\n"
-            "print('passed.raft-log' in sys.modules, seeds, result.parts[0].passed, result.notes)"
-        )
-    assert printed == "True [1, 2] True ()\n"
 
 
 def test_a_script_sends_its_classes(course: Course, seeds_given) -> None:

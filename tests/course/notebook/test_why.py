@@ -107,7 +107,7 @@ def test_each_kind_of_removal_gets_its_note_and_a_repeated_one_is_folded(session
 def test_it_warns_until_check_has_passed_and_changes_nothing_that_is_remembered(session):
     def memory():
         records = [progress.load_all(kind) for kind in (progress.PartScore, LabFailures)]
-        return records, linecache.getlines("In [2]"), sys.modules["passed.__main__"]
+        return records, linecache.getlines("In [2]"), sys.modules["submitted.__main__"]
 
     assert "has not passed" in session.run("why('first')").text
     session.run("check('first')")

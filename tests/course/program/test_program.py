@@ -226,7 +226,7 @@ def test_the_answer_in_a_solved_notebook_is_found_and_passes_the_first_part(name
     saved = saved_program(lab, exercise.nodes, read_notebook(lab.solved.read_bytes()))
     assert not [*saved.missing, *saved.objections, *saved.notes]
 
-    build = builder(run_program(saved, own_earlier_labs=False), exercise.nodes[0])
+    build = builder(run_program(saved), exercise.nodes[0])
     result = exercise.only(exercise.parts[0].name).evaluate(build, [0])
     assert result.score == result.max
 

@@ -15,7 +15,7 @@ from click.testing import CliRunner, Result
 
 from labkit.catalog import read_course
 from labkit.cli import main
-from labkit.course.program.prerequisites import is_available
+from labkit.course.notebook.continuing import is_available
 from labkit.course.publish import handout, scaffold
 from labkit.course.publish.text import START
 from tests.harness.courses import labkit, replace_in

@@ -56,7 +56,7 @@ def command(*arguments):
 
 @pytest.mark.usefixtures("slow")
 def test_an_exported_test_lists_the_names_that_it_cannot_import(monkeypatch):
-    monkeypatch.setattr(Forgetful, "__module__", "passed.raft-log")
+    monkeypatch.setattr(Forgetful, "__module__", "submitted.raft-log")
     report = explore(Forgetful, elect, lambda trace: Violation("always"), runs=1)
     assert "# Define here, or import: Forgetful" in report.counterexample.as_test()
 

@@ -1,0 +1,87 @@
+"""Finds the code that a learner has saved in a lab, for use in another notebook."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from labkit.authoring.labs import load
+from labkit.catalog import CourseError, Lab
+from labkit.course.files import sealed
+from labkit.course.files.work import short_path
+from labkit.course.notebook.open_file import notebooks_of
+from labkit.course.notebook.progress import recorded_share
+from labkit.course.program.assembly import Program, read_notebook, saved_program
+from labkit.course.program.definitions import Import, statements
+from labkit.course.program.starter import Starter, count_gaps
+
+
+@dataclass(frozen=True)
+class SavedAnswer:
+    """What a learner has written of some classes of a lab.
+
+    Attributes:
+        program: The lab's given code, and the classes that the learner has written.
+        origin: The notebook from which the code comes, in words for the learner.
+        unwritten: For each of the other classes, why there is no code that could be used.
+    """
+
+    program: Program
+    origin: str
+    unwritten: dict[str, str]
+
+
+def saved_answer(lab: Lab, names: Sequence[str]) -> SavedAnswer:
+    """Return the learner's versions of some classes, whatever their score.
+
+    The lab's notebook may have been renamed, moved or copied. Of several that contain work on
+    these classes, the one that was saved last is used.
+    """
+    files = [lab.solved] if sealed.solved() else notebooks_of(lab, reported=None)
+    files.sort(key=os.path.getmtime, reverse=True)
+    answers = [_answer_in(file, lab, names) for file in files or [lab.notebook]]
+    newest, *older = [answer for answer in answers if answer.program.own] or answers[:1]
+    if not older:
+        return newest
+    origin = f"{newest.origin} (the copy that you saved last)"
+    return SavedAnswer(program=newest.program, origin=origin, unwritten=newest.unwritten)
+
+
+def is_finished(lab: Lab) -> bool:
+    """Return whether every part of a lab earned all its points when it was last checked."""
+    shares = [recorded_share(lab.name, part.name) for part in load(lab.name).parts]
+    return sealed.solved() or all(share == 1 for share in shares)
+
+
+def _answer_in(file: Path, lab: Lab, names: Sequence[str]) -> SavedAnswer:
+    origin = short_path(file, lab.root)
+    try:
+        notebook = read_notebook(file.read_bytes())
+    except (OSError, CourseError):
+        reason = f"{origin} cannot be read" if file.exists() else f"you have no {origin}"
+        return SavedAnswer(program=Program(), origin=origin, unwritten=dict.fromkeys(names, reason))
+
+    unwritten = {}
+    for name in names:
+        if reason := _why_unwritten(name, saved_program(lab, [name], notebook), Starter.of(lab)):
+            unwritten[name] = f"in {origin}, {reason}"
+    written_names = [name for name in names if name not in unwritten]
+    program = saved_program(lab, written_names, notebook) if written_names else Program()
+    return SavedAnswer(program=program, origin=origin, unwritten=unwritten)
+
+
+def _why_unwritten(name: str, program: Program, starter: Starter) -> str:
+    if program.compile_errors:
+        return program.compile_errors[0]
+    if program.missing:
+        return f"no cell defines {name}"
+    source = "\n\n".join(program.own)
+    if count_gaps(source):
+        return f"{name} still has gaps to fill"
+    is_untouched = all(
+        statement in starter or isinstance(statement.code, Import)
+        for statement in statements(source)
+    )
+    return f"{name} is still the starter" if is_untouched else ""
