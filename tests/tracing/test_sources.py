@@ -53,7 +53,7 @@ def test_a_class_may_span_several_sources(module, file, label, is_given):
 
 
 @pytest.mark.parametrize("module", ["notebooks.support.first.steps", "exercises.first.checks"])
-def test_reference_answers_and_checks_are_followed_but_never_shown(module):
+def test_the_checks_of_tasks_and_labs_are_followed_but_never_shown(module):
     recording = record_run(derived_class(module, "/course/hidden.py"))
     assert [source.label for source in recording.sources] == ["In [7]"]
     assert writers_of(recording.steps[1]) == {"self.count": 1}

@@ -28,7 +28,8 @@ def _joined(statements: Iterable[Statement]) -> str:
     follows_import = False
     for statement in statements:
         is_import = isinstance(statement.code, Import)
-        separator = "\n" if is_import and follows_import else "\n\n\n"
-        source += separator + statement.text
+        source += "\n" if is_import and follows_import else "\n\n\n"
+        # A comment above an import is usually about its cell, as in "Run this cell".
+        source += ast.unparse(statement.code) if is_import else statement.text
         follows_import = is_import
     return source.lstrip()
