@@ -205,6 +205,7 @@ class Host:
         self.transmit = transmit
         self.process: Process | None = None
         self.boots = 0
+        self.crash_report = ""  # what was printed about the latest error
         self.clock = Clock()
         self.disk = store or Store()
         self._random = random.Random() if seed is None else random.Random(f"{seed}/{id}")
@@ -342,11 +343,8 @@ class Host:
             self.record((self.now, "disk", self.id, None, None, None, abbreviate(changed)))
 
     def failed(self, process: ProcessHandle, error: BaseException) -> None:
-        print(
-            f"{self.id} crashed at {self.now:.3f} s:\n{process.traceback}",
-            file=sys.stderr,
-            flush=True,
-        )
+        self.crash_report = f"{self.id} crashed at {self.now:.3f} s:\n{process.traceback}"
+        print(self.crash_report, file=sys.stderr, flush=True)
         self._record_crash("error")
         self._on_failure(error)
 
@@ -357,9 +355,8 @@ class Host:
 
     def _on_turn_failed(self, error: BaseException) -> None:
         """Stop a node whose turn did not end, because of an endless loop or an interrupt."""
-        print(
-            f"{self.id} was stopped: {type(error).__name__}: {error}", file=sys.stderr, flush=True
-        )
+        self.crash_report = f"{self.id} was stopped: {type(error).__name__}: {error}"
+        print(self.crash_report, file=sys.stderr, flush=True)
         self.stop("error")
         self.time.loop.heap.clear()
         self.time.go()
