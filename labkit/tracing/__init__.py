@@ -4,6 +4,7 @@ A search never traces. Once it has a failing run, that run is made again under o
 result is a `Recording`. Reports, the replay's debugger and `debug` all read that recording.
 """
 
+from labkit.engine.data.tracebacks import GIVEN_LABEL
 from labkit.tracing.detail import Detail, DetailOfStep, cited_events, cited_keys, leading_up_to
 from labkit.tracing.failure import TracingWarning
 from labkit.tracing.plain import recording_of
@@ -20,7 +21,7 @@ from labkit.tracing.recording import (
     Value,
     Visit,
 )
-from labkit.tracing.sources import GIVEN_LABEL, HIDDEN_CODE_NOTICE, REFERENCE_LABEL
+from labkit.tracing.sources import HIDDEN_CODE_NOTICE, REFERENCE_LABEL
 
 __all__ = [
     "GIVEN_LABEL",

@@ -10,13 +10,12 @@ from types import CodeType, FrameType
 from typing import Any, Literal
 
 from labkit.engine.data.course_modules import is_provided_module
-from labkit.engine.data.tracebacks import is_hidden, label_of
+from labkit.engine.data.tracebacks import GIVEN_LABEL, is_hidden, label_of
 from labkit.node import Node
 from labkit.tracing.accesses import accesses_by_line
 from labkit.tracing.recording import Source
 from labkit.tracing.statements import Definition, definitions_in
 
-GIVEN_LABEL = "the given code"  # the file name under which a lab's given code is compiled
 REFERENCE_LABEL = "the reference code"  # how that of the answer to a unit's task begins
 HIDDEN_CODE_NOTICE = "The lines of reference solutions and of the lab's checks are not shown."
 

@@ -10,11 +10,11 @@ import difflib
 import dis
 import traceback
 from collections.abc import Collection
-from types import CoroutineType, TracebackType
+from types import CoroutineType, FunctionType, TracebackType
 from typing import Any
 
 from labkit.engine.data.coroutines import SECOND_LOOP_ADVICE
-from labkit.engine.data.tracebacks import is_hidden
+from labkit.engine.data.tracebacks import GIVEN_LABEL, is_hidden
 from labkit.message import Message
 
 _WHAT_TO_AWAIT = (
@@ -69,8 +69,9 @@ def _advice_on_instruction(
             )
     elif type(error.obj) is CoroutineType:
         return _MISSING_AWAIT
-    elif id(error.obj) in node_object_ids and str(error.name).isidentifier():
-        return _advice_on_missing_attribute(error.obj, str(error.name))
+    elif str(error.name).isidentifier():
+        is_node = id(error.obj) in node_object_ids
+        return _advice_on_missing_attribute(error.obj, str(error.name), is_node=is_node)
     return ""
 
 
@@ -107,7 +108,40 @@ def _loaded_variable(instruction: dis.Instruction, entry: TracebackType) -> Any:
     return entry.tb_frame.f_locals.get(name)
 
 
-def _advice_on_missing_attribute(node: Any, name: str) -> str:
+def _advice_on_missing_attribute(owner: Any, name: str, *, is_node: bool) -> str:
+    """Say if a class is given, because the learner may have written its namesake in another lab."""
+    if isinstance(owner, super):
+        owner = owner.__self__  # type: ignore[attr-defined]
+    owner_class = owner if isinstance(owner, type) else type(owner)
+    if given_class := _describe_if_given(owner_class):
+        return (
+            f"This lab gives you {given_class}, and uses no code from your other labs. Use only "
+            "the attributes that its page and its given cells show"
+        )
+
+    sentences = []
+    if given_base := next(filter(None, map(_describe_if_given, owner_class.__mro__)), ""):
+        sentences.append(
+            f"Your `{owner_class.__name__}` extends {given_base}, which this lab gives you"
+        )
+    if is_node:
+        sentences.append(_advice_on_own_attribute(owner, name))
+    return ". ".join(sentences)
+
+
+def _describe_if_given(cls: type) -> str:
+    """Name a class that a lab's given code defines, and the protocol under it, or return ""."""
+    for method in vars(cls).values():
+        if isinstance(method, FunctionType) and method.__code__.co_filename == GIVEN_LABEL:
+            # The learner knows a protocol's class by the name under which the lab imports it.
+            for name, value in method.__globals__.items():
+                if value is cls.__base__ and value.__module__.startswith("labkit.protocols."):
+                    return f"the class `{cls.__name__}` and its base class `{name}`"
+            return f"the class `{cls.__name__}`"
+    return ""
+
+
+def _advice_on_own_attribute(node: Any, name: str) -> str:
     if name in _FOREIGN_TIMER_NAMES:
         return "Set a timer with `self.after(delay, method)` or `self.every(interval, method)`"
     known_names = {*dir(type(node)), *map(str, vars(node))} - {name}

@@ -33,6 +33,7 @@ MAX_FRAMES = 20
 
 # A release leaves this comment where the learner is to write code.
 GAP_COMMENT = "# YOUR CODE HERE"
+GIVEN_LABEL = "the given code"  # the file name under which a lab's given code is compiled
 
 
 class SourceLocation(NamedTuple):

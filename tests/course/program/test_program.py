@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from labkit import Cluster, NodeError
 from labkit.authoring.exercise import builder
 from labkit.authoring.labs import load
 from labkit.catalog import CourseError, current_course
@@ -171,6 +172,35 @@ def test_changes_to_given_code_are_noted_and_not_used() -> None:
         run_program(assembled)("Bully").value() < 1 and "the lab provides T" in assembled.notes[0]
     )
     assert program("T = 0.06  # another comment", GOOD).notes == []
+
+
+@pytest.mark.parametrize("saved", [True, False])
+@pytest.mark.parametrize("name", ["Store", "Client", "Raft"])
+def test_a_pasted_class_gives_way_to_the_given_one_with_a_note(name: str, saved: bool) -> None:
+    source = f"class {name}: mine = 1\nclass {name}({name}): pass\nclass Server(Node): x = {name}"
+    lab = COURSE.lab("replicated-store")
+    assembled, _ = assemble(lab, ["Server"], [Cell.parse("cell 1", source)], saved=saved)
+    assert not hasattr(run_program(assembled)("Server").x, "mine")
+    assert f"the lab provides {name}, so the given version was used" in assembled.notes[0]
+
+
+@pytest.mark.parametrize(
+    ("base", "expression", "advice"),
+    [
+        ("Node", "Store().seen", "This lab gives you the class `Store`, and"),
+        ("Node", "Store.LIMIT", "This lab gives you the class `Store`, and"),
+        ("Node", "self.part('raft', Log).last()", "the class `Log` and its base class `Raft`"),
+        ("Client", "self.waiting", "extends the class `Client`, which this lab gives you. If"),
+        ("Client", "super().resend()", "Your `Clerk` extends the class `Client`"),
+        ("Node", "self.waiting", "'waiting'\nIf `self.waiting` is your own"),
+        ("Client", "self.id.waiting", "'waiting'$"),
+    ],
+)
+def test_a_missing_attribute_says_which_class_is_given(base, expression, advice) -> None:
+    cell = Cell.parse("cell 1", f"class Clerk({base}):\n    def start(self): {expression}")
+    assembled, _ = assemble(COURSE.lab("replicated-store"), ["Clerk"], [cell], saved=True)
+    with pytest.raises(NodeError, match=advice):
+        Cluster(run_program(assembled)("Clerk"), size=1).run(0.01)
 
 
 def test_an_undone_edit_of_a_given_message_is_ignored() -> None:
