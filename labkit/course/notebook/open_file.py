@@ -1,4 +1,4 @@
-"""Decides which of a lab's notebooks is the open one, for `submit`.
+"""Decides which of a lab's notebooks is the open one, for `check` and `submit`.
 
 A kernel is told its notebook's name only when it starts, and on some hosts never. After a renaming,
 that name belongs to no file, or to another one. So the files are also compared with the code that
@@ -17,10 +17,16 @@ from labkit.catalog import Course, CourseError, Lab, current_course
 from labkit.catalog.course import SOLUTIONS
 from labkit.course.files import sealed
 from labkit.course.files.work import notebooks_in, short_path
-from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook, saved_program
-from labkit.course.program.definitions import statements
-from labkit.course.program.kernel import executed_cells
-from labkit.course.program.unrun_edits import reported_notebook_path, was_renamed
+from labkit.course.program.assembly import Program, assemble, lab_of, read_notebook
+from labkit.course.program.definitions import Cell, statements
+from labkit.course.program.kernel import answer_cells
+from labkit.course.program.unrun_edits import (
+    code_cells,
+    presumed_file,
+    reported_notebook_path,
+    run_since_saving,
+    was_renamed,
+)
 from labkit.engine.trace.descriptions import join_names
 
 
@@ -50,7 +56,7 @@ def file_to_judge(
         return files[0], []
 
     executed = _executed_statements(lab, names, notebook)
-    matches = [file for file in files if executed and _saved(lab, names, file) == executed]
+    matches = [file for file in files if executed and executed <= _saved_statements(file)]
     candidates = matches or files
     last_saved = max(files, key=os.path.getmtime)
     # The kernel's code must agree with a second clue: the reported name, or else the last save.
@@ -71,6 +77,23 @@ def file_to_judge(
     return chosen, [f'{note}. If you work in another file, name it: submit("{lab.name}", "FILE")']
 
 
+def own_notebook(lab: Lab) -> Path:
+    """Return the file in which a lab is usually worked on."""
+    return lab.solved if sealed.solved() else lab.notebook
+
+
+def file_to_compare(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> Path | None:
+    """Return the open file for `check`, or None if it is unclear which one that is."""
+    file = presumed_file(notebook, own_notebook(lab))
+    if file and file.is_file():
+        return file  # A check is too frequent to search the course's folder without need.
+    try:
+        file, _ = file_to_judge(lab, names, notebook, named_file=None)
+    except CourseError:
+        return None
+    return file
+
+
 def added_notebooks(course: Course) -> list[Path]:
     """Return the notebooks that may be the learner's renamed, moved or copied ones."""
     usual_files = {entry.notebook for entry in course.entries}
@@ -81,10 +104,21 @@ def added_notebooks(course: Course) -> list[Path]:
     ]
 
 
-def has_unsaved_changes(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -> bool:
+def differs_from_kernel(lab: Lab, saved: Program, notebook: Mapping[str, Any]) -> bool:
     """Return whether the answer that the kernel has executed differs from the saved one."""
     executed = _executed_statements(lab, saved.names, notebook)
     return bool(executed) and executed != _normalized_statements(saved)
+
+
+def has_unsaved_changes(
+    lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path
+) -> bool:
+    """Return whether a cell of the answer has run since a file was saved, and is not in it."""
+    program, _ = assemble(lab, names, answer_cells(notebook), saved=False)
+    labels = {label for label, _ in program.cells}
+    saved_cells = [_trees(cell) for cell in code_cells(file)]
+    newer_cells = run_since_saving(file, notebook)
+    return any(cell.label in labels and _trees(cell) not in saved_cells for cell in newer_cells)
 
 
 def _notebooks_of(lab: Lab, reported: Path | None) -> list[Path]:
@@ -102,16 +136,20 @@ def _call_for(lab: Lab, file: Path) -> str:
     return f'submit("{lab.name}", "{file.as_posix()}")'
 
 
-def _saved(lab: Lab, names: Sequence[str], file: Path) -> set[str]:
-    """Return the statements of the answer in a file, or none if it cannot be read."""
+def _trees(cell: Cell) -> list[str]:
+    return [statement.tree for statement in cell.statements]
+
+
+def _saved_statements(file: Path) -> set[str]:
+    """Return all statements in a file, or none if it cannot be read."""
     try:
-        return _normalized_statements(saved_program(lab, names, read_notebook(file.read_bytes())))
+        return {tree for cell in code_cells(file) for tree in _trees(cell)}
     except (OSError, CourseError):
         return set()
 
 
 def _executed_statements(lab: Lab, names: Sequence[str], notebook: Mapping[str, Any]) -> set[str]:
-    program, _ = assemble(lab, names, executed_cells(notebook), saved=False)
+    program, _ = assemble(lab, names, answer_cells(notebook), saved=False)
     return _normalized_statements(program)
 
 

@@ -38,7 +38,7 @@ from labkit.course.program.kernel import (
 )
 from labkit.course.program.unit_code import UnitProgram
 from labkit.course.program.unit_outline import TaskAnswer, UnitOutline, answer_in, outline_of
-from labkit.course.program.unrun_edits import find_unrun_edit
+from labkit.course.program.unrun_edits import find_unrun_edit, presumed_file
 from labkit.debugger.cell_files import known_to_debugger
 from labkit.display import Card, markup
 from labkit.engine.data.tracebacks import compile_cell
@@ -208,7 +208,7 @@ def step(name: str) -> StepCard:
         raise CourseError(advice)
 
     own_notebook = unit.solved if sealed.solved() else unit.notebook
-    unrun_edit = find_unrun_edit(this_step.writes, notebook, own_notebook)
+    unrun_edit = find_unrun_edit(this_step.writes, notebook, presumed_file(notebook, own_notebook))
     return check_step(this_step, notebook, unrun_edit)
 
 

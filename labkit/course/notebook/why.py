@@ -12,7 +12,7 @@ from labkit.authoring.parts import Part
 from labkit.catalog import CourseError, current_course
 from labkit.course.files import sealed
 from labkit.course.notebook import progress, remembered
-from labkit.course.notebook.checking import own_notebook
+from labkit.course.notebook.open_file import file_to_compare
 from labkit.course.notebook.why_search import ProgramFails, RemovalSearch
 from labkit.course.notebook.why_view import WhyPanel, listing_card, message_card
 from labkit.course.program import skipped_cells
@@ -67,7 +67,8 @@ def why(name: str, *, effort: float = 1) -> Card | None:
         return message_card("Run this cell to see what goes wrong without each line.")
 
     search = RemovalSearch(exercise, program, effort)
-    unrun_edit = find_unrun_edit(exercise.nodes, notebook, own_notebook(lab))
+    file = file_to_compare(lab, exercise.nodes, notebook)
+    unrun_edit = find_unrun_edit(exercise.nodes, notebook, file)
     warnings = list(filter(None, (unrun_edit, _unchecked_warning(exercise))))
     loop = main_loop()
     panel = None if loop is None else WhyPanel(search, loop)

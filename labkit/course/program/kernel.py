@@ -10,7 +10,7 @@ from functools import lru_cache
 from typing import Any
 
 from labkit.course.program.definitions import Cell, Definitions, FunctionOrClass, Statement
-from labkit.run_times import INPUT_HISTORY
+from labkit.run_times import INPUT_HISTORY, cell_ids
 
 # Every check reads the whole history again, so each cell is parsed only once. This also gives a
 # cell the same identity each time.
@@ -28,6 +28,29 @@ def executed_cells(notebook: Mapping[str, Any]) -> list[Cell]:
     return [
         _parse_cell(f"In [{number}]", text) for number, text in enumerate(history) if text.strip()
     ]
+
+
+def answer_cells(notebook: Mapping[str, Any]) -> list[Cell]:
+    """Return the executed cells from which a lab's program is assembled.
+
+    Each run of a cell with `class Store(Store)` adds another layer to the class. The grader runs
+    that cell once, so only its last run counts.
+    """
+    executed = executed_cells(notebook)
+    ids = cell_ids(notebook)
+    last_runs = {ids.get(cell.label, cell.source): cell for cell in executed}
+    return [cell for cell in executed if cell in last_runs.values() or not _extends_a_name(cell)]
+
+
+def _extends_a_name(cell: Cell) -> bool:
+    """Return whether a cell uses the value that a name had before it, and redefines that name."""
+    bound_names: set[str] = set()
+    inherited_names: set[str] = set()
+    for statement in cell.statements:
+        if statement.replaces:
+            inherited_names |= statement.eager - bound_names
+        bound_names |= statement.binds
+    return not inherited_names.isdisjoint(bound_names)
 
 
 def defining_cell(name: str, executed: Sequence[Cell]) -> Cell | None:
@@ -108,14 +131,25 @@ def find_outdated_class(selected: Sequence[Statement], definitions: Definitions)
                 not used_definitions
                 or latest_definition is None
                 or position[latest_definition] <= position[statement]
+                # Running that cell again would change nothing.
+                or definitions.cell_of[latest_definition] is definitions.cell_of[statement]
             ):
                 continue
-            # A definition such as `class Raft(Raft)` extends the old value on purpose.
-            extends_old_value = name in latest_definition.eager
+            # `class Raft(Raft)` extends the old value on purpose, and so does `Raft = Raft2`.
+            extends_old_value = latest_definition.eager & _names_built_from(name, selected)
             has_changed = _origin(name, latest_definition) != _origin(name, used_definitions[-1])
             if has_changed and not extends_old_value:
                 return _ask_to_rerun(statement.code, name)
     return ""
+
+
+def _names_built_from(name: str, selected: Sequence[Statement]) -> set[str]:
+    """Return a name, and those whose definitions use it at once, directly or indirectly."""
+    names = {name}
+    for statement in selected:
+        if statement.eager & names:
+            names |= statement.binds
+    return names
 
 
 def _origin(name: str, definition: Statement) -> str:

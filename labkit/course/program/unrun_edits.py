@@ -1,4 +1,4 @@
-"""Detects that the learner has edited and saved a cell, but has not run it.
+"""Detects that a saved notebook holds another program than the one that its kernel has run.
 
 A saved cell that differs from the executed one may be newer, or it may be older because the last
 edit is not saved yet. It is certainly newer if the file was written after the cell ran.
@@ -7,6 +7,7 @@ edit is not saved yet. It is certainly newer if the file was written after the c
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -15,9 +16,11 @@ from labkit.catalog import CourseError, Lab, cells
 from labkit.course.files import sealed
 from labkit.course.program.assembly import assemble, read_notebook
 from labkit.course.program.definitions import Cell, Definitions, Import, Statement
-from labkit.course.program.kernel import executed_cells
-from labkit.course.program.starter import Starter
-from labkit.run_times import run_times
+from labkit.course.program.kernel import answer_cells
+from labkit.run_times import cell_ids, run_times
+
+_HEADING = re.compile(r"^#+ (.+)", re.MULTILINE)
+_CODE_BLOCK = re.compile(r"```.*?```", re.DOTALL)  # whose comments look like headings
 
 
 def reported_notebook_path(notebook: Mapping[str, Any]) -> Path | None:
@@ -36,25 +39,29 @@ def was_renamed(notebook: Mapping[str, Any]) -> bool:
     return _path_at_start(notebook).suffix == ".ipynb" and not reported_notebook_path(notebook)
 
 
+def presumed_file(notebook: Mapping[str, Any], usual_file: Path) -> Path | None:
+    """Return the running notebook's reported or else its usual file, or None after a renaming."""
+    return None if was_renamed(notebook) else reported_notebook_path(notebook) or usual_file
+
+
 def _path_at_start(notebook: Mapping[str, Any]) -> Path:
     return Path(notebook.get("__vsc_ipynb_file__") or os.environ.get("JPY_SESSION_NAME", ""))
 
 
-def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file: Path) -> str:
+def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], file: Path | None) -> str:
     """Detect a saved edit to the code that some names depend on, which the kernel has not run.
 
     Args:
         names: The names that are about to be judged.
         notebook: The notebook's globals.
-        default_file: The notebook's file, if the host does not report it.
+        file: The notebook's file, or None if that is unknown.
 
     Returns:
         A warning for the learner, or "" if there is no such edit.
     """
-    times = run_times(notebook)
-    if was_renamed(notebook):
+    if file is None:
         return ""
-    file = reported_notebook_path(notebook) or default_file
+    times = run_times(notebook)
     try:
         saved_at = file.stat().st_mtime
         older_cells = {label for label, run_at in times.items() if run_at < saved_at}
@@ -64,55 +71,118 @@ def find_unrun_edit(names: Iterable[str], notebook: dict[str, Any], default_file
     except (OSError, CourseError):
         return ""  # The file is only consulted to help, so it need not exist.
 
-    definitions = Definitions(executed_cells(notebook))
+    definitions = Definitions(answer_cells(notebook))
     for statement in definitions.select(names):
         label = definitions.cell_of[statement].label
         if label in older_cells and (name := _edited_name(statement, saved_cells)):
             return (
-                f"You have edited `{name}` since its cell last ran, as {label}. This result is for "
-                "the old code. Run that cell, then this one again."
+                f"You have edited or deleted the `{name}` that ran as {label}. This result is for "
+                "the old code. Run the cell that defines it now, then this one again. If this "
+                "warning remains, restart the kernel and run all cells."
             )
     return ""
 
 
-def find_hidden_answer(
-    lab: Lab, names: Sequence[str], selected: Sequence[Statement], notebook: Mapping[str, Any]
-) -> str:
-    """Detect that the kernel has a lab's starter where the grader would take the learner's code.
+def find_hidden_answer(lab: Lab, names: Sequence[str], notebook: dict[str, Any], file: Path) -> str:
+    """Detect that the kernel and the grader choose differently among the definitions of a name.
 
-    The history alone cannot tell whether the learner has run a copy of the starter, or has undone
-    their edits. Only in the first case does the saved file have both versions.
+    If the kernel has a definition that the notebook lacks, the learner has merely edited a cell.
+    But if the notebook has all of them, and the grader still takes others, saving cannot help.
 
     Args:
         lab: The lab.
         names: The names that its answer defines.
-        selected: The executed statements that are about to be judged.
         notebook: The notebook's globals.
+        file: The notebook's file.
 
     Returns:
-        A message for the learner, or "" if no starter hides their code.
+        A message for the learner, or "" if there is no such name.
     """
-    starter = Starter.of(lab)
-    latest = {name: statement for statement in selected for name in sorted(statement.binds)}
-    untouched = {name: statement for name, statement in latest.items() if statement in starter}
-    if not untouched or sealed.solved() or was_renamed(notebook):
-        return ""
     try:
-        saved_cells = code_cells(reported_notebook_path(notebook) or lab.notebook)
+        current_cells = _current_cells(file, notebook)
     except (OSError, CourseError):
         return ""
+    program, executed = assemble(lab, names, answer_cells(notebook), saved=False)
+    _, written = assemble(lab, names, current_cells, saved=True)
+    written_versions = _versions(written.cell_of)
+    graded_versions = _versions(written.select(program.names))
 
-    _, graded = assemble(lab, names, saved_cells, saved=True)
-    saved_trees = {statement.tree for statement in graded.cell_of}
-    for name, statement in untouched.items():
-        graded_version = graded.last(name)
-        if statement.tree in saved_trees and graded_version and graded_version not in starter:
-            return (
-                f"The untouched starter of {name} ran last, but the grader would use the other "
-                f"{name} in your notebook. Delete the one that you do not want, save the notebook, "
-                "and run the cell of the remaining one."
+    for name, checked in _versions(executed.select(program.names)).items():
+        graded = graded_versions.get(name)
+        if graded is None or list(checked) == list(graded):
+            continue
+        if all(tree in written_versions[name] for tree in checked):
+            explanation = _explain_choice(
+                checked={graded.get(tree, written_versions[name][tree]) for tree in checked},
+                graded=set(graded.values()),
+                written=written,
             )
+            return f"{file.name} defines {name} more than once. {explanation}"
     return ""
+
+
+def _versions(statements: Iterable[Statement]) -> dict[str, dict[str, Statement]]:
+    """Return the different definitions of each name, in order and by their trees."""
+    versions: dict[str, dict[str, Statement]] = {}
+    for statement in statements:
+        if statement.replaces and not isinstance(statement.code, Import):
+            for name in sorted(statement.binds):
+                versions.setdefault(name, {})[statement.tree] = statement
+    return versions
+
+
+def _explain_choice(checked: set[Statement], graded: set[Statement], written: Definitions) -> str:
+    """Say where the kernel's and the grader's definitions of a name are, and what to do."""
+    if checked - graded and graded - checked:
+        listed = checked ^ graded  # A base class that both extend must not be deleted.
+        advice = (
+            "To keep the one that you ran last, delete the other definition, and save the "
+            "notebook. Otherwise delete the one that you ran last, save, and run the other's cell."
+        )
+    else:
+        listed = checked | graded
+        advice = (
+            "They did not last run in this order. Run your cells from the first of these to the "
+            "last. Or delete a definition that you no longer want, and save the notebook."
+        )
+
+    lines = ["From top to bottom:"]
+    for statement, cell in written.cell_of.items():
+        if statement not in listed:
+            continue
+        place = f"  Line {statement.code.lineno} of {cell.label}"
+        if statement in graded:
+            lines.append(f"{place}: the grader uses this one.")
+        else:
+            lines.append(f"{place}: you ran this one last, but the grader ignores it.")
+    return "\n".join([*lines, advice])
+
+
+def _current_cells(file: Path, notebook: dict[str, Any]) -> list[Cell]:
+    """Return a file's code cells with the edits that have run since it was saved.
+
+    Their labels include the heading above them, because Jupyter shows no number beside a cell that
+    has not run.
+    """
+    ids = cell_ids(notebook)
+    newer_sources = {ids.get(cell.label): cell.source for cell in run_since_saving(file, notebook)}
+    current_cells = []
+    section = ""
+    for number, cell in enumerate(read_notebook(file.read_bytes())["cells"], 1):
+        source = newer_sources.get(str(cell.get("id")), cells.source_of(cell))
+        if cell.get("cell_type") == "code" or cells.role(cell) == "solution":
+            current_cells.append(Cell.parse(f"cell {number}{section}", source))
+        elif headings := _HEADING.findall(_CODE_BLOCK.sub("", source)):
+            section = f", under the heading “{headings[-1]}”"
+    return current_cells
+
+
+def run_since_saving(file: Path, notebook: dict[str, Any]) -> list[Cell]:
+    """Return the cells that have run since a file was saved. Raises OSError if it is missing."""
+    times = run_times(notebook)
+    saved_at = file.stat().st_mtime
+    # The cell that is running has no time yet.
+    return [cell for cell in answer_cells(notebook) if times.get(cell.label, saved_at) >= saved_at]
 
 
 def code_cells(file: Path) -> list[Cell]:

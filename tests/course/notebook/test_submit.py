@@ -76,6 +76,31 @@ def test_submit_judges_the_file_and_says_when_it_is_not_saved(
     )
 
 
+@pytest.mark.parametrize("name", ["first.ipynb", "renamed.ipynb"])
+def test_a_copy_below_the_answer_is_named_until_one_of_them_is_deleted(
+    course: Course, session: Notebook, monkeypatch, name: str
+) -> None:
+    lab = course.lab("first")
+    monkeypatch.setenv("JPY_SESSION_NAME", str(lab.notebook))
+    file = lab.notebook.rename(lab.folder / name)
+
+    def save(*sources: str) -> None:
+        saved_cells = [{"cell_type": "code", "source": source} for source in sources]
+        file.write_text(json.dumps(json.loads(file.read_bytes()) | {"cells": saved_cells}))
+        os.utime(file, (time.time(), time.time()))
+
+    copy = answer(course) + "\n    extra = 1"
+    save(answer(course), copy)
+    for call in ("check('first')", "submit('first')"):
+        with pytest.raises(CourseError, match=rf"(?s){name} defines.*cell 1: you ran.*cell 2: the"):
+            session.run(call)
+
+    save(copy)
+    assert "edited or deleted" in session.run("check('first', seeds=1)").unrun_edit
+    report = repr(session.run("submit('first')"))
+    assert "run all cells" in report and "save" not in report.lower()
+
+
 def test_submit_does_not_ask_for_an_untouched_lab(course: Course) -> None:
     with notebook() as untouched:
         result = untouched.run("from labkit.course import submit\nsubmit('first')")

@@ -9,6 +9,7 @@ import pytest
 from labkit.catalog import Course, CourseError, Lab, cells
 from labkit.course.program.answer import executed_program, run_program
 from labkit.course.program.assembly import Program, saved_program
+from labkit.course.program.unrun_edits import find_hidden_answer
 from labkit.course.publish.release import release
 from labkit.grade.submissions.answers import BlankAssignment
 from tests.harness.courses import Notebook, notebook
@@ -102,20 +103,20 @@ def test_a_starter_does_not_hide_that_the_answer_does_not_compile(lab: Lab) -> N
 
 
 def test_check_judges_a_starter_only_if_the_grader_would(lab: Lab, session: Notebook) -> None:
-    def checked_value() -> int:
-        return value_of(executed_program(lab, NAMES, session.shell.user_ns))
+    def complaint() -> str:
+        return find_hidden_answer(lab, NAMES, session.shell.user_ns, lab.notebook)
 
     save(lab, ANSWER, STARTER)
     session.run(ANSWER)
-    assert checked_value() == 7
+    assert not complaint()
     session.run(STARTER)
-    with pytest.raises(CourseError, match="untouched starter of Replica ran last"):
-        checked_value()
+    assert "cell 1: the grader uses this one" in complaint()
 
     # The same history results if the learner undoes their edits, whether or not they then save.
     for saved_source in (ANSWER, STARTER):
         save(lab, saved_source)
-        assert checked_value() == 1
+        assert not complaint()
+        assert value_of(executed_program(lab, NAMES, session.shell.user_ns)) == 1
 
 
 def test_only_an_edited_starter_is_continued(lab: Lab, session: Notebook) -> None:

@@ -38,9 +38,9 @@ def warning(session: Notebook, file: Path, sources: list[str], seconds_later: fl
 @pytest.mark.parametrize(
     ("index", "edited", "expected"),
     [
-        (0, "LIMIT = 2", "`LIMIT` since its cell last ran, as In [1]"),
-        (1, "class Answer:\n    limit = LIMIT + 1", "`Answer` since its cell last ran, as In [2]"),
-        (1, "class Answer:\n    limit = (", "`Answer` since its cell last ran, as In [2]"),
+        (0, "LIMIT = 2", "`LIMIT` that ran as In [1]"),
+        (1, "class Answer:\n    limit = LIMIT + 1", "`Answer` that ran as In [2]"),
+        (1, "class Answer:\n    limit = (", "`Answer` that ran as In [2]"),
     ],
 )
 def test_a_saved_edit_that_has_not_run_is_pointed_out(session, tmp_path, index, edited, expected):
@@ -78,4 +78,4 @@ def test_an_edit_before_the_first_check_is_pointed_out(tmp_path):
     )
     environment = os.environ | {"IPYTHONDIR": str(tmp_path)}
     printed = subprocess.check_output([sys.executable, "-c", script], env=environment, text=True)
-    assert "`Answer` since its cell last ran, as In [2]" in printed
+    assert "`Answer` that ran as In [2]" in printed
