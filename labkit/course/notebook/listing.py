@@ -8,7 +8,7 @@ import textwrap
 from pathlib import Path
 from typing import Any
 
-from labkit.course.program.kernel import executed_cells
+from labkit.course.program.kernel import answer_cells
 from labkit.course.program.modules import as_module
 from labkit.errors import LabkitError, writable_suffix
 
@@ -42,7 +42,7 @@ def save_program(file: str | Path, *classes: type) -> None:
         OSError: The file cannot be written.
     """
     writable_suffix(file, {".py": "a Python program"})
-    cells = executed_cells(sys._getframe(1).f_globals)
+    cells = answer_cells(sys._getframe(1).f_globals)
     for cls in classes:
         if not isinstance(cls, type) or not any(cell.defines(cls.__name__) for cell in cells):
             raise LabkitError(
