@@ -2,7 +2,7 @@
 
 Whatever the student has written stays in the notebook. Code never gets conflict markers: if two
 changes cannot be combined, the student's cell stays as it is, and a note shows the course's. For
-a unit's opening and the map of the course, it is the other way round.
+a lab's given code, a unit's opening and the map of the course, it is the other way round.
 """
 
 from collections import Counter
@@ -11,7 +11,8 @@ from difflib import unified_diff
 from itertools import count
 from typing import NamedTuple
 
-from labkit.catalog.cells import COMMENT, is_diagram
+from labkit.catalog.cells import COMMENT, is_diagram, role
+from labkit.course.program import definitions
 from labkit.course.updates.lines import merge_code, merge_lines
 from labkit.course.updates.notebooks import Cell, Notebook, align, defined_names, is_task, text_of
 
@@ -26,6 +27,11 @@ _WOULD_HIDE_ANSWER = (
 )
 _TEXT_REPLACED = "The text above is the course's new version. This was yours:"
 _CODE_REPLACED = "The cell above is the course's new version. This was yours:"
+_GIVEN_REPLACED = (
+    "The cell above is the lab's new given code, which could not be combined with your changes. "
+    "If your answer needs something that you had added, define it in your answer's cell. Then "
+    "restart the kernel, run your cells again, and delete this note. This was your version:"
+)
 _FIRST_MINOR_VERSION_WITH_IDS = 5
 
 
@@ -128,6 +134,9 @@ class _Merger:
             return [kept, self._note(f"{_BOTH_CHANGED}\n\n{_quoted(courses)}")]
 
         merged_text = self._merge_text(original, students, courses)
+        # The checks and the grader use the new given code, whatever the notebook has.
+        if role(courses) == "given" and not _is_usable(merged_text, original):
+            return [courses, self._note(f"{_GIVEN_REPLACED}\n\n{_quoted(students)}")]
         if merged_text is not None:
             return [kept | {"source": merged_text.splitlines(keepends=True)}]
         if students["cell_type"] == courses["cell_type"] == "markdown":
@@ -180,6 +189,16 @@ class _Merger:
 def _content(cell: Cell) -> tuple[object, ...]:
     """Return what an author writes of a cell, as opposed to what running it adds."""
     return cell["cell_type"], text_of(cell), cell.get("attachments") or {}
+
+
+def _is_usable(merged_code: str | None, original: Cell) -> bool:
+    """Return whether a merge has succeeded, and reads no name whose definition it has removed."""
+    if merged_code is None:
+        return False
+    old = definitions.Cell.parse("original", text_of(original))
+    merged = definitions.Cell.parse("merged", merged_code)
+    read_names = {name for statement in merged.statements for name in statement.reads}
+    return all(merged.defines(name) for name in read_names if old.defines(name))
 
 
 def _merge_images(original: Cell, students: Cell, courses: Cell) -> dict[str, object]:

@@ -22,6 +22,8 @@ def notebook(**sources: str) -> dict:
         cell = {"id": cell_id, "cell_type": "markdown", "metadata": {}, "source": source}
         if not cell_id.startswith("text"):
             cell |= {"cell_type": "code", "outputs": [], "execution_count": None}
+        if cell_id == "given":
+            cell["metadata"] = {"labkit": {"role": "given"}}
         cells.append(cell)
     return {"cells": cells, "metadata": {}, "nbformat": 4, "nbformat_minor": 5}
 

@@ -117,9 +117,19 @@ def test_a_starter_is_shown_beside_a_half_written_answer_and_not_mixed_into_it(e
 
 
 def test_a_note_shows_what_the_course_has_changed() -> None:
-    original, students, courses = (notebook(given=f"LIMIT = {limit}") for limit in (1, 2, 3))
+    original, students, courses = (notebook(task=f"LIMIT = {limit}") for limit in (1, 2, 3))
     merged = merge_notebook(original, students, courses)
     assert "\n-LIMIT = 1\n+LIMIT = 3\n" in texts_of(merged.notebook)[1]
+
+
+@pytest.mark.parametrize("addition", ["  # mine", "\nMINE = floor(2.5)"], ids=["conflict", "name"])
+def test_given_code_that_cannot_be_combined_is_replaced_and_the_students_is_shown(addition) -> None:
+    old = "from math import floor\nLIMIT = floor(1.5)"
+    courses = notebook(given="LIMIT = 1")
+    merged = merge_notebook(notebook(given=old), notebook(given=old + addition), courses)
+    given, note = texts_of(merged.notebook)
+    assert given == "LIMIT = 1"
+    assert old + addition in note and "define it in your answer's cell" in note
 
 
 def test_both_versions_of_a_conflicting_paragraph_are_shown(merge) -> None:
