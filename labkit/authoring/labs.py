@@ -13,6 +13,7 @@ from weakref import WeakKeyDictionary
 
 from labkit.authoring.exercise import Exercise
 from labkit.catalog import CourseError, Lab, cells, current_course, import_file
+from labkit.engine.data.course_modules import COURSE_PACKAGES
 
 _imported_content: WeakKeyDictionary[ModuleType, bytes] = WeakKeyDictionary()
 
@@ -57,7 +58,7 @@ def imported_files() -> dict[Path, bytes]:
 
     Python does not keep that content, so it is noted by the first call after the import.
     """
-    prefixes = tuple(f"{entry.package}." for entry in current_course().entries)
+    prefixes = tuple(f"{package}." for package in COURSE_PACKAGES)
     files = {}
     for name, module in list(sys.modules.items()):
         if not name.startswith(prefixes) or not module.__file__:

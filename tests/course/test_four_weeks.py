@@ -23,14 +23,11 @@ from tests.harness.courses import replace_in
 from tests.harness.wheel import Installation, install
 
 NEXT_LABKIT = "99.0.0"
-# Ann's own answer to echo lacks the handler `forward` of the reference, so this bug shows only on
-# the reference, with which the grader builds.
-ANNS_ECHO = echo.SOLUTION.replace("def forward", "def reply")
 GROUPS_RELAY = """
 class Echo(Base):
     @on(Ask)
     def ask(self, msg, sender):
-        return Answer(n=0 if msg.n >= 100 and hasattr(self, "forward") else msg.n)
+        return Answer(n=0 if msg.n >= 100 else msg.n)
 """
 # Runs a notebook's answer in IPython and then one more line, whose result it prints as JSON.
 SESSION = """
@@ -145,7 +142,7 @@ class Term:
             student.labkit("start", ".", "--from", self.handout, "--no-lab")
             student.answer("messages", f"notes = ['{student.folder.name}']")
         self.bob.answer("detour", "notes = ['worth keeping']")
-        self.ann.answer("echo", ANNS_ECHO)
+        self.ann.answer("echo", echo.SOLUTION)
         self.bob.answer("echo", echo.wrong("n >= 100"))
         self.cy.answer("echo", echo.wrong("n == 7"))
 
@@ -197,7 +194,7 @@ class Term:
         self.bob.answer("relay", GROUPS_RELAY)
         self.cy.answer("relay", term.RELAY_SOLUTION)
         result = self.ann.execute("relay", "check('relay')")
-        assert result["score"] == 4
+        assert result["score"] == 3
         assert f"install labkit {NEXT_LABKIT}" in result["warning"]
         self.ann.hand_in("relay", "2027-03-24 12:00")
         self.cy.hand_in("relay", "2027-03-24 12:00")

@@ -157,15 +157,12 @@ def test_an_untouched_notebook_gives_way_to_a_solved_copy(length, tmp_path: Path
 
 
 @pytest.mark.usefixtures("slow")
-def test_the_zip_holds_the_answers_that_the_lab_builds_on_and_no_others(tmp_path: Path) -> None:
-    export("replicated-store", "--out", tmp_path / "a.zip", "--key", tmp_path / "key")
+def test_the_zip_holds_the_code_that_the_checks_import_and_no_answer(tmp_path: Path) -> None:
+    export("raft-log", "--out", tmp_path / "a.zip", "--key", tmp_path / "key")
     archive = zipfile.ZipFile(tmp_path / "a.zip")
-    answers = {
-        Path(name).stem for name in archive.namelist() if name.startswith("course/solutions/")
-    }
-    assert answers == {lab.name for lab in COURSE.prerequisites(COURSE.lab("replicated-store"))}
+    assert not [name for name in archive.namelist() if name.startswith("course/solutions/")]
     assert {
-        "course/exercises/rpc/checks.py",
+        "course/exercises/raft_election/checks.py",
         class_wheel()[0],
         "setup.sh",
     } <= set(archive.namelist())

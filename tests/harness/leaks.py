@@ -60,12 +60,19 @@ def _phrases(text: str) -> Iterator[Phrase]:
     return zip(*(words[start:] for start in range(PHRASE_LENGTH)), strict=False)
 
 
+def revealing_code(name: str) -> str:
+    """Return the given code that shows part of a lab's answer, according to `course.toml`."""
+    labs = [lab for lab in COURSE.labs if name in lab.reveals]
+    return "\n".join(cells.read_sources(lab.notebook)[0] for lab in labs)
+
+
 @cache
 def _answers() -> dict[str, set[Phrase]]:
     """Return the phrases of each correct program and worked answer that its task does not give."""
     answers = {}
     for lab in COURSE.labs:
         task = set(_phrases("\n".join(cells.read_sources(lab.notebook))))
+        task.update(_phrases(revealing_code(lab.name)))
         for name, program in lab_suite(lab.name).correct.items():
             answers[f"{lab.name}: {name}"] = set(_phrases(str(program))) - task
     for unit in COURSE.units:

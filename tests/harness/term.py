@@ -20,17 +20,12 @@ units = [
 ]
 labs = [
     {{ name = "echo", week = 1, released = false }},
-    {{ name = "relay", week = 4, builds_on = ["echo"] }},
+    {{ name = "relay", week = 4, reveals = ["echo"] }},
 ]
 """
 METADATA = {"language_info": {"name": "python"}}  # JupyterLite chooses its kernel by this
 CORRECTED_TASK = "Answer with the number of the question, even if it is 7."
-RELAY_GIVEN = """
-from labkit import on
-from labkit.course import earlier
-
-Base, Ask, Answer = earlier("echo", "Echo", "Ask", "Answer")
-"""
+RELAY_GIVEN = echo.GIVEN + echo.SOLUTION.replace("class Echo", "class Base")
 RELAY_SOLUTION = "\nclass Echo(Base):\n    pass\n"
 
 

@@ -215,7 +215,7 @@ def test_a_learner_completes_a_unit_and_a_lab_and_keeps_the_work(
         lite.page.get_by_role("button", name="Export work").click()
     download.value.save_as(tmp_path / "work.zip")
     with zipfile.ZipFile(tmp_path / "work.zip") as work:
-        assert work.testzip() is None and "exercises/passed/rpc.py" in work.namelist()
+        assert work.testzip() is None
         assert cells.sources(json.loads(work.read(RPC))) == cells.read_sources(
             COURSE.lab("rpc").solved
         )
@@ -312,7 +312,7 @@ def complete_the_lab(lite: Workbench) -> None:
     lite.run("given")
     for cell, source in solved_cells(COURSE.lab("rpc").solved).items():
         lite.run(cell, source)
-    assert "saved in exercises/passed/rpc.py" in lite.run("check")
+    assert "10 of 10" in lite.run("check")
     lite.wait_saved()
     assert f"and in the file {RPC}" in lite.run("submit")
     lite.run("play", "from labkit.course import continue_from\ncontinue_from('rpc', 'Store')")

@@ -26,7 +26,7 @@ def file_for_plan(course: Course, plan: CoursePlan) -> str:
 
 
 def file_for_entries(course: Course, chosen: Sequence[Unit | Lab]) -> str:
-    """Return a `course.toml` with these units and labs, and with those whose code they use.
+    """Return a `course.toml` with these units and labs, and with those that they require.
 
     A chosen unit is graded. A unit or lab that merely explains a topic earlier is left out.
     """

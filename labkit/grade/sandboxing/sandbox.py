@@ -30,6 +30,7 @@ import labkit
 from labkit.catalog import Course, find_course
 from labkit.catalog.course import public_files
 from labkit.catalog.importer import VARIABLE
+from labkit.course.files.dependencies import needed_files
 from labkit.errors import LabkitError
 from labkit.explore.runs.repeatability import HASH_SEED
 from labkit.grade.confined import confine
@@ -152,7 +153,8 @@ def _course_paths(course: Course | None) -> list[str]:
     """
     if course is None:
         return []
-    files = [str(file) for lab in course.labs for file in public_files(lab)]
+    needed = needed_files(course.root, course.labs)
+    files = [str(file) for file in needed if file.is_relative_to(course.root / "exercises")]
     bytecode_files = [
         importlib.util.cache_from_source(file) for file in files if file.endswith(".py")
     ]

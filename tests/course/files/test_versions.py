@@ -48,7 +48,7 @@ def session(course: Course, copy: Course) -> Iterator[Notebook]:
 @pytest.mark.usefixtures("subprocesses")
 def test_a_lab_has_one_version_in_the_source_and_in_a_handout_without_answers(course, tmp_path):
     labkit("lab", "new", "second")
-    replace_in(course.file, 'name = "second"', 'name = "second"\nbuilds_on = ["first"]')
+    (course.root / "exercises/second/rules.py").write_text("from ..first.checks import MODEL")
     handout.write(use_course(course.root), tmp_path / "handout")
     recorded = read_manifest(tmp_path / "handout").labs["second"]
     assert recorded == version_in(course.root, "second")

@@ -11,8 +11,9 @@ import pytest
 from labkit import LabkitError
 from labkit.catalog import Course, cells, use_course
 from labkit.course.publish import handout
-from tests.harness.audit import in_audit
+from tests.harness.audit import sampled
 from tests.harness.courses import labkit, notebook, replace_in, snapshot
+from tests.harness.leaks import revealing_code
 from tests.harness.suites import COURSE, LABS, lab_suite
 
 
@@ -47,8 +48,8 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
             "imports labkit.protocols.raft",
         ),
         (
-            "from labkit.course import check",
-            "Node = earlier('zero', 'Node')",
+            '"role": "solution"',
+            '"role": "solution", "continues": "zero"',
             "Add it to `builds_on`",
         ),
         ("# END SOLUTION", "", "cell 'solution': line 13: # BEGIN SOLUTION inside"),
@@ -71,15 +72,13 @@ def test_a_handout_contains_only_due_labs_and_released_answers(
     course: Course, tmp_path: Path
 ) -> None:
     labkit("lab", "new", "second")
-    course.file.write_text(course.file.read_text() + 'week = 2\nbuilds_on = ["first"]\n')
+    course.file.write_text(course.file.read_text() + 'week = 2\nreveals = ["first"]\n')
     out = tmp_path / "out"
     result = labkit("release", "--handout", out, "--week", 1)
     assert {path.name for path in out.rglob("*.ipynb")} == {"00-start.ipynb", "first.ipynb"}
     assert "Warning" not in result.output
-    assert (
-        "Warning: second builds on unreleased solutions (first)"
-        in labkit("release", "--handout", out).output
-    )
+    warning = "Warning: given code shows part of the answer to first (in second), so use --week"
+    assert warning in labkit("release", "--handout", out).output
 
     replace_in(course.file, "\nreleased = false", "\nreleased = true")
     assert "Warning" not in labkit("release", "--handout", out).output
@@ -109,6 +108,7 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
         "first-Copy1.ipynb",
         ".ipynb_checkpoints/first.ipynb",
         "../passed/first.py",
+        "../../my-code/first.py",
     ):
         (lab.folder / name).parent.mkdir(exist_ok=True)
         shutil.copy(lab.solved, lab.folder / name)
@@ -116,6 +116,10 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
     answer = b"self.broadcast(Largest("
     assert answer in lab.solved.read_bytes()
     assert not any(answer in content for content in snapshot(out).values())
+    assert labkit("course", "new", tmp_path / "copy", "--from", course.root).exit_code == 0
+    assert not list(tmp_path.glob("copy/**/first.py"))
+    assert "my-code/" in (tmp_path / "copy/.gitignore").read_text().split()
+    use_course(course.root)
 
     (lab.folder / "draft.py").write_text(f"{cells.BEGIN}\nanswer = 1\n{cells.END}\n")
     assert (
@@ -124,6 +128,8 @@ def test_stray_answers_in_the_instructors_folders_stay_out_of_a_handout(
     )
     (lab.folder / "draft.py").unlink()
     replace_in(course.file, "include = []", 'include = ["./solutions/labs/first"]')
+    assert "`include` cannot name" in labkit("release", "--handout", out).output
+    replace_in(course.file, "./solutions/labs/first", "my-code")
     assert "`include` cannot name" in labkit("release", "--handout", out).output
 
 
@@ -173,14 +179,15 @@ def test_the_stock_handout_contains_no_answer(stock: Path) -> None:
     for name in LABS:
         suite = lab_suite(name)
         stub = cells.read_sources(COURSE.lab(name).notebook)[1]
-        answers = set().union(
-            *(definitions(str(program)) for program in suite.correct.values())
-        ) - definitions(stub)
+        public = definitions(stub) | definitions(revealing_code(name))
+        answers = (
+            set().union(*(definitions(str(program)) for program in suite.correct.values())) - public
+        )
         assert answers and not answers & shipped, name
 
 
 @pytest.mark.parametrize("name", LABS)
-def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(
+def test_in_the_stock_handout_check_works_or_names_the_lab_to_continue(
     name: str, stock: Path
 ) -> None:
     lab = use_course(stock).lab(name)
@@ -190,34 +197,23 @@ def test_in_the_stock_handout_check_works_or_names_the_lab_to_pass_first(
             session.run_cells(lab.notebook, "given", "solution")
             assert session.run(f"check({name!r}, seeds=1)").score == 0
             return
-        advice = f"(Pass|Do) the lab ({'|'.join(lab.builds_on)}) first"
+        advice = f"Do the lab ({'|'.join(lab.builds_on)}) first"
         with pytest.raises(LabkitError, match=advice):
             session.run_cells(lab.notebook, "given", "solution")
-        if "earlier(" not in cells.read_sources(lab.notebook)[0]:
-            advice = "Run the cell that defines it"  # which has just given the advice
-        with pytest.raises(LabkitError, match=advice):
+        with pytest.raises(LabkitError, match="Run the cell that defines it"):
             session.run(f"check({name!r})")
 
 
-@pytest.mark.parametrize(
-    "names", [["raft-election", "raft-log"], in_audit(LABS)], ids=["two", "all"]
-)
-def test_a_student_can_pass_the_labs_of_the_stock_handout_in_order(
-    names: list[str], stock: Path, tmp_path: Path
+@pytest.mark.parametrize("name", sampled(LABS, always=["primary-backup"]))
+def test_a_student_can_pass_a_lab_of_the_stock_handout_without_the_others(
+    name: str, stock: Path
 ) -> None:
-    answers = {name: lab_suite(name).solution for name in names}
-    own_copy = use_course(shutil.copytree(stock, tmp_path / "mine"))
-    labs = [own_copy.lab(name) for name in names]
-    built_on = {name for lab in labs for name in lab.builds_on}
-    for lab in labs:
-        with notebook() as session:
-            session.run_cells(lab.notebook, "given")
-            session.run("from labkit.course import check")
-            session.run(answers[lab.name])
-            if lab.name in built_on:
-                result = session.run(f"check({lab.name!r})")
-                assert "is saved in" in result.notes[-1], lab.name
-            else:
-                # One run of each part shows that no file is missing. The solved notebook makes all.
-                result = session.run(f"check({lab.name!r}, seeds=1)")
-            assert result.score == result.max == lab.points, lab.name
+    answer = lab_suite(name).solution
+    lab = use_course(stock).lab(name)
+    with notebook() as session:
+        session.run_cells(lab.notebook, "given")
+        session.run("from labkit.course import check")
+        session.run(answer)
+        # One run of each part shows that no file is missing. The solved notebook makes all.
+        result = session.run(f"check({name!r}, seeds=1)")
+    assert result.score == result.max == lab.points

@@ -1,5 +1,6 @@
 """Any stock lab or unit makes a course by itself, and its zip is all that a student needs."""
 
+import json
 import re
 import shutil
 import zipfile
@@ -9,13 +10,17 @@ import pytest
 
 from labkit.catalog import Course, Lab, Unit, cells, read_course, use_course
 from labkit.course.files.dependencies import order_problems
+from labkit.course.files.manifest import read_manifest
+from labkit.course.files.versions import lab_version
 from labkit.course.notebook.hand_in import submit_units
 from labkit.course.notebook.unit_work import Participation, judge_unit, run_task
 from labkit.course.program.definitions import Cell
+from labkit.course.publish.scaffold import new_course
 from labkit.course.publish.selection import file_for_entries
 from labkit.course.publish.text import CourseText
+from tests.harness import term
 from tests.harness.audit import sampled
-from tests.harness.courses import labkit
+from tests.harness.courses import labkit, replace_in
 from tests.harness.leaks import leaks
 from tests.harness.suites import COURSE
 
@@ -48,10 +53,40 @@ def test_a_lab_alone_needs_only_a_few_lines() -> None:
 
 
 def test_what_a_lab_builds_on_comes_first_and_is_not_released() -> None:
-    course = selection(COURSE.lab("replicated-store"))
-    assert names(course) == ["rpc", "raft-election", "raft-log", "replicated-store"]
-    assert [lab.week for lab in course.labs] == [1, 2, 3, 5]
+    course = selection(COURSE.lab("raft-snapshots"))
+    assert names(course) == ["raft-election", "raft-log", "raft-snapshots"]
+    assert [lab.week for lab in course.labs] == [1, 2, 4]
     assert not any(lab.released for lab in course.labs)
+
+
+@pytest.mark.parametrize("name", ["primary-backup", "replicated-store", "shards", "sharded-store"])
+def test_a_lab_on_given_parts_brings_no_other_lab(name: str) -> None:
+    assert names(selection(COURSE.lab(name))) == [name]
+
+
+@pytest.mark.usefixtures("sandbox")
+def test_a_lab_that_imports_the_checks_of_an_unlisted_one_is_handed_out_and_graded(
+    tmp_path: Path,
+) -> None:
+    source = term.write_course(tmp_path / "source")
+    course = new_course(tmp_path / "course", source.root, labs=["relay"])
+    (lab,) = course.labs
+    released = labkit("release", "--handout", tmp_path / "out")
+    assert released.exit_code == 0 and "Warning" not in released.output
+    assert [file.name for file in tmp_path.glob("out/exercises/echo/*")] == ["checks.py"]
+
+    shutil.copy(lab.notebook, tmp_path / "ann.ipynb")
+    term.write_cell(tmp_path / "ann.ipynb", "solution", term.RELAY_SOLUTION)
+    graded = labkit("grade", tmp_path / "ann.ipynb", "--lab=relay", "--out", tmp_path / "grades")
+    assert graded.exit_code == 0, graded.output
+    (report,) = tmp_path.rglob("grades.json")
+    (mark,) = json.loads(report.read_bytes())["grades"]
+    assert mark["score"] == 4
+
+    version = lab_version(course, lab)
+    assert version == read_manifest(tmp_path / "out").labs["relay"]
+    replace_in(course.root / "exercises/echo/checks.py", "runs=8", "runs=9")
+    assert lab_version(course, lab) != version
 
 
 def test_only_a_unit_that_was_chosen_is_graded() -> None:
