@@ -115,7 +115,8 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
     """Compare the programs (`tokens` by student) with each other and with the references.
 
     Code that was handed out is ignored: the stubs, the given code and the released answers to
-    earlier labs.
+    earlier labs. Another lab's given code that reveals this lab's answer is a further reference,
+    and does not make two programs similar to each other.
 
     Programs without a function are not compared: they are plain data, and without their strings,
     independent answers look the same.
@@ -131,9 +132,10 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
     if not fingerprints:
         return Similarity(clusters=[], references={})
 
+    revealing_code = _revealing_code(course, lab)
     answers = {
         name: _fingerprints(tokens([source])) - handed_out_fingerprints
-        for name, source in _reference_answers(lab).items()
+        for name, source in (_reference_answers(lab) | revealing_code).items()
     }
     references = {}
     for student, own_fingerprints in fingerprints.items():
@@ -143,11 +145,19 @@ def compare(course: Course, lab: Lab, programs: Mapping[str, str]) -> Similarity
         if closest := _closest_original(own_fingerprints, originals):
             references[student] = closest
 
+    revealed = {fingerprint for name in revealing_code for fingerprint in answers[name]}
+    unrevealed = {
+        student: own_fingerprints - revealed
+        for student, own_fingerprints in fingerprints.items()
+        if len(own_fingerprints - revealed) >= MIN_FINGERPRINTS
+    }
+    clusters = _clusters(unrevealed) if unrevealed else ()
+
     def position(cluster: SimilarPrograms) -> tuple[bool, float]:
         # Copies of a public answer resemble each other, too, which is no news.
         return all(student in references for student in cluster.students), -cluster.share
 
-    return Similarity(clusters=sorted(_clusters(fingerprints), key=position), references=references)
+    return Similarity(clusters=sorted(clusters, key=position), references=references)
 
 
 def _closest_original(
@@ -190,6 +200,15 @@ def _sources(notebook: Path) -> Sequence[str]:
     with suppress(CourseError):
         return cells.read_sources(notebook)
     return ()
+
+
+def _revealing_code(course: Course, lab: Lab) -> dict[str, str]:
+    """Return the given code that shows part of a lab's answer, by its name in reports."""
+    return {
+        f"the given code of {other.name}": sources[0]
+        for other in course.labs
+        if lab.name in other.reveals and (sources := _sources(other.notebook))
+    }
 
 
 def _reference_answers(lab: Lab) -> dict[str, str]:

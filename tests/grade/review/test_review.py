@@ -6,13 +6,14 @@ from pathlib import Path
 import pytest
 
 from labkit.authoring.labs import load, reference_source
-from labkit.catalog import CourseError, current_course
+from labkit.catalog import CourseError, cells, current_course
 from labkit.course.program.assembly import Program
+from labkit.course.program.definitions import statements
 from labkit.grade.grades import Grade, GradingResult
 from labkit.grade.judging import grader
 from labkit.grade.results.marks import Mark
 from labkit.grade.review import similarity
-from labkit.grade.review.internals import MAX_IMPORTS_PER_NAME, exposure_warning, internals_used
+from labkit.grade.review.internals import MAX_IMPORTS_PER_NAME, internals_used
 from labkit.grade.sandboxing.sandbox import probe
 from tests.grade import echo
 from tests.harness.suites import lab_suite
@@ -106,10 +107,17 @@ def test_a_short_common_beginning_does_not_join_unrelated_programs() -> None:
     assert not similarity.compare(course, course.lab("rpc"), programs).clusters
 
 
-def test_a_lab_that_builds_on_an_unreleased_answer_gets_a_warning() -> None:
+@pytest.mark.usefixtures("slow")
+def test_students_who_pasted_revealing_code_are_not_shown_as_copying_each_other() -> None:
     course = current_course()
-    assert "raft-log" in exposure_warning(course, course.lab("replicated-store"))
-    assert not exposure_warning(course, course.lab("rpc"))
+    given, _ = cells.read_sources(course.lab("replicated-store").notebook)
+    classes = [each.text for each in statements(given) if each.binds & {"Store", "Client"}]
+    pasted = similarity.tokens(classes)
+    copied = similarity.tokens([lab_suite("rpc").solution])
+    programs = {"ann": pasted, "bob": pasted, "cy": copied, "di": copied}
+    result = similarity.compare(course, course.lab("rpc"), programs)
+    assert [set(cluster.students) for cluster in result.clusters] == [{"cy", "di"}]
+    assert result.references["ann"][1].startswith("the given code of")
 
 
 def test_one_name_stands_for_a_bounded_number_of_imports() -> None:
