@@ -108,11 +108,7 @@ def test_the_stock_course_in_the_wheel_is_usable_but_hidden_from_the_sandbox(
         return process.stdout.decode()
 
     run("-m", "labkit.cli", "start", "--no-lab")
-    run(
-        "-c",
-        "from labkit.course import load; load('rpc')",
-        folder="labkit-work/exercises",
-    )
+    run("-c", "from labkit.course import load; load('rpc')", folder="labkit-work/exercises")
     answers = {file.stem for file in tmp_path.glob("labkit-work/*/labs/*/*.ipynb")}
     assert answers == {"raft-election", "raft-log"}  # for `continue_from`
     output = run("-m", "labkit.cli", "course", "new", "mine", "--stock", *options)

@@ -6,6 +6,7 @@ corrects a docstring, and the student has replaced the placeholder directly belo
 
 import ast
 import re
+import symtable
 import warnings
 from collections import Counter
 from collections.abc import Iterator
@@ -61,6 +62,18 @@ def merge_code(original: str, students: str, courses: str) -> str | None:
     if _definitions(merged) - expected_definitions:
         return None
     return merged
+
+
+def uses_removed_name(original: str, merged: str) -> bool:
+    """Return whether merged code reads, at its top level, a name that only the original defines."""
+    try:
+        old = symtable.symtable(cells.python_only(original), "original", "exec")
+        new = symtable.symtable(cells.python_only(merged), "merged", "exec")
+    except (SyntaxError, ValueError, RecursionError, MemoryError):
+        return False
+    defined_names = {symbol.get_name() for symbol in old.get_symbols() if symbol.is_local()}
+    undefined_names = {symbol.get_name() for symbol in new.get_symbols() if not symbol.is_local()}
+    return bool(defined_names & undefined_names)
 
 
 def _have_unknown_order(first: _Edit, second: _Edit) -> bool:

@@ -12,8 +12,7 @@ from itertools import count
 from typing import NamedTuple
 
 from labkit.catalog.cells import COMMENT, is_diagram, role
-from labkit.course.program import definitions
-from labkit.course.updates.lines import merge_code, merge_lines
+from labkit.course.updates.lines import merge_code, merge_lines, uses_removed_name
 from labkit.course.updates.notebooks import Cell, Notebook, align, defined_names, is_task, text_of
 
 NOTE_TITLE = "Course update"
@@ -135,7 +134,9 @@ class _Merger:
 
         merged_text = self._merge_text(original, students, courses)
         # The checks and the grader use the new given code, whatever the notebook has.
-        if role(courses) == "given" and not _is_usable(merged_text, original):
+        if role(courses) == "given" and (
+            merged_text is None or uses_removed_name(text_of(original), merged_text)
+        ):
             return [courses, self._note(f"{_GIVEN_REPLACED}\n\n{_quoted(students)}")]
         if merged_text is not None:
             return [kept | {"source": merged_text.splitlines(keepends=True)}]
@@ -189,16 +190,6 @@ class _Merger:
 def _content(cell: Cell) -> tuple[object, ...]:
     """Return what an author writes of a cell, as opposed to what running it adds."""
     return cell["cell_type"], text_of(cell), cell.get("attachments") or {}
-
-
-def _is_usable(merged_code: str | None, original: Cell) -> bool:
-    """Return whether a merge has succeeded, and reads no name whose definition it has removed."""
-    if merged_code is None:
-        return False
-    old = definitions.Cell.parse("original", text_of(original))
-    merged = definitions.Cell.parse("merged", merged_code)
-    read_names = {name for statement in merged.statements for name in statement.reads}
-    return all(merged.defines(name) for name in read_names if old.defines(name))
 
 
 def _merge_images(original: Cell, students: Cell, courses: Cell) -> dict[str, object]:
