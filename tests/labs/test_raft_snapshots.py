@@ -4,7 +4,21 @@ import pytest
 
 from labkit import Cluster, Node
 from labkit.catalog import cells
+from labkit.course.program.definitions import statements
+from labkit.course.program.given import given_messages
 from tests.harness.suites import COURSE, lab_suite
+
+
+def message_definitions(lab: str) -> dict[str, str]:
+    given = statements(lab_suite(lab).given)
+    definitions = {name: statement.text for statement in given for name in statement.binds}
+    return {name: definitions[name] for name in given_messages(given)}
+
+
+def test_the_given_messages_are_those_of_raft_log_and_install_snapshot() -> None:
+    messages = message_definitions("raft-snapshots")
+    del messages["InstallSnapshot"]
+    assert messages == message_definitions("raft-log")
 
 
 @pytest.mark.usefixtures("slow")
