@@ -212,6 +212,21 @@ def stalled(past: Past, leader: str, node: str, index: int) -> Cause:
     return _not_replicated(past, leader, lagging_servers[0])
 
 
+def slow_takeover(past: Past, leader: str) -> Cause:
+    """Explain why a leader has not committed the entries of earlier terms."""
+    term = past.state[leader]["term"]
+    log = log_of(past, leader)
+    if log[-1]["term"] == term:
+        hint = f"It has appended an entry in term {term}, but has not committed that one either"
+        return Cause("own-entry-uncommitted", hint, cite_entry(past, leader, len(log)))
+    hint = (
+        f"Its log has no entry of term {term}, and it may count replicas only for such an entry. "
+        "What can a leader append when no client sends a command?"
+    )
+    restarts = [cite(boot, f"{leader} restarts after a crash") for boot in past.boots(leader)[1:]]
+    return Cause("no-own-entry", hint, restarts[-1:])
+
+
 def _confirms(reply: Envelope | None, term: int, index: int) -> bool:
     """Return whether a message tells the leader of a term that its sender holds an index."""
     if reply is None or reply.kind != "Appended" or not reply["success"]:

@@ -2,7 +2,7 @@
 
 Each one detects its mistake long before two servers apply different commands.
 
-Source: Ongaro and Ousterhout 2014, sections 5.3 and 5.4, and Figure 2.
+Source: Ongaro and Ousterhout 2014, sections 5.3, 5.4 and 8, and Figure 2.
 """
 
 from __future__ import annotations
@@ -37,6 +37,9 @@ REPLY_TIME = 0.1  # seconds in which a leader answers Propose
 # How often a follower may reject entries while the leader searches for the point where their logs
 # diverge. The count restarts only when the follower's log changes.
 MAX_REJECTIONS = 12
+# Seconds in which a new leader commits the commands in its log. That takes a few round trips, so
+# the leader has time to wait a little for a client's command first.
+TAKEOVER_TIME = 1.0
 # A message of more bytes than this is no heartbeat, which takes about 100.
 MAX_HEARTBEAT_SIZE = 500
 # How often an idle leader may send a follower the same entries, although it has them. Their
@@ -764,6 +767,48 @@ def _too_many_rejections(past: Past, reply: Envelope) -> Violation | None:
             "resume: at the end of a short log, or before all entries of a conflicting term?"
         )
     return Violation(text, [leader, follower], hint, evidence=evidence)
+
+
+# This is a limit, like the one on repairs, and costs only its own part: the Raft of Figure 2, which
+# waits for the next command, keeps all other guarantees and may still face the adversary.
+fast_takeover = Rule(
+    "Fast takeover",
+    f"Without faults, a new leader commits all commands in its log within {TAKEOVER_TIME:g} s of "
+    "its election, even if no further command arrives.",
+    "cost",
+)
+
+
+@fast_takeover.on_change("role")
+def _expect_takeover(past: Past, step: Step) -> None:
+    if step.after["role"] == "leader":
+        past.when_stable(TAKEOVER_TIME, lambda: _left_uncommitted(past, step))
+
+
+def _left_uncommitted(past: Past, election: Step) -> Violation | None:
+    """Check the commands that a server held when it was elected, if it still leads a majority."""
+    leader = election.node
+    term = election.after["term"]
+    if leader not in past.majority() or not diagnose.leads(past, leader, term):
+        return None
+
+    log = election.after["log"]
+    command_indexes = [index for index, entry in enumerate(log, 1) if entry["command"] is not None]
+    last_index = max(command_indexes, default=0)
+    commit_index = past.state[leader]["commit_index"]
+    if commit_index >= last_index:
+        return None
+
+    text = (
+        f"{leader} has led term {term} for {past.now - election.time:.1f} s, but its commit index "
+        f"is still {commit_index}, although it holds {describe_entry(log, last_index)} "
+        f"of term {log[last_index - 1]['term']}"
+    )
+    evidence = [
+        cite(election, f"{leader} becomes the leader of term {term}", attribute="role"),
+        *cite_entry(past, leader, last_index),
+    ]
+    return diagnose.slow_takeover(past, leader).violation(text, [leader], evidence)
 
 
 no_resending = Rule(

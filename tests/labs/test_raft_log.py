@@ -22,6 +22,13 @@ def test_a_follower_may_crash_just_after_it_has_saved_a_later_leaders_entries() 
     assert run.violation is None
 
 
+@pytest.mark.usefixtures("slow")
+def test_a_raft_without_a_no_op_loses_only_the_takeover_and_still_faces_the_adversary() -> None:
+    suite = lab_suite("raft-log")
+    result = suite.judge(suite.wrong("no-no-op"), [0])
+    assert [part.name for part in result.parts if not part.passed] == ["takeover"]
+
+
 def test_the_given_service_needs_the_learners_raft_and_cannot_be_replaced() -> None:
     cell = {"cell_type": "code", "source": "class ServiceOnRaft(Node):\n    pass"}
     program = saved_program(COURSE.lab("raft-log"), ["ServiceOnRaft"], {"cells": [cell]})
