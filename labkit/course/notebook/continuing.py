@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any
 
 from labkit.catalog import CourseError, Lab, cells, current_course
@@ -12,6 +12,7 @@ from labkit.course.program.definitions import Cell, statements
 from labkit.course.program.given import given_messages, given_source
 from labkit.course.program.kernel import is_notebook
 from labkit.course.program.modules import as_module
+from labkit.engine.trace.descriptions import join_names
 from labkit.run_times import INPUT_HISTORY
 
 
@@ -36,7 +37,13 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
     notebook = sys._getframe(1).f_globals
     source, notice = _code_to_continue(earlier_lab, name, use_reference)
 
-    solution = Cell.parse(lab, source).without(_superseded_names(earlier_lab, notebook))
+    solution = Cell.parse(lab, source)
+    if changed_messages := solution.defined_names & _messages_that_change(earlier_lab):
+        solution = solution.without(changed_messages)
+        notice += (
+            f"\nThis lab gives new versions of {join_names(sorted(changed_messages))}. If you had "
+            "added fields to those messages, add them again."
+        )
     if not solution.defines(name):
         raise CourseError(f"the solution to the lab {lab!r} does not define {name}")
     new_cell = as_module(solution.defined_names, [solution]).rstrip()
@@ -46,7 +53,8 @@ def continue_from(lab: str, name: str, *, use_reference: bool = False) -> Any:
         shell.set_next_input(new_cell, replace=True)
         notebook[INPUT_HISTORY][-1] = new_cell  # `check` looks for definitions in the history
         print(notice)
-        shell.run_cell(new_cell, store_history=False)
+        if not shell.run_cell(new_cell, store_history=False).success:
+            raise CourseError("The copied code has failed. Run the cells above, and then this one.")
     else:
         exec(new_cell, notebook)
     return notebook[name]
@@ -71,7 +79,7 @@ def _code_to_continue(lab: Lab, name: str, use_reference: bool) -> tuple[str, st
             f"that notebook. It need not have full marks.{alternative}"
         )
 
-    notice = f"This cell now contains your own code from {answer.origin}. Continue from there."
+    notice = f"This cell now contains your own {name}, and what it uses, from {answer.origin}."
     if not is_finished(lab):
         notice += (
             f'\nWarning: check("{lab.name}") has not given it full marks, and a bug in it may cost '
@@ -80,17 +88,18 @@ def _code_to_continue(lab: Lab, name: str, use_reference: bool) -> tuple[str, st
     return "\n\n".join(answer.program.own), notice
 
 
-def _superseded_names(earlier_lab: Lab, notebook: Mapping[str, Any]) -> set[str]:
-    """Return the earlier lab's given messages of which the open lab gives another version.
-
-    The learner's versions of the other messages are copied, with any fields that they have added.
-    """
-    messages = given_messages(statements(given_source(earlier_lab)))
-    return {
-        name
-        for name, message in messages.items()
-        if not set(getattr(notebook.get(name), "__struct_fields__", ())) <= set(message.fields)
-    }
+def _messages_that_change(lab: Lab) -> set[str]:
+    """Return a lab's given messages that have other fields in a lab that continues it."""
+    old_messages = given_messages(statements(given_source(lab)))
+    names = set()
+    for later_lab in current_course().labs:
+        if lab.name not in later_lab.builds_on:
+            continue
+        with suppress(CourseError):  # That lab has not been handed out yet.
+            for name, message in given_messages(statements(given_source(later_lab))).items():
+                if name in old_messages and message.fields != old_messages[name].fields:
+                    names.add(name)
+    return names
 
 
 def is_available(lab: Lab) -> bool:

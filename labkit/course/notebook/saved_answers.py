@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from labkit.authoring.labs import load
@@ -42,11 +42,10 @@ def saved_answer(lab: Lab, names: Sequence[str]) -> SavedAnswer:
     files = [lab.solved] if sealed.solved() else notebooks_of(lab, reported=None)
     files.sort(key=os.path.getmtime, reverse=True)
     answers = [_answer_in(file, lab, names) for file in files or [lab.notebook]]
-    newest, *older = [answer for answer in answers if answer.program.own] or answers[:1]
-    if not older:
-        return newest
-    origin = f"{newest.origin} (the copy that you saved last)"
-    return SavedAnswer(program=newest.program, origin=origin, unwritten=newest.unwritten)
+    with_work = [answer for answer in answers if answer.program.own]
+    if len(with_work) > 1:
+        return replace(with_work[0], origin=f"{with_work[0].origin} (the copy that you saved last)")
+    return with_work[0] if with_work else answers[0]
 
 
 def is_finished(lab: Lab) -> bool:

@@ -62,7 +62,7 @@ def test_code_with_full_marks_is_continued_without_a_warning(source, session, ca
     assert session.run("check('first')").passed
     session.run(CONTINUE)
     printed = capsys.readouterr().out
-    assert "your own code from exercises/first/first.ipynb" in printed and "Warning" not in printed
+    assert "from exercises/first/first.ipynb" in printed and "Warning" not in printed
 
 
 @pytest.mark.usefixtures("slow")
@@ -86,16 +86,19 @@ def test_a_saved_cell_that_does_not_compile_is_named(source, session) -> None:
 
 
 @pytest.mark.usefixtures("slow")
-@pytest.mark.parametrize(
-    ("new_version", "last_field"), [("", "hops"), ("class Add(Add):\n    new: int = 0", "new")]
-)
 def test_added_fields_stay_unless_the_lab_gives_a_new_version_of_the_message(
-    new_version, last_field, source, session
+    source, session, capsys
 ) -> None:
     save_answer(source.lab("first").notebook, f"class Add(Add):\n    hops: int = 7\n{draft(1)}")
-    session.run(new_version)
+    for _ in range(2):
+        session.run(CONTINUE)
+        assert "hops" in session.shell.rl_next_input
+
+    given = source.lab("second").folder / "given.py"
+    given.write_text(given.read_text() + "class Add(Add):\n    new: int = 0\n")
     session.run(CONTINUE)
-    assert session.run("Add.__struct_fields__[-1]") == last_field
+    assert "hops" not in session.shell.rl_next_input
+    assert "new versions of Add" in capsys.readouterr().out
 
 
 @pytest.mark.usefixtures("subprocesses")

@@ -63,7 +63,9 @@ def test_unfinished_code_is_used_unless_the_given_part_is_asked_for(copy: Course
 
 
 def test_the_check_of_the_whole_system_changes_no_score(copy: Course) -> None:
+    no_op = "self.save([*self.log, Entry(term=self.term)])"
     answer(copy, "raft-log")
+    replace_in(copy.lab("raft-log").notebook, no_op, "self.propose(None)")
     answer(copy, "rpc", "class Request(Request):\n    hops: int = 0\n" + reference("rpc"))
     with notebook() as session:
         session.run("from labkit.course import MySystem")

@@ -1,0 +1,40 @@
+"""`Processes` and `save_program` take a node's code from the cells that have run."""
+
+import runpy
+
+import pytest
+
+from tests.harness.courses import notebook
+
+CELL = """
+from labkit import Message, Node, on
+from labkit.course import Processes, save_program
+
+class Visit(Message):
+    count: int = 0
+
+class Counter(Node):
+    @on(Visit)
+    def visit(self, msg, sender):
+        self.disk["count"] = self.disk.get("count", 0) + 1
+        return Visit(self.disk["count"])
+"""
+VISITS = """
+with Processes({"n1": Counter}) as computers:
+    for _ in range(2):
+        with computers.connect("n1") as ann:
+            reply = ann.call(Visit(), timeout=60)
+        computers.kill("n1")
+        computers.start("n1")
+reply.count
+"""
+
+
+@pytest.mark.usefixtures("subprocesses")
+def test_a_notebooks_class_runs_as_a_process_and_from_a_file(tmp_path) -> None:
+    file = str(tmp_path / "counter.py")
+    with notebook() as session:
+        session.run(CELL)
+        assert session.run(VISITS) == 2
+        session.run(f"save_program({file!r}, Counter)")
+    assert {"Counter", "Visit"} <= runpy.run_path(file).keys()
