@@ -1,5 +1,6 @@
 """The given cells of sharded-store.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages, Controller and Replica. Click here to read them.
 from hashlib import sha256
 from typing import Any
 
@@ -17,15 +18,15 @@ def shard_of(key):
     return int.from_bytes(sha256(key.encode()).digest()[:8]) % SHARDS
 
 
-class Join(Message):  # from the administrator: give this server its share of the shards
+class Join(Message):  # from the administrator: give this group its share of the shards
     server: str
 
 
-class Leave(Message):  # this server will be switched off: give its shards to the others
+class Leave(Message):  # this group will be switched off: give its shards to the others
     server: str
 
 
-class Move(Message):  # assign one shard to the given server
+class Move(Message):  # assign one shard to the given group
     shard: int
     to: str
 
@@ -36,37 +37,58 @@ class GetConfig(Message):  # any node asks the controller for a configuration
 
 class Config(Message):  # the controller's reply to all of these
     number: int  # 1, 2, 3, ...
-    servers: list[str]  # the servers that have joined and not left
+    servers: list[str]  # the groups that have joined and not left
     owners: list[str | None]  # indexed by shard
 
 
-NOBODY = Config(number=0, servers=[], owners=[None] * SHARDS)  # before the first server joins
+NOBODY = Config(number=0, servers=[], owners=[None] * SHARDS)  # before the first group joins
 
 
 class Controller(Node):
-    """Deals the shards out in turn. Unlike your Controller, it moves more of them than it must."""
+    """Decides which group owns which shard. In its messages, a "server" is a whole group."""
 
     def start(self):
-        self.configs = self.disk.get("configs", [NOBODY])
+        self.configs = self.disk.get("configs", [NOBODY])  # indexed by their numbers
 
-    @on(Join, Leave, Move)
-    def change(self, msg, sender):
-        last = self.configs[-1]
-        servers, owners = last.servers, list(last.owners)
-        if isinstance(msg, Move):
+    @on(Join)
+    def join(self, msg, sender):
+        groups = self.configs[-1].servers
+        if msg.server not in groups:
+            self.deal(sorted([*groups, msg.server]))
+        return self.configs[-1]
+
+    @on(Leave)
+    def leave(self, msg, sender):
+        groups = self.configs[-1].servers
+        if msg.server in groups:
+            self.deal([group for group in groups if group != msg.server])
+        return self.configs[-1]
+
+    @on(Move)
+    def move(self, msg, sender):
+        owners = list(self.configs[-1].owners)
+        if owners[msg.shard] != msg.to:
             owners[msg.shard] = msg.to
-        elif isinstance(msg, Join) != (msg.server in servers):
-            servers = sorted(set(servers) ^ {msg.server})
-            owners = ((servers or [None]) * SHARDS)[:SHARDS]
-        if (servers, owners) != (last.servers, last.owners):
-            self.configs.append(Config(number=last.number + 1, servers=servers, owners=owners))
-            self.disk["configs"] = self.configs
+            self.add_config(self.configs[-1].servers, owners)
         return self.configs[-1]
 
     @on(GetConfig)
     def get_config(self, msg, sender):
-        is_known = msg.number is not None and msg.number < len(self.configs)
-        return self.configs[msg.number if is_known else -1]
+        if msg.number is None or msg.number >= len(self.configs):
+            return self.configs[-1]
+        return self.configs[msg.number]
+
+    def deal(self, groups):
+        """Deal out all shards anew, like cards. This moves more of them than is necessary."""
+        if groups:
+            owners = [groups[shard % len(groups)] for shard in range(SHARDS)]
+        else:
+            owners = [None] * SHARDS
+        self.add_config(groups, owners)
+
+    def add_config(self, groups, owners):
+        self.configs.append(Config(number=len(self.configs), servers=groups, owners=owners))
+        self.disk["configs"] = self.configs
 
 
 GROUPS = {"a": ("a1", "a2", "a3"), "b": ("b1", "b2", "b3"), "c": ("c1", "c2", "c3")}
@@ -124,7 +146,9 @@ class Log(Raft):
     """Raft, as a part of a server."""
 
     def apply(self, index, entry):
-        self.server.carry_out(index, *entry.split(" ", 1))
+        """Pass a committed command to the server, with the name that `Replica.do` gave it."""
+        name, command = entry.split(" ", 1)
+        self.server.carry_out(index, name, command)
 
 
 class Replica(Node):

@@ -1,5 +1,6 @@
 """The given cells of shards.ipynb. `labkit release` generates this file."""
 
+# Run this cell: it defines the messages, Store and Client. Click here to read them.
 from asyncio import gather
 from hashlib import sha256
 
@@ -25,7 +26,7 @@ class Request(Message):  # from a client to the server
     client: str
     number: int
     command: Get | Put | Append
-    done: int = 0  # this client will never retry a request up to this number
+    done: int = 0  # not used by the given Store and Client
 
 
 class Reply(Message):  # from the server to a client, and from the client to its user
@@ -34,19 +35,21 @@ class Reply(Message):  # from the server to a client, and from the client to its
 
 
 class Store:
-    """Executes each request at most once. Unlike your Store, it never forgets a reply."""
+    """A key-value store that executes each request at most once, and keeps every answer."""
 
     def __init__(self):
         self.data = {}  # key -> value
-        self.answers = {}  # client -> {number: answer}
+        self.answers = {}  # client -> {request number: answer}
 
     def apply(self, request):
+        """Execute a request, and return its Reply. A duplicate only gets the same Reply again."""
         answers = self.answers.setdefault(request.client, {})
         if request.number not in answers:
             answers[request.number] = self.execute(request.command)
         return Reply(number=request.number, answer=answers[request.number])
 
     def execute(self, command):
+        """Execute a Get, Put or Append, and return the key's value just after it."""
         if isinstance(command, Put):
             self.data[command.key] = command.value
         elif isinstance(command, Append):
@@ -55,16 +58,18 @@ class Store:
 
 
 class Client(Node):
-    """Numbers a user's commands, and sends each to `self.server()` until a reply arrives."""
+    """Turns each command of a user into a numbered Request, and sends it until a reply arrives."""
 
     def start(self):
-        self.number = self.disk.get("number", 0)
+        self.number = self.disk.get("number", 0)  # the last request number used
 
     def server(self):
+        """The id of the server to send to. Called on every attempt. Your Clerk overrides it."""
         return "server"
 
     @on(Get, Put, Append)
     async def ask(self, msg, user):
+        """Handle a user's command. The return value is sent to the user."""
         self.number += 1
         self.disk["number"] = self.number
         request = Request(client=self.id, number=self.number, command=msg)
@@ -72,7 +77,7 @@ class Client(Node):
             try:
                 return await self.call(self.server(), request, timeout=0.2)
             except TimeoutError:
-                pass
+                pass  # try again, perhaps at another server
 
 
 SHARDS = 10
