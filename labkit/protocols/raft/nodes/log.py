@@ -72,6 +72,7 @@ class RaftLog(raft.RaftElection):
     """
 
     BATCH = 100  # the most entries in one message
+    APPEND_ENTRIES: type[AppendEntries] = AppendEntries  # it declares what an entry may hold
 
     def start(self):
         """Load the log from stable storage.
@@ -228,7 +229,7 @@ class RaftLog(raft.RaftElection):
         """Figure 2, AppendEntries RPC, arguments: send `entries` to `peer`."""
         self._last_sent += 1
         prev_index = self.next_index[peer] - 1
-        request = AppendEntries(
+        request = self.APPEND_ENTRIES(
             term=self.term,
             leader=self.id,
             prev_log_index=prev_index,
