@@ -131,7 +131,7 @@ class Server(Member):
 
 
 class Clerk(Client):
-    """Your client, extended to find the current primary."""
+    """A client that finds the current primary."""
 
     def start(self):
         super().start()
