@@ -128,11 +128,6 @@ class Value(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     line: int | None = None
 
 
-def result_name(function_name: str) -> str:
-    """Return the name of the `Value` that a call of a function has returned."""
-    return f"{function_name}(…)"
-
-
 class Visit(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One execution of a statement, or of the header of an `if` or a loop.
 

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from labkit.tracing.contents import MISSING, is_mutable
 from labkit.tracing.evaluation import evaluate
 from labkit.tracing.memory import KnownState
-from labkit.tracing.recording import Value, Visit, result_name
+from labkit.tracing.recording import Value, Visit
 from labkit.tracing.statements import Operand, Statement, name_of, position_of
 from labkit.tracing.values import ValueTexts, is_data, locate
 
@@ -122,7 +122,7 @@ class OpenVisit:
         if is_ignored or not is_data(result) or len(self._results) == MAX_RESULTS:
             return
         is_property = isinstance(call, ast.Attribute)
-        label = name_of(call) if is_property else result_name(name)
+        label = name_of(call) if is_property else f"{name}(…)"
         self._results.append((call, self._scope.texts.value_of(label, result, self._can_open)))
 
     def verify(self, variables: Variables, is_any_late: bool = False) -> None:

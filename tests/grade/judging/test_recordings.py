@@ -207,26 +207,21 @@ def test_a_forged_step_is_refused(forgery):
     assert not is_valid(recording, cluster.trace)
 
 
-def test_only_the_students_cells_and_the_given_code_are_shown():
-    cells = [("given", "given"), ("cell 2", "own")]
+@pytest.mark.parametrize("unknown", [{"source": 1}, {"source": 2, "last_line": 99}])
+def test_only_the_students_cells_and_the_given_code_are_shown(unknown):
+    protocol = "labkit.protocols.vector_clocks.nodes"
+    cells = [("given", f"import {protocol}"), ("cell 2", "import labkit.protocols.raft")]
     _, recording = recorded_cluster()
-    labels = ("labkit.protocols.raft", "/course/checks.py", "cell 2", "given")
+    labels = ("labkit.protocols.raft", "/course/checks.py", "cell 2", protocol)
     recording.sources = [Source(label=label, lines=("forged",)) for label in labels]
     recording.steps[0].lines = (*(Line(index, 1) for index in range(4)), Line(2, 99))
-    call = Visit(line=1, values=(Value(name="secret(…)", text="42"),))
-    recording.steps[0].invocations = (
-        invocation(source=1),
-        invocation(source=2, caller=0, call_visit=0, visits=(Visit(line=1), call)),
-        invocation(source=0, caller=1, call_visit=1, name="secret"),
-        invocation(source=3, caller=2, call_visit=0),
-        invocation(source=2, last_line=99),
-    )
+    recording.steps[0].invocations = (invocation(source=2), invocation(source=3))
+    recording.steps[1].invocations = (invocation(source=2), invocation(**unknown))
 
     shown = with_sources(recording, Program(cells, given=["given"]))
-    sources = [(source.lines, source.is_given) for source in shown.sources]
-    assert sources == [(("given",), True), (("own",), False)]
-    assert shown.steps[0].lines == (Line(1, 1), Line(0, 1))
-    assert shown.steps[0].invocations == (
-        invocation(source=1, visits=(Visit(line=1), Visit(line=1))),
-        invocation(source=0, caller=0, call_visit=1),
-    )
+    sources = [(source.label, source.is_given) for source in shown.sources]
+    assert sources == [("given", True), ("cell 2", False), (protocol, True)]
+    assert not any("forged" in source.lines for source in shown.sources)
+    assert shown.steps[0].lines == (Line(1, 1), Line(2, 1))
+    assert shown.steps[0].invocations == (invocation(source=1), invocation(source=2))
+    assert shown.steps[1].invocations is None
