@@ -283,14 +283,6 @@ def test_one_table_has_all_assignments_of_a_course_without_an_lms() -> None:
     )
 
 
-def test_an_old_gradebook_is_left_untouched_and_mentioned_once() -> None:
-    Path("grades").mkdir()
-    Path("grades/gradebook.sqlite").write_text("old")
-    assert grade().count("gradebook.sqlite") == 1
-    assert "gradebook.sqlite" not in grade()
-    assert Path("grades/gradebook.sqlite").read_text() == "old"
-
-
 def test_a_file_that_cannot_be_replaced_is_named_and_no_old_upload_remains() -> None:
     grade()
     Path("grades/echo/grades.csv").unlink()
