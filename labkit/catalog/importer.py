@@ -165,20 +165,12 @@ def guarantees_module(unit: Unit) -> ModuleType:
         CourseError: The file is missing, or it fails.
     """
     make_course_importable()
+    module = ModuleType(f"{unit.package}.<guarantees>")
+    module.__file__ = str(unit.guarantees)
+    sys.modules[module.__name__] = module  # The types of message fields are resolved through this.
     with _explaining_errors(unit, unit.guarantees):
         source = unit.guarantees.read_text("utf-8")
-        return _execute_module(f"{unit.package}.<guarantees>", source, str(unit.guarantees))
-
-
-def _execute_module(name: str, source: str, filename: str) -> ModuleType:
-    module = ModuleType(name)
-    module.__file__ = filename
-    sys.modules[name] = module  # The types of messages' fields are resolved through this.
-    try:
-        exec(compile(source, filename, "exec", dont_inherit=True), vars(module))
-    except BaseException:
-        del sys.modules[name]
-        raise
+        exec(compile(source, unit.guarantees, "exec", dont_inherit=True), vars(module))
     return module
 
 
