@@ -174,7 +174,7 @@ def test_an_unknown_message_is_dropped_with_its_name(caplog):
         one = make(Other, "n1", ["n2"])
         two = make(Sink, "n2", ["n1"])
         # In another process, that class is not there.
-        two.codec._find_message_class = lambda tag: None
+        two.codec._find_message_class = lambda tag, receiver: None
         join(one, two)
         await until(lambda: two.host.process.node.got == [2])
         (drop,) = of(two, "drop")

@@ -136,8 +136,8 @@ def _explain_choice(checked: set[Statement], graded: set[Statement], written: De
     if checked - graded and graded - checked:
         listed = checked ^ graded  # A base class that both extend must not be deleted.
         advice = (
-            "To keep the one that you ran last, delete the other definition, and save the "
-            "notebook. Otherwise delete the one that you ran last, save, and run the other's cell."
+            "To keep the one that you ran last, delete the other, and save the notebook.\n"
+            "To keep the grader's, delete the one that you ran last, save, and run the grader's."
         )
     else:
         listed = checked | graded

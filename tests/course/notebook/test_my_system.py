@@ -50,7 +50,7 @@ def test_the_given_parts_stay_where_the_learner_has_written_none(copy: Course) -
     shutil.rmtree(copy.lab("raft-log").folder)
     mine = MySystem("replicated-store", Raft="raft-log", Store="rpc", Client="dropped")
     assert modules_of_parts(mine) == ["labkit", "my_replicated_store", "my_replicated_store"]
-    assert "Raft: Given, because you have no exercises/raft_log/raft-log.ipynb" in mine.text
+    assert "Raft: given. You have no exercises/raft_log/raft-log.ipynb" in mine.text
     assert "Store is still the starter" in mine.text and "has no lab dropped" in mine.text
 
 
@@ -59,7 +59,7 @@ def test_unfinished_code_is_used_unless_the_given_part_is_asked_for(copy: Course
     replace_in(copy.lab("rpc").notebook, "self.data = {}", "self.data = dict()")
     mine = MySystem("replicated-store", **PARTS | {"Raft": None})
     assert modules_of_parts(mine) == ["labkit", "my_rpc", "my_replicated_store"]
-    assert "Store: Yours, from exercises/rpc/rpc.ipynb. Unfinished" in mine.text
+    assert "Store: yours. From exercises/rpc/rpc.ipynb. Unfinished" in mine.text
 
 
 def test_the_check_of_the_whole_system_changes_no_score(copy: Course) -> None:
@@ -76,11 +76,13 @@ def test_the_check_of_the_whole_system_changes_no_score(copy: Course) -> None:
     assert "check(" not in result._repr_mimebundle_()["text/plain"]
 
 
-def test_a_missing_attribute_is_named(copy: Course) -> None:
+def test_an_attribute_that_is_missing_since_the_last_save_is_named(copy: Course) -> None:
+    mine = MySystem("replicated-store", **PARTS)
     answer(copy, "raft-log", reference("raft-log").replace("self.leader", "self.chief"))
-    result = MySystem("replicated-store", **PARTS).check("quiet")
+    result = mine.check("quiet")
     report = result._repr_mimebundle_()["text/plain"]
-    assert "no attribute 'leader'" in report and "given" not in report
+    assert "no attribute 'leader'" in report and "gives" not in report
+    assert "`Log` extends your own `Raft` from the lab raft-log" in report
 
 
 def test_an_unwritten_store_and_a_misspelt_class_are_refused(copy: Course) -> None:

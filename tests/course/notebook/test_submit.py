@@ -101,6 +101,16 @@ def test_a_copy_below_the_answer_is_named_until_one_of_them_is_deleted(
     assert "run all cells" in report and "save" not in report.lower()
 
 
+def test_a_failure_of_a_lower_copy_mentions_the_unused_answer(
+    course: Course, session: Notebook
+) -> None:
+    copy = "class Replica(Node): pass"
+    saved_cells = [{"cell_type": "code", "source": source} for source in (answer(course), copy)]
+    course.lab("first").notebook.write_text(json.dumps({"cells": saved_cells}))
+    session.run(copy)
+    assert "the one in cell 1 was not used" in " ".join(session.run("check('first')").notes)
+
+
 def test_submit_does_not_ask_for_an_untouched_lab(course: Course) -> None:
     with notebook() as untouched:
         result = untouched.run("from labkit.course import submit\nsubmit('first')")

@@ -44,8 +44,8 @@ def test_release_updates_generated_files_but_keeps_one_that_was_edited(course: C
     [
         (
             "from labkit.course import check",
-            "from labkit.protocols.raft import Raft",
-            "imports labkit.protocols.raft",
+            "from labkit.explore import explore",
+            "imports labkit.explore",
         ),
         (
             '"role": "solution"',
